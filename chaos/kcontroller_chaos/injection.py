@@ -226,6 +226,7 @@ def asked_event(
     *,
     statuses: Sequence[int] | None,
     parameters: Mapping[str, Any],
+    effects: list[dict[str, Any]] | None = None,
 ) -> FaultAsked:
     """Builds the `fault.asked` event. `fields` identify the fault; `members` is empty if it cannot be injected.
 
@@ -239,6 +240,7 @@ def asked_event(
         ends_process=statuses is not None,
         statuses=list(statuses or ()),
         parameters=parameters,
+        effects=effects,
     )
 
 

@@ -1,4 +1,4 @@
-"""Stretches of run time in which work can be done, and the deadline of work within them. Times are in microseconds."""
+"""The arithmetic of periods of run time, and the deadline of work within them. Times are in microseconds."""
 
 from __future__ import annotations
 
@@ -6,10 +6,42 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import NodeReady, RunEnded, ZkTree
+
 FOREVER = 2**62
 
 Span = tuple[int, int]
 """A start and an end."""
+
+
+def end_us(history: History) -> int:
+    """Returns the time of the final check of the run or test. Events after it belong to the teardown."""
+    checks = history.of(RunEnded) or history.of(ZkTree, NodeReady)[-1:]
+    return max((int(event["t_us"]) for event in checks or history.events), default=0)
+
+
+def merged(periods: Iterable[Span]) -> list[Span]:
+    """Returns the periods in order, with those that overlap or touch joined."""
+    result: list[Span] = []
+    for from_us, to_us in sorted(periods):
+        if result and from_us <= result[-1][1]:
+            result[-1] = result[-1][0], max(result[-1][1], to_us)
+        else:
+            result.append((from_us, to_us))
+    return result
+
+
+def gaps(periods: Iterable[Span], from_us: int, to_us: int) -> Iterator[Span]:
+    """Yields the parts of the time from `from_us` to `to_us` that lie outside all these periods."""
+    for begin, end in (*merged(periods), (to_us, to_us)):
+        if from_us < min(begin, to_us):
+            yield from_us, min(begin, to_us)
+        from_us = max(from_us, end)
+
+
+def time_outside(periods: Iterable[Span], from_us: int, to_us: int) -> int:
+    return sum(end - begin for begin, end in gaps(periods, from_us, to_us))
 
 
 class Slowdown(NamedTuple):

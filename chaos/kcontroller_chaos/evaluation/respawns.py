@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from kcontroller_chaos.analysis.ownership.failovers import applied_faults, session_timeout_us
+from kcontroller_chaos.analysis.faults import applied_faults
+from kcontroller_chaos.analysis.ownership.failovers import session_timeout_us
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeRespawned, ProcessExited
@@ -26,8 +27,8 @@ def respawns(history: History) -> list[Respawn]:
         elif (exited := exits.pop(node, None)) is not None:
             timeout_us = session_timeout_us(history, node)
             active = [fault for fault in faults if fault.reaches(exited["t_us"], timeout_us)]
-            causes = [fault for fault in active if fault.targets(node)] or active
-            fault = causes[-1].request["fault"] if causes else None
+            causes = [fault for fault in active if node in fault.nodes] or active
+            fault = causes[-1].fault if causes else None
             result.append(Respawn(node=node, status=exited["status"], exited_us=exited["t_us"], fault=fault))
     return result
 

@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
+from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.catalogue.limits import LIMITS
@@ -64,7 +65,9 @@ from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run, kcontroller_invariants
+from kcontroller_chaos.znode_invariants.deadlines import FailoverWithin
 from kcontroller_chaos.znode_invariants.ownership import OneClaimant
+from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import (
     ClockStepped,
@@ -201,6 +204,7 @@ def evaluate_history(
         notes=[
             *respawn_notes(respawned),
             *_clock_notes(history),
+            *_suspension_notes(history, invariants),
             *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
             *(note for note in idle if note not in parts["invariants"]["detail"]),
         ],
@@ -241,6 +245,19 @@ def _clock_notes(history: History) -> list[str]:
         f"{describe_clock_step(event['step_us'])}, {event['since_us'] / 1e6:.3f} to "
         f"{event['until_us'] / 1e6:.3f} s into the run; no verdict or duration depends on it"
         for event in history.of(ClockStepped)
+    ]
+
+
+def _suspension_notes(history: History, invariants: Sequence[Invariant]) -> list[str]:
+    """Names the checks that each fault without declared effects has suspended."""
+    names = sorted(
+        {one.name for one in invariants if one.timed or isinstance(one, FailoverWithin | EphemeralBackWithin)}
+    )
+    kinds = dict.fromkeys(fault.kind for fault in applied_faults(history) if names and not fault.declared)
+    return [
+        f"the fault {kind} declares no effects, so it suspended {', '.join(names)} while it lasted; "
+        "define its `declared_effects` to keep them running"
+        for kind in kinds
     ]
 
 

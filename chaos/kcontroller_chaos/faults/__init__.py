@@ -14,6 +14,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from types import ModuleType
 from typing import Any, ClassVar, Self
 
+from kcontroller_chaos.effects import Effect
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.cluster.contract import Cluster
@@ -125,6 +126,13 @@ class Fault(ABC):
 
     async def heal(self, on: Injection) -> None:  # noqa: B027
         """Reverts the fault. Called exactly once, even after a failed or interrupted `inject`."""
+
+    def declared_effects(self) -> Sequence[Effect] | None:
+        """Returns what the fault does to its target, from `kcontroller_chaos.effects`. Checks excuse only that.
+
+        The default, None, suspends the checks of deadlines while the fault lasts, and the run says so.
+        """
+        return None
 
     def within_s(self, on: Injection) -> float:
         """Returns the timeout of `observe` in seconds, before `KC_TIMEOUT_SCALE` is applied."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from abc import abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import ProcessDownFault, wait_exit
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import Evidence, Injection
@@ -25,6 +27,9 @@ class HaltingFault(ProcessDownFault):
     exit_statuses = (HALT_STATUS,)
     interruptible = True
     needs: ClassVar[tuple[Capability[object], ...]] = (BROKERS, DISKS)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.Halt(),)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the node's I/O error event, for its process to halt, and for its session to expire."""

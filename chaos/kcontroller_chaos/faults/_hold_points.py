@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from abc import abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import TASKS, Evidence, Injection
@@ -31,6 +33,10 @@ class HoldPointFault(Fault):
     may_miss = True
     needs_workload = True
     needs: ClassVar[tuple[Capability[object], ...]] = (HOLDS, REPORTS)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        """The history shows when a task waits at a hold point."""
+        return ()
 
     @property
     @abstractmethod

@@ -10,7 +10,8 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.effects import ALL_PEERS
+from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement, format_ids
 from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import REPORTS
@@ -31,7 +32,6 @@ Pair = tuple[str, str]
 """The (client, server) ends of a link."""
 
 BOTH, FROM_NODE, TO_NODE = "both", "from-node", "to-node"
-ALL_PEERS: Final = -1
 STREAMS_OF: Final[Mapping[str, tuple[Stream, ...]]] = {
     BOTH: STREAMS,
     FROM_NODE: streams_of("upstream"),
@@ -46,6 +46,11 @@ def direction_parameter(
 ) -> Any:
     """Declares a fault's `direction` parameter. It refers to the traffic, whichever end opened the connection."""
     return parameter(BOTH, help, choices=choices)
+
+
+def link_of(fault: Fault) -> dict[str, Any]:
+    """Returns the fields of a `LinkEffect` for a fault whose modes are named after links."""
+    return {"link": fault.mode, "peer": fault.parameters.get("peer", ALL_PEERS)}
 
 
 def peer_parameter() -> Any:

@@ -10,6 +10,7 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.injection import EVERYTHING, NO_NODE, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS, ZooKeepers
@@ -74,6 +75,9 @@ class RoleFault(ServerFault):
     """A fault on one server, chosen by its role or by the target `server-of:`, or on all servers."""
 
     server: str = parameter(FOLLOWER, "role of the server; ignored if standalone", choices=(FOLLOWER, LEADER, ALL))
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.ZooKeeperDown(servers=self.server),)
 
     async def select_servers(self, on: Injection) -> Sequence[int]:
         if on.client != NO_NODE:

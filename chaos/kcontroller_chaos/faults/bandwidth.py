@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.faults._links import link_of
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
@@ -33,6 +36,9 @@ duration_s = 3
 """
 
     rate_kb_s: int = parameter(5, "maximum rate per connection", unit="kB/s", least=1, most=100)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkDelay(**link_of(self), rate_kb_s=self.rate_kb_s),)
 
     def toxic(self, stream: Stream) -> Toxic:
         return bandwidth_toxic(stream, self.rate_kb_s)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import (
     SIGKILLED,
     START_TIMEOUT_S,
@@ -34,6 +36,9 @@ at_s = 2
     ends_session = ends_process = interruptible = True
     exit_statuses = (SIGKILLED,)
     claims = (PROCESS, SESSION, TASKS)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.Exit(),)
 
     def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...]:
         return (*self.exit_statuses, *cluster.conflict_statuses)

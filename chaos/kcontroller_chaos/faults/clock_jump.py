@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._hold_points import has_exited
 from kcontroller_chaos.injection import PROCESS, Evidence, Injection, KeyProblem, Placement
@@ -36,6 +38,9 @@ duration_s = 3
     needs = (CLOCKS,)
 
     by_s: int = parameter(3600, "clock offset; negative moves the clock back", unit="s", least=-DAY_S, most=DAY_S)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return ()
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         if abs(self.by_s) < MIN_JUMP_S:

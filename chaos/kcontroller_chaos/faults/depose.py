@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
@@ -28,6 +30,9 @@ at_s = 2
     keeps_session = targets_controller_only = interruptible = True
     claims = (SESSION,)
     needs = (BROKERS,)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return ()
 
     async def inject(self, on: Injection) -> None:
         owner = await on.cluster.owner_of(CONTROLLER)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._hold_points import has_exited
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
@@ -30,6 +32,9 @@ duration_s = 3
     ends_session = True
     claims = (PROCESS, SESSION)
     needs = (CONTAINERS,)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return [effects.LinkCut(link=link) for link in effects.LINKS]
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(CONTAINERS).disconnect(on.node)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import DISKS
@@ -24,6 +26,9 @@ duration_s = 1.5
 """
     exit_statuses = (SIGKILLED,)
     needs = (DISKS,)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return effects.Exit(), effects.DataLoss()
 
     async def inject(self, on: Injection) -> None:
         disks = on.cluster.capability(DISKS)

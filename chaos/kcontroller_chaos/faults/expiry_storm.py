@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, _background, parameter
 from kcontroller_chaos.faults._links import RETRY_US
 from kcontroller_chaos.feed import Event
@@ -32,6 +34,9 @@ duration_s = 2
     claims = (PROCESS, SESSION)
 
     pause_ms: int = parameter(50, "time from creating a session to ending it", unit="ms", least=0, most=600_000)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.SessionEnd(),)
 
     async def inject(self, on: Injection) -> None:
         ended = await on.cluster.expire_session_server(on.node, on.session)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from abc import abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, _background, parameter
 from kcontroller_chaos.faults._links import (
     RETRY_US,
@@ -16,6 +18,7 @@ from kcontroller_chaos.faults._links import (
     direction_parameter,
     impair,
     inbound,
+    link_of,
     outbound,
     peer_parameter,
     peer_streams,
@@ -55,6 +58,9 @@ duration_s = 5
     direction: str = direction_parameter()
     down_ms: int = parameter(700, "how long the links are cut in each cycle", unit="ms", least=600, most=300_000)
     up_ms: int = parameter(700, "how long the links work in each cycle", unit="ms", least=300, most=300_000)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkUnreliable(**link_of(self)),)
 
     @abstractmethod
     def link_streams(self, on: Injection) -> list[LinkStream]:

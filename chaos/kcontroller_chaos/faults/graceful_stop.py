@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import (
     SIGKILLED,
     ProcessDownFault,
@@ -34,6 +36,9 @@ duration_s = 1.5
 """
     keeps_session = interruptible = True
     exit_statuses = (0, SIGKILLED)  # `heal` kills a node that has not stopped
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.Exit(graceful=True),)
 
     async def inject(self, on: Injection) -> None:
         """Sends the stop signal without waiting: a node paused at a crash point cannot exit until it resumes."""

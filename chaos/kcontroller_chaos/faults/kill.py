@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, SignalFault, wait_killed
 from kcontroller_chaos.injection import Evidence, Injection
 
@@ -25,6 +27,9 @@ duration_s = 1.5
 """
     exit_statuses = (SIGKILLED,)
     interruptible = True
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.Exit(),)
 
     async def inject(self, on: Injection) -> None:
         await self._signalled(on).kill(on.node)

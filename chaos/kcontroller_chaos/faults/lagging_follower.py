@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._hold_points import WORKLOAD
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
@@ -34,6 +36,9 @@ duration_s = 2
     needs = (SIMULATOR_FAULTS,)
 
     lag_ms: int = parameter(300, "delay before the server applies a transaction", unit="ms", least=1, most=60_000)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkDelay(link=effects.ZOOKEEPER, delay_ms=self.lag_ms / 2),)
 
     async def inject(self, on: Injection) -> None:
         on.cluster.capability(SIMULATOR_FAULTS).lag(on.node, self.lag_ms)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._processes import wait_next_session
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection
@@ -26,6 +28,9 @@ class LateEphemerals(Fault):
     delay_ms: int = parameter(
         1000, "delay between the end of the session and the deletion", unit="ms", least=1, most=60_000
     )
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.SessionEnd(linger_ms=self.delay_ms),)
 
     async def inject(self, on: Injection) -> None:
         zookeeper = on.cluster.capability(SIMULATOR_FAULTS)

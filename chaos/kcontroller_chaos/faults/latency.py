@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import ClassVar, Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.faults._links import link_of
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
@@ -47,6 +50,9 @@ duration_s = 3
         least=0,
         most=MAX_WITH_JITTER_MS,
     )
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkDelay(**link_of(self), delay_ms=self.delay_ms + self.jitter_ms),)
 
     def toxic(self, stream: Stream) -> Toxic:
         return slow_toxics(self.delay_ms, self.jitter_ms, stream)[0]

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.faults._links import link_of
 from kcontroller_chaos.faults._probes import LONG_WORD, LinkProbe, incomplete_frame
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
@@ -31,6 +34,9 @@ duration_s = 3
 """
 
     bytes: int = parameter(1000, "limit per connection and affected direction", unit="B", least=1, most=100_000)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkUnreliable(**link_of(self)),)
 
     def toxic(self, stream: Stream) -> Toxic:
         return Toxic(LIMIT_DATA, stream, {"bytes": self.bytes})

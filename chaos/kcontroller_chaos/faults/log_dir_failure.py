@@ -20,14 +20,14 @@ something else stopped. Special cases:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._halting import HALT_STATUS, HaltingFault, find_halt
 from kcontroller_chaos.feed import Event, writer_is
-from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.broker.log_dir import log_dir_names
@@ -73,6 +73,9 @@ at_s = 2
         least=AUTO,
         most=MAX_LOG_DIRS - 1,
     )
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return effects.LogDirOffline(), effects.Halt(), effects.DataLoss(scope="directory")
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.directory >= at.log_dirs:
@@ -168,7 +171,7 @@ def _unobserved(on: Injection) -> str | None:
     on.feed.poll()
     waiting: dict[str, None] = {}
     for event in on.feed.events:
-        if event["kind"] == FaultAsked.kind and builtin_kind(event) == LogDirFailure.kind and on.node in event["nodes"]:
+        if event["kind"] == FaultAsked.kind and event["fault_kind"] == LogDirFailure.kind and on.node in event["nodes"]:
             waiting[event["fault"]] = None
         elif event["kind"] in _OBSERVED_OR_ENDED:
             waiting.pop(event["fault"], None)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._hold_points import has_exited
 from kcontroller_chaos.faults._processes import SIGKILLED, restart_node
@@ -36,6 +38,9 @@ duration_s = 3
     needs = (CONTAINERS,)
 
     mb: int = parameter(128, "the memory limit", unit="MB", least=MIN_MB, most=1 << 20)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.Starvation(),)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(CONTAINERS).limit_memory(on.node, self.mb * MB)

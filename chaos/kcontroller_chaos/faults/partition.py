@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from abc import abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, _shapes
 from kcontroller_chaos.faults._links import (
+    BOTH,
     LinkStream,
     Pair,
     check_peer,
@@ -15,6 +18,7 @@ from kcontroller_chaos.faults._links import (
     direction_parameter,
     impair,
     inbound,
+    link_of,
     outbound,
     peer_parameter,
     peer_streams,
@@ -56,6 +60,10 @@ duration_s = 3
     to_zookeeper: ClassVar[bool] = False
 
     direction: str = direction_parameter()
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        links = (effects.CONTROL, effects.DATA) * self.to_nodes + (effects.ZOOKEEPER,) * self.to_zookeeper
+        return [effects.LinkCut(link=link, one_way=self.direction != BOTH) for link in links]
 
     def planes(self, on: Injection) -> tuple[str, ...]:
         """Returns the affected planes between nodes."""
@@ -130,6 +138,9 @@ class Control(Partition):
 
     peer: int = peer_parameter()
 
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkCut(**link_of(self), one_way=self.direction != BOTH),)
+
     def check_placement(self, at: Placement) -> KeyProblem | None:
         return Partition.check_placement(self, at) or check_peer(self.peer, at)
 
@@ -150,6 +161,12 @@ class Outbound(Partition):
     mode = "outbound"
     min_cluster_nodes = 2
 
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return [
+            effects.LinkCut(link=link, connections="outbound", one_way=self.direction != BOTH)
+            for link in (effects.CONTROL, effects.DATA)
+        ]
+
     def opened(self, on: Injection) -> list[Pair]:
         return outbound(on)
 
@@ -160,6 +177,12 @@ class Inbound(Partition):
 
     mode = "inbound"
     min_cluster_nodes = 2
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return [
+            effects.LinkCut(link=link, connections="inbound", one_way=self.direction != BOTH)
+            for link in (effects.CONTROL, effects.DATA)
+        ]
 
     def accepted(self, on: Injection) -> list[Pair]:
         return inbound(on)
@@ -191,6 +214,10 @@ class Shape(Partition):
     """A partition between groups of nodes. Each subclass defines the groups."""
 
     claims = (PROCESS, NETWORK)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        """Which links are cut depends on the cluster's nodes."""
+        return [effects.LinkUnreliable(link=link, connections="any") for link in (effects.CONTROL, effects.DATA)]
 
     @abstractmethod
     def split(self, on: Injection) -> _shapes.Split:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import SignalFault, affects_session
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -25,6 +27,9 @@ duration_s = 3
 """
     ends_session = True
     claims = (PROCESS, SESSION, TASKS)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.Pause(main_only=self.processes == "main"),)
 
     async def inject(self, on: Injection) -> None:
         await self._signalled(on).pause(on.node)

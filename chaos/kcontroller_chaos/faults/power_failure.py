@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.broker.log.layout import SEGMENT
@@ -28,6 +29,9 @@ duration_s = 1.5
 """
     needs = (DISKS, SIMULATOR_FAULTS)
     torn: ClassVar[bool]
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return effects.Exit(), effects.DataLoss(scope="unflushed")
 
     async def inject(self, on: Injection) -> None:
         on.kept.append(dict(on.cluster.capability(DISKS).files(on.node)))

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import (
     RETRY_US,
     check_peer,
     inbound,
+    link_of,
     outbound,
     peer_parameter,
     responsive_links,
@@ -44,6 +47,9 @@ mode = "control"
 target = "controller"
 at_s = 2
 """
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkReset(**link_of(self)),)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

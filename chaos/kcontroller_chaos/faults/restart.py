@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import (
     SIGKILLED,
     START_TIMEOUT_S,
@@ -37,6 +39,9 @@ at_s = 2
     keeps_session = interruptible = True
     exit_statuses = (0, SIGKILLED)
     claims = (PROCESS, SESSION, TASKS)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.Exit(graceful=True),)
 
     async def inject(self, on: Injection) -> None:
         """Sends the stop signal without waiting. A background task restarts the node after its exit."""

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import cut, impair, restore, verify_toxic, wait_zookeeper_silent, zookeeper_streams
 from kcontroller_chaos.injection import SESSION, Evidence, Injection
@@ -33,6 +35,9 @@ class Natural(SessionExpiry):
 
     mode = "natural"
 
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return effects.LinkCut(link=effects.ZOOKEEPER), effects.SessionEnd()
+
     async def inject(self, on: Injection) -> None:
         await impair(on, zookeeper_streams(on), cut)
 
@@ -57,6 +62,9 @@ class Server(SessionExpiry):
 
     mode = "server"
 
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.SessionEnd(at_once=True),)
+
     async def inject(self, on: Injection) -> None:
         await on.cluster.expire_session_server(on.node, on.session)
 
@@ -70,6 +78,9 @@ class Client(SessionExpiry):
 
     mode = "client"
     needs = (SESSION_CLOSE,)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.SessionEnd(),)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(SESSION_CLOSE).close_session(on.node)

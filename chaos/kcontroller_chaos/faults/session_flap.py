@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, _background, parameter
 from kcontroller_chaos.faults._links import RETRY_US, cut, impair, restore, zookeeper_streams
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
@@ -35,6 +37,9 @@ duration_s = 6
 
     down_share: float = parameter(0.67, "downtime per cycle, in session timeouts", least=0.1, most=0.95)
     up_share: float = parameter(1.0, "uptime per cycle, in session timeouts", least=0.2, most=10)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkUnreliable(link=effects.ZOOKEEPER),)
 
     async def inject(self, on: Injection) -> None:
         _background.start(on, self._cycle(on))

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from math import ceil
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.faults._links import link_of
 from kcontroller_chaos.faults._probes import MIN_LONG_RESPONSE, LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
@@ -42,6 +45,10 @@ duration_s = 3
         0, "random size variation; must be below average_size", unit="B", least=0, most=10_000
     )
     delay_us: int = parameter(10_000, "pause after each chunk", unit="us", least=1000, most=1_000_000)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        rate_kb_s = 1000 * max(1, self.average_size - self.size_variation) / self.delay_us if self.delay_us else 0
+        return (effects.LinkDelay(**link_of(self), delay_ms=self.delay_us / 1000, rate_kb_s=rate_kb_s),)
 
     def __post_init__(self) -> None:
         if self.size_variation >= self.average_size:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._links import BOTH, TO_NODE, direction_parameter
+from kcontroller_chaos.faults._links import BOTH, TO_NODE, direction_parameter, link_of
 from kcontroller_chaos.faults._probes import INVALID_FRAME, SHORT_WORD, LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
@@ -29,6 +31,9 @@ duration_s = 3
 """
 
     delay_ms: int = parameter(500, "delay before the other end sees the close", unit="ms", least=100, most=60_000)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkDelay(**link_of(self), delay_ms=self.delay_ms),)
 
     def toxic(self, stream: Stream) -> Toxic:
         return Toxic(SLOW_CLOSE, stream, {"delay": self.delay_ms})

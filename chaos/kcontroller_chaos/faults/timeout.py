@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.faults._links import BOTH, link_of
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
@@ -32,6 +35,9 @@ duration_s = 3
 """
 
     timeout_ms: int = parameter(500, "idle time until a connection is closed", unit="ms", least=100, most=60_000)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkCut(**link_of(self), one_way=self.direction != BOTH),)
 
     def toxic(self, stream: Stream) -> Toxic:
         return Toxic(TIMEOUT, stream, {"timeout": self.timeout_ms})

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import (
     TO_NODE,
@@ -39,6 +41,9 @@ duration_s = 8
 """
     ends_session = True  # if the client backs off for long between attempts
     claims = (PROCESS, SESSION)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.LinkCut(link=effects.ZOOKEEPER, one_way=True),)
 
     async def inject(self, on: Injection) -> None:
         await impair(on, zookeeper_streams(on, TO_NODE), _reset_on_data)

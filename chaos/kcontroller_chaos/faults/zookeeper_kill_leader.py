@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._zookeeper import LEADER, ServerFault, all_exited, modes, servers_with_role
 from kcontroller_chaos.injection import Evidence, Injection
 
@@ -24,6 +25,9 @@ at_s = 2
 duration_s = 3
 """
     min_zookeeper_servers = 3
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.ZooKeeperDown(servers="leader"),)
 
     async def select_servers(self, on: Injection) -> Sequence[int]:
         return (await servers_with_role(on, LEADER))[:1]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults._zookeeper import (
     ALL,
     FOLLOWER,
@@ -33,6 +34,9 @@ at_s = 2
 duration_s = 2
 """
     min_zookeeper_servers = 3
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.ZooKeeperDown(),)
 
     async def select_servers(self, on: Injection) -> Sequence[int]:
         servers, followers = await servers_with_role(on, ALL), await servers_with_role(on, FOLLOWER)

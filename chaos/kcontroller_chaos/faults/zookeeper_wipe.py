@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._zookeeper import ALL, ELECTION_S, servers_of, servers_with_role
 from kcontroller_chaos.injection import EVERYTHING, Evidence, Injection, is_wipe
@@ -30,6 +32,9 @@ at_s = 2
     on_zookeeper = ends_session = needs_program = True
     needs = (ZOOKEEPERS,)
     claims = (EVERYTHING,)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return effects.ZooKeeperDown(), effects.ZooKeeperWipe()
 
     async def inject(self, on: Injection) -> None:
         on.kept += await servers_with_role(on, ALL)

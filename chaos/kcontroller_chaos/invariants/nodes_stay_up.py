@@ -11,9 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test, node_of
-from kcontroller_chaos.history.fault_kinds import builtin_kind
+from kcontroller_chaos.effects import Halt
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import (
@@ -38,8 +39,6 @@ SIGKILLED = -9
 KILL = "kill"
 """The only fault that ends a process in old histories, which lack `ends_process` and `statuses`."""
 
-HALTING_FAULTS = ("disk_full", "log_dir_failure")
-"""The faults that halt a broker by taking its last log directory."""
 HALT_STATUS = 1
 """The exit status of a broker that halts."""
 
@@ -154,7 +153,7 @@ def _explains(history: History, request: Event, exited: Event) -> bool:
         or exited["status"] not in (_statuses(request) or [exited["status"]])
     ):
         return False
-    if builtin_kind(request) not in HALTING_FAULTS:
+    if not any(one.request is request and one.has(Halt) for one in attempts(history)):
         return not _reached_before(history, request, exited, FaultSkipped)
     if exited["status"] != HALT_STATUS or not _is_builtin(history, exited["node"]):
         return not _reached_before(history, request, exited, FaultHealed, FaultSkipped)

@@ -7,22 +7,22 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.admin import AdminAction
+from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.campaign.specs import TopicSpec
 from kcontroller_chaos.catalogue.placement import interrupts, is_crash_point, is_znode_trigger
-from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
-from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import NO_NODE, NO_SESSION, PROGRAM_READY_TIMEOUT_S, Injection, asked_event
+from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
 from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import Order
+from kcontroller_chaos.runner.overload import SessionOwner, unexplained_expiries
 from kcontroller_chaos.runner.rest import record_recovery
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
@@ -47,7 +47,6 @@ from pytest_kcontroller.model.history import (
     FaultSkipped,
     HistoryEvent,
     HostOverload,
-    ProcessExited,
     Record,
     RecoveryInterrupted,
     RunEnded,
@@ -83,7 +82,7 @@ class Engine:
     """Znode invariants that get time to become true at the end of the run."""
     operations: OperationLog = field(default_factory=lambda: OperationLog(None))
     """Receives the operations of the client workloads."""
-    _excused: list[int] = field(init=False, default_factory=list)
+    _session_faults: list[str] = field(init=False, default_factory=list)
     """Sessions that a fault may have ended. Any other expiry indicates an overloaded host."""
     _order: Order = field(init=False)
     _admission: Admission = field(init=False)
@@ -164,7 +163,7 @@ class Engine:
             await self._run_admin(action, action.does)
         elif (why := await self._run_fault(action, action.does, since)) is not None:
             fields = {**identity_fields(action.id, action.does, action.target), "node": None, "session": None}
-            self.record(asked_event(fields, [], self.feed, statuses=None, parameters=action.parameters))
+            self.record(asked_event(fields, [], self.feed, statuses=None, parameters=action.parameters, effects=[]))
             self.record((FaultSkipped if action.if_possible else FaultNotApplied)(**fields, why=why))
         self._order.end(action.id)
 
@@ -238,12 +237,8 @@ class Engine:
     async def _inject(self, action: Action, fault: Fault, members: list[Injection], *, at_point: bool) -> None:
         if late_us := self._order.begin(action):
             self.record(ScheduleDelayed(action=action.id, waited_s=round(late_us / 1e6, 3)))
-        may_end_session = fault.may_end_session(self.cluster)
-        if may_end_session or action.still_us:  # a paused node sends no pings
-            self._excused += [member.session for member in members]
-            self._excused += self._sessions(
-                [on.node for on in members if on.session == NO_SESSION and on.node != NO_NODE]
-            )
+        if fault.may_end_session(self.cluster) or fault.on_zookeeper or action.still_us:  # a paused node sends no pings
+            self._session_faults.append(action.id)
         may_be_interrupted = fault.interruptible and any(interrupts(a.when) for a in self._admission.schedule.actions)
         wrapper = Interruptible(fault) if may_be_interrupted else None
         runner = FaultRunner(
@@ -264,17 +259,11 @@ class Engine:
         claims = self._admission.claims
         claims.take(claims.of(fault.claims, members, self.cluster.running), action.id)
         until = self._end_condition(action)
-        earlier = self._sessions(runner.nodes)
         try:
             await runner.run(until)
         finally:
             claims.release(action.id)
             self._admission.interruptible.pop(action.id, None)
-            if may_end_session:  # also excuse the sessions created during the fault
-                self._excused += [session for session in self._sessions(runner.nodes) if session not in earlier]
-            if fault.on_zookeeper:
-                self._excused += self._sessions(self.cluster.nodes)
-                self._excused += self.cluster.capability(ZOOKEEPERS).harness_sessions
 
     def _record_step(self, step: HistoryEvent, /) -> None:
         self.record(step)
@@ -282,10 +271,6 @@ class Engine:
             self._order.apply(step.fault)
         elif isinstance(step, FaultObserved):
             self._order.observe(step.fault)
-
-    def _sessions(self, nodes: Sequence[int]) -> list[int]:
-        """Returns every session that ZooKeeper has granted to these nodes so far."""
-        return [session.session_id for node in nodes for session in self.cluster.sessions(node)]
 
     def _end_condition(self, action: Action) -> Callable[[], Awaitable[object]] | None:
         if (duration_us := action.duration_us) is not None:
@@ -314,26 +299,22 @@ class Engine:
         return why
 
     def _record_overload(self, *, outside_clients: bool = False) -> None:
-        """Records each session expiry that neither a fault nor an earlier process exit explains.
+        """Records each session expiry that neither a fault nor a process exit explains.
 
         With `outside_clients`, only the sessions of nodes count: a user's client may exit without closing its own.
+        The sessions of the harness, whose timeouts differ, do not count after a fault on ZooKeeper's servers.
         """
-        of_nodes = {hex(session) for session in self._sessions(self.cluster.nodes)} if outside_clients else None
-        excused = [hex(session) for session in self._excused]
-        nodes, first_exit_us = nodes_of_sessions(build_history(self.feed.events)), dict[int | None, int]()
-        for event in self.feed.events:
-            if event["kind"] == ProcessExited.kind:
-                first_exit_us.setdefault(event["node"], event["t_us"])
-        for event in self.feed.events:
-            expired = event["kind"] == ZkTxn.kind and event["type"] == "close-session" and event["cxid"] == 0
-            if (
-                not expired
-                or event["session"] in excused
-                or (of_nodes is not None and event["session"] not in of_nodes)
-            ):
-                continue
-            if event["t_us"] < first_exit_us.get(nodes.get(event["session"]), event["t_us"] + 1):
-                self.record(HostOverload(session=event["session"], zxid=event["zxid"]))
+        granted = {
+            hex(session.session_id): SessionOwner(node, session.timeout_ms)
+            for node in self.cluster.nodes
+            for session in self.cluster.sessions(node)
+        }
+        history, harness = build_history(self.feed.events), list[str]()
+        if self.cluster.has(ZOOKEEPERS) and any(not fault.nodes for fault in applied_faults(history)):
+            harness = [hex(session) for session in self.cluster.capability(ZOOKEEPERS).harness_sessions]
+        for txn in unexplained_expiries(history, granted, self._session_faults, self.cluster.session_timeout_ms):
+            if txn["session"] in granted or not (outside_clients or txn["session"] in harness):
+                self.record(HostOverload(session=txn["session"], zxid=txn["zxid"]))
 
     async def converge(self) -> str | None:
         """Waits until the cluster has converged. Returns the reason if it does not."""

@@ -14,9 +14,9 @@ from pathlib import Path
 from traceback import extract_tb
 from typing import Any, TypeVar
 
+from kcontroller_chaos.effects import encode_effect
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._replacing import replaces_builtin
-from kcontroller_chaos.history.fault_kinds import REPLACED_BY
+from kcontroller_chaos.faults._replacing import inherits_foreign_effects
 from kcontroller_chaos.injection import NO_NODE, Evidence, Injectable, Injection, asked_event, target_fields
 from kcontroller_chaos.runner.wrappers import AtPoint, Group, Noop
 from pytest_kcontroller.cluster.network.watch import LinkWatch
@@ -92,9 +92,8 @@ class FaultRunner:
     ) -> None:
         self._write, self._members, self._on = record, members, members[0]
         self._fields = identity_fields(self._on.fault, fault, target) | target_fields(members)
-        self._parameters = fault.parameters | (
-            {REPLACED_BY: type(fault).__module__} if replaces_builtin(type(fault)) else {}
-        )
+        self._parameters = fault.parameters
+        self._effects, self._invalid = _recorded_effects(fault)
         self._if_possible, self._may_miss = if_possible, fault.may_miss and not noop
         self.nodes = tuple(member.node for member in members if member.node != NO_NODE)
         self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
@@ -110,8 +109,16 @@ class FaultRunner:
 
     def announce(self) -> None:
         """Records `fault.asked`."""
-        statuses, feed = self.exit_statuses, self._on.feed
-        self._write(asked_event(self._fields, self._members, feed, statuses=statuses, parameters=self._parameters))
+        self._write(
+            asked_event(
+                self._fields,
+                self._members,
+                self._on.feed,
+                statuses=self.exit_statuses,
+                parameters=self._parameters,
+                effects=self._effects,
+            )
+        )
 
     async def run(self, until: Callable[[], Awaitable[object]] | None) -> None:
         """Injects the fault, and heals it once it has been observed and `until` has returned."""
@@ -125,6 +132,9 @@ class FaultRunner:
             await shielded(self._heal(applied), timeout_s=scaled(HEAL_TIMEOUT_S))
 
     async def _inject(self) -> bool:
+        if self._invalid:
+            self._record(FaultNotApplied, why=self._invalid)
+            return False
         try:
             await _run_step("inject", scaled(INJECT_TIMEOUT_S), lambda: self._fault.inject(self._on))
         except _StepFailedError as error:
@@ -222,6 +232,15 @@ class FaultRunner:
 
     def _record(self, step: Callable[..., FaultEvent], **more: object) -> None:
         self._write(step(**self._fields, **more))
+
+
+def _recorded_effects(fault: Fault) -> tuple[list[dict[str, Any]] | None, str]:
+    """Returns the fault's effects as the history stores them, and what is wrong with a plugin's declaration."""
+    try:
+        effects = None if inherits_foreign_effects(type(fault)) else fault.declared_effects()
+        return None if effects is None else [encode_effect(effect) for effect in effects], ""
+    except Exception as error:  # noqa: BLE001 - plugin code
+        return None, describe_exception("declared_effects", error)
 
 
 class _StepFailedError(Exception):

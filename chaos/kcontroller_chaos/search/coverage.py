@@ -5,23 +5,23 @@ A worker reduces each run to a `RunCoverage`, which travels in its `RunSummary`.
 
 from __future__ import annotations
 
-import math
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib import import_module
 from operator import itemgetter
 from pkgutil import iter_modules
 from typing import NamedTuple, TypedDict
 
+from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.controller import events
 from pytest_kcontroller.controller.events.event import Event
 from pytest_kcontroller.controller.probe import Step, transition_name
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, REPLICA_FROM, PartitionState, ReplicaState
-from pytest_kcontroller.model.history import AdminOk, FaultApplied, FaultHealed, FaultSkipped
+from pytest_kcontroller.model.history import AdminOk
 
 NOT_SIMULATED = {"AllocateProducerIds"}
 """The events that no campaign can reach, because only Apache Kafka's brokers trigger them."""
@@ -79,7 +79,7 @@ class Coverage:
 
 def run_coverage(campaign: Campaign, history: History, steps: Sequence[Step]) -> RunCoverage:
     """Combines the controllers' steps with the faults that were active: from `fault.applied` to `fault.healed`."""
-    applied = list(_applied_faults(history))
+    applied = [(one.kind, one.applied_us, one.end_us) for one in applied_faults(history)]
     combinations: set[tuple[str, str, str]] = set()
     without_fault = set(range(len(steps)))
     for fault, start_us, end_us in applied:
@@ -93,15 +93,6 @@ def run_coverage(campaign: Campaign, history: History, steps: Sequence[Step]) ->
         "faults": {name: name in faults for name in _fault_names(campaign)},
         "admin_actions": {name: name in succeeded for name in _admin_names(campaign)},
     }
-
-
-def _applied_faults(history: History) -> Iterator[tuple[str, int, float]]:
-    """Yields the name, start and end of each fault. One that was armed but never fired is skipped, not applied."""
-    skipped = {event["fault"] for event in history.of(FaultSkipped)}
-    healed = {event["fault"]: event["t_us"] for event in history.of(FaultHealed)}
-    for event in history.of(FaultApplied):
-        if event["fault"] not in skipped:
-            yield _name(event["fault_kind"], event["mode"]), event["t_us"], healed.get(event["fault"], math.inf)
 
 
 def _fault_names(campaign: Campaign) -> list[str]:

@@ -10,8 +10,8 @@ from operator import attrgetter
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.writes import Call, WriteAnalysis, format_json, write_analysis
+from kcontroller_chaos.analysis.faults import describe_faults
 from kcontroller_chaos.analysis.intervals import seconds
-from kcontroller_chaos.analysis.ownership.disruptions import describe_faults
 from kcontroller_chaos.analysis.ownership.znodes import Pattern, ownerships
 from kcontroller_chaos.checking import SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.operations import FAIL, OK

@@ -6,20 +6,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from kcontroller_chaos.analysis.clients.writes import Call, format_json, write_analysis
-from kcontroller_chaos.analysis.intervals import seconds
-from kcontroller_chaos.analysis.ownership.disruptions import Disruption, describe_faults, disruptions
+from kcontroller_chaos.analysis.faults import FaultPeriod, describe_faults, fault_periods
+from kcontroller_chaos.analysis.intervals import Span, end_us, gaps, merged, seconds, time_outside
 from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers, session_timeout_us
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims
-from kcontroller_chaos.analysis.ownership.outages import (
-    Period,
-    gaps,
-    merged,
-    pauses,
-    time_outside,
-    unable_to_lead,
-    without_zookeeper,
-)
-from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, end_us, ownerships
+from kcontroller_chaos.analysis.ownership.outages import pauses, unable_to_lead, without_zookeeper
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, ownerships
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
@@ -62,7 +54,7 @@ class _Vacancy:
     filled: bool
     """Whether the successor leads at `to_us`."""
     candidate: int | None
-    waited: Period
+    waited: Span
 
 
 @dataclass(kw_only=True, eq=False)
@@ -139,7 +131,7 @@ def _vacancies(history: History, pattern: Pattern, within_s: float) -> Iterator[
 
     for term in _terms(history, pattern):
         to_us, successor, filled = _takeover(term, [one for one in claimed if one.lock == term.owned.lock], history)
-        hits = [one for one in disruptions(history) if one.stops(term.node) and term.covers(one.asked_us)]
+        hits = [one for one in fault_periods(history) if one.stops(term.node) and term.covers(one.asked_us)]
         from_us, cause = _start(history, term, hits, measured) or (term.owned.to_us, None)
         if cause is not None and successor == term.node and cause.to_us - cause.applied_us <= within_s * US_PER_S:
             from_us = term.owned.to_us  # healed in time with the same leader
@@ -165,8 +157,8 @@ def _takeover(term: _Term, claimed: Sequence[Claim], history: History) -> tuple[
 
 
 def _start(
-    history: History, term: _Term, hits: Sequence[Disruption], measured: Sequence[Failover]
-) -> tuple[int, Disruption] | None:
+    history: History, term: _Term, hits: Sequence[FaultPeriod], measured: Sequence[Failover]
+) -> tuple[int, FaultPeriod] | None:
     """Returns when the leader was stopped, and by what, if that is why it lost the znode."""
     if not hits:
         return None
@@ -245,7 +237,7 @@ class StepsDownWithin(ZnodeInvariant):
                 yield self._loss(history, term, period, own_claims, own_writes)
 
     def _loss(
-        self, history: History, term: _Term, period: Period, claimed: Sequence[Claim], writes: Sequence[Call]
+        self, history: History, term: _Term, period: Span, claimed: Sequence[Claim], writes: Sequence[Call]
     ) -> _Loss:
         (from_us, to_us), limit_us = period, self.within_s * US_PER_S
         paused, frozen = pauses(history, term.node), pauses(history, term.node, all_processes=True)

@@ -6,13 +6,12 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.intervals import end_us, seconds
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claimed_paths, claims, ignored_values
 from kcontroller_chaos.analysis.ownership.znodes import (
     DELETED,
     Ownership,
     Pattern,
-    end_us,
     has_ended,
     lifetimes,
     lock_of,

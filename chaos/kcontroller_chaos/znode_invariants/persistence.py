@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from kcontroller_chaos.analysis.intervals import seconds
-from kcontroller_chaos.analysis.ownership.outages import time_outside
-from kcontroller_chaos.analysis.ownership.znodes import DELETED, Lifetime, Pattern, end_us, has_ended, lifetimes, values
+from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.intervals import end_us, seconds, time_outside
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, Lifetime, Pattern, has_ended, lifetimes, values
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, ended_by_test
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import (
@@ -20,7 +20,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
     session_nodes,
     violation_at,
 )
-from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultSkipped, ProcessExited
+from pytest_kcontroller.model.history import ProcessExited
 from pytest_kcontroller.model.text import json_or_none
 
 
@@ -131,7 +131,7 @@ class EphemeralBackWithin(ZnodeInvariant):
         """
         pattern, nodes, last_us = Pattern(self.path), session_nodes(history), end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
-        faults = _fault_periods(history, last_us)
+        faults = [(one.applied_us, one.to_us) for one in attempts(history) if one.fault is not None]
         for znode in matching:
             if znode.to_us is None or znode.end == DELETED:
                 continue
@@ -146,19 +146,6 @@ def _replaces(new: Lifetime, old: Lifetime, nodes: dict[str, int] | None) -> boo
     same_node = nodes is not None and new.session in nodes and nodes[new.session] == nodes.get(old.session)
     later = new.to_us is None or (old.to_us is not None and new.to_us > old.to_us)
     return new.session != old.session and later and (new.path == old.path or same_node)
-
-
-def _fault_periods(history: History, last_us: int) -> list[tuple[int, int]]:
-    """Returns each fault's period, from applied to healed. A fault that never triggered ends when it is skipped."""
-    found = []
-    for applied in history.of(FaultApplied):
-        ends = [
-            int(event["t_us"])
-            for event in history.of(FaultHealed, FaultSkipped)
-            if event["fault"] == applied["fault"] and int(event["t_us"]) >= int(applied["t_us"])
-        ]
-        found.append((int(applied["t_us"]), min(ends, default=last_us)))
-    return found
 
 
 def _downtimes(history: History, znode: Lifetime, nodes: dict[str, int] | None, last_us: int) -> list[tuple[int, int]]:

@@ -48,6 +48,9 @@ class FaultAsked(FaultEvent):
         list[int], About("the exit statuses that the fault may cause (-9 is SIGKILL); empty allows any")
     ]
     parameters: Annotated[Mapping[str, Any], About("the fault's parameters, such as `delay_ms`")]
+    effects: Annotated[
+        list[dict[str, Any]] | None, About("the effects that the fault declares; null if it declares none")
+    ] = None
 
 
 @event

@@ -21,6 +21,7 @@ from matplotlib.axes import Axes
 from matplotlib.backends.backend_svg import FigureCanvasSVG
 from matplotlib.figure import Figure
 
+from kcontroller_chaos.faults import kcontroller_faults
 from pytest_kcontroller.model.text import printable
 
 logging.getLogger("matplotlib").setLevel(logging.ERROR)  # keep its warnings out of the terminal
@@ -30,46 +31,6 @@ KIND_COLOURS: Final = 8  # the size of the colour-blind safe Okabe-Ito palette
 NODE_COLOURS: Final = 12
 #: Lines only: dots and circles would add hundreds of curves to each plot.
 _HATCHES: Final = ("////", "\\\\\\\\", "----", "xxxx", "||||", "++++", "//", "xx", "")
-#: Append new kinds at the end, so that existing ones keep their colour and hatch.
-_KNOWN_KINDS: Final = (
-    "kill",
-    "pause",
-    "session_expiry",
-    "depose",
-    "hold",
-    "latency",
-    "partition",
-    "reset",
-    "bounce",
-    "graceful_stop",
-    "restart",
-    "bandwidth",
-    "flap",
-    "limit_data",
-    "slicer",
-    "slow_close",
-    "timeout",
-    "expiry_storm",
-    "session_flap",
-    "zombie_session",
-    "drop_reply",
-    "hold_request",
-    "stall",
-    "zookeeper_kill_leader",
-    "zookeeper_lose_quorum",
-    "zookeeper_pause",
-    "zookeeper_restart",
-    "disk_wipe",
-    "clock_jump",
-    "power_failure",
-    "late_ephemerals",
-    "lagging_follower",
-    "disconnect",
-    "memory_limit",
-    "log_dir_failure",
-    "disk_full",
-    "zookeeper_wipe",
-)
 
 _PLACEHOLDERS: Final = {
     **{name: f"#0a00{number:02x}" for number, name in enumerate(_NAMES)},
@@ -100,10 +61,10 @@ _RC: Final[dict[Any, Any]] = {
 
 
 class FaultStyles:
-    """The colour and hatch of each kind of fault. They are the same in every plot and every report."""
+    """The colour and hatch of each kind of fault. They are the same in every plot and every report of a release."""
 
     def __init__(self, kinds: Sequence[str]) -> None:
-        known = [*_KNOWN_KINDS, *sorted(set(kinds) - set(_KNOWN_KINDS))]
+        known = dict.fromkeys([*(fault.kind for fault in kcontroller_faults()), *sorted(kinds)])
         self._number = {kind: number for number, kind in enumerate(known)}
 
     def name(self, kind: str) -> str:

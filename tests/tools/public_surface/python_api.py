@@ -35,6 +35,7 @@ MODULES = (
     "pytest_kcontroller.zookeeper.znodes",
     "kcontroller_chaos.checking",
     "kcontroller_chaos.faults",
+    "kcontroller_chaos.effects",
     "kcontroller_chaos.feed",
     "kcontroller_chaos.history",
     "kcontroller_chaos.injection",

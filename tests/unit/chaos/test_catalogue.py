@@ -268,7 +268,15 @@ def test_every_command_reports_an_invalid_plugin_module(
 
 @pytest.mark.parametrize(("ends", "verdict"), [(True, "held"), (False, "violated")])
 def test_plugin_fault_may_end_a_process_if_declared(ends: bool, verdict: str) -> None:
-    asked = {"kind": "fault.asked", "fault_kind": "flood", "mode": None, "node": 1, "nodes": [1], "ends_process": ends}
+    asked = {
+        "kind": "fault.asked",
+        "fault": "f",
+        "fault_kind": "flood",
+        "mode": None,
+        "node": 1,
+        "nodes": [1],
+        "ends_process": ends,
+    }
     exited = {"kind": "process.exited", "node": 1, "status": 7}
     tree = {"kind": "zk.tree", "brokers": []}
     events = [{"writer": "engine", "seq": n, "t_us": n, **event} for n, event in enumerate((asked, exited, tree))]

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from functools import lru_cache
 from itertools import zip_longest
-from math import inf
 from typing import TypedDict
 
 from kcontroller_chaos.analysis.clients.causes import UNEXPLAINED, Causes, Leadership, Sighting
@@ -18,11 +17,11 @@ from kcontroller_chaos.analysis.clients.ledger import (
     Record,
     Tally,
 )
+from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultSkipped
 
 ACKS_ALL = -1
 
@@ -73,7 +72,10 @@ class Analysis:
             if tp.topic in written:  # otherwise the records come from a client that we do not record
                 self._check_origin(tp, partition)
         produced = [one for partition in kept.values() for one in partition.produced.values()]
-        outcomes, faults = Counter(one.outcome for one in produced), _fault_spans(history)
+        outcomes, faults = (
+            Counter(one.outcome for one in produced),
+            [(one.applied_us, one.end_us) for one in applied_faults(history)],
+        )
         measured = outcomes[OK] > 0 and not self.survival.undecided
         self.clients = ledger.availability.spans()
         self.counts = RecordCounts(
@@ -235,17 +237,6 @@ def _live_replicas(history: History) -> dict[TopicPartition, list[int]]:
         TopicPartition(one["topic"], one["partition"]): [node for node in one["replicas"] if node in tree["brokers"]]
         for one in tree["partitions"]
     }
-
-
-def _fault_spans(history: History) -> list[tuple[int, float]]:
-    """Returns when each fault was applied and healed. A fault that was only armed, and then skipped, has no span."""
-    healed_us = {(event["fault"], event.get("node")): event["t_us"] for event in history.of(FaultHealed)}
-    skipped = {event["fault"] for event in history.of(FaultSkipped)}
-    return [
-        (event["t_us"], healed_us.get((event["fault"], event.get("node")), inf))
-        for event in history.of(FaultApplied)
-        if event["fault"] not in skipped
-    ]
 
 
 def _acknowledgement(produced: Produced) -> Sighting:

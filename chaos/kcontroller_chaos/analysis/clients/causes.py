@@ -25,11 +25,11 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Any
 
+from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.checking import WRITES, accepted, assigned_replicas, is_topic, partition_state, terms
-from kcontroller_chaos.history.fault_kinds import builtin_kind
+from kcontroller_chaos.effects import DataLoss
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
-from pytest_kcontroller.model.history import FaultApplied, FaultAsked, FaultHealed
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, DELETE_TOPICS, broker_of, parse_state_path
 
 ACKS_BELOW_ALL = "acks-below-all"
@@ -37,7 +37,6 @@ UNCLEAN_ELECTION = "unclean-election"
 LAST_REPLICA_LOST_DATA = "last-replica-lost-data"
 UNEXPLAINED = "unexplained"
 
-DATA_LOSS_FAULTS = ("power_failure", "disk_wipe", "log_dir_failure")
 CLOCK_SLACK_US = 50_000
 """How far the time of a transaction may be off, compared with the time of a client operation."""
 
@@ -229,11 +228,9 @@ class Causes:
 
 
 def _data_losses(history: History) -> list[_DataLoss]:
-    applied = {(event["fault"], event.get("node")) for event in history.of(FaultApplied)}
-    healed_us = {(event["fault"], event.get("node")): event["t_us"] for event in history.of(FaultHealed)}
     return [
-        _DataLoss(node, event["zxid"], healed_us.get(key, inf))
-        for event in history.of(FaultAsked)
-        if builtin_kind(event) in DATA_LOSS_FAULTS and (key := (event["fault"], event.get("node"))) in applied
-        for node in event.get("nodes") or [event["node"]]
+        _DataLoss(node, fault.request["zxid"], fault.end_us)
+        for fault in applied_faults(history)
+        if fault.has(DataLoss)
+        for node in fault.nodes
     ]

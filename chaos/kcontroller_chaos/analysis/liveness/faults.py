@@ -1,126 +1,106 @@
-"""Translates the faults of a history into impairments. A kind that is not listed here impairs everything."""
+"""Translates the effects of faults and test actions into impairments. A fault that declares none impairs everything."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part, both_ways
-from kcontroller_chaos.checking import node_of
-from kcontroller_chaos.history.fault_kinds import builtin_kind
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part
+from kcontroller_chaos.checking import node_of, nodes_of_sessions
+from kcontroller_chaos.effects import (
+    CONTROL,
+    DATA,
+    ZOOKEEPER,
+    Effect,
+    LinkDelay,
+    LinkEffect,
+    LinkReset,
+    LogDirOffline,
+    Pause,
+    SessionEnd,
+    Starvation,
+    ZooKeeperDown,
+)
+from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import (
     AnswerLost,
-    FaultApplied,
-    FaultAsked,
-    FaultHealed,
-    FaultNotApplied,
-    FaultSkipped,
     HoldReached,
     HoldReleased,
     NodeStarted,
+    TestAction,
     ZkState,
 )
 from pytest_kcontroller.runtime.holds import REPLY, REQUEST, SENDER
 
-STOPPING = ("graceful_stop", "restart")
-"""The faults that begin a controlled shutdown."""
-_SHOWN_BY_EVENTS = (
-    *STOPPING,
-    *("kill", "bounce", "disk_wipe", "power_failure", "disk_full", "depose", "clock_jump"),
-    *("hold", "hold_request", "stall", "drop_reply"),
-)
-"""Faults that impair nothing beyond what process events, hold events and ZooKeeper's log show."""
-_ON_ZOOKEEPER_LINK = ("session_expiry", "expiry_storm", "session_flap", "zombie_session", "late_ephemerals")
-_CUTS = ("partition", "flap", "reset", "timeout", "limit_data")
-_SLOW = ("latency", "bandwidth", "slicer", "slow_close")
-_LINKS = {"control": Part.CONTROL, "data": Part.DATA}
+_PLANES = {CONTROL: Part.CONTROL, DATA: Part.DATA}
 _TO_CONTROLLER = ("AlterPartition", "ControlledShutdown")
 
 
 def fault_impairments(history: History, *, session_timeout_us: int, message_bytes: int) -> Iterator[Impairment]:
     """Yields the impairments of all faults. `message_bytes` is the size of the largest exchange on a link."""
-    applied = _times(history, FaultApplied, FaultNotApplied, FaultSkipped)
-    healed = _times(history, FaultHealed, FaultNotApplied, FaultSkipped)
-    for asked in history.of(FaultAsked):
-        key, start_us = (asked["fault"], asked["node"]), int(asked["t_us"])
-        applied_us, healed_us = (
-            next((t_us for t_us in times.get(key, ()) if t_us >= start_us), FOREVER) for times in (applied, healed)
-        )
-        if healed_us == start_us and not asked["nodes"]:
+    for period in attempts(history):
+        start_us, end_us = period.asked_us, period.end_us
+        if not period.nodes and not period.fired:
             continue  # it found no target
-        if not _is_known(builtin_kind(asked)):
-            for part in Part:
-                yield Impairment(part, None, None, start_us, healed_us + session_timeout_us)
-            continue
-        for node in asked["nodes"]:
-            if applied_us > start_us:  # a node at a crash point is frozen until the fault is applied
-                yield Impairment(Part.PROCESS, node, None, start_us, applied_us)
-            whole = Impairment(Part.PROCESS, node, None, start_us, healed_us)
-            yield from _of_fault(asked, whole, applied_us, message_bytes)
-        if asked["fault_kind"] == "late_ephemerals":
-            yield from _late_closes(history, start_us, healed_us, asked["parameters"]["delay_ms"] * 1000)
+        if not period.declared:
+            yield from (Impairment(part, None, None, start_us, end_us + session_timeout_us) for part in Part)
+        if period.has(ZooKeeperDown):  # the clients back off
+            yield Impairment(Part.ZOOKEEPER, None, None, start_us, end_us + session_timeout_us)
+        for node in period.nodes:
+            if period.applied_us > start_us:  # a node at a crash point is frozen until the fault is applied
+                yield Impairment(Part.PROCESS, node, None, start_us, period.applied_us)
+            for effect in period.effects:
+                yield from _of_effect(history, period, effect, node, message_bytes)
     yield from _holds(history)
 
 
-def _times(history: History, *kinds: Any) -> dict[tuple[str, int | None], list[int]]:
-    times: dict[tuple[str, int | None], list[int]] = {}
-    for event in sorted((event for kind in kinds for event in history.of(kind)), key=lambda event: event["t_us"]):
-        times.setdefault((event["fault"], event["node"]), []).append(event["t_us"])
-    return times
+def _of_effect(history: History, period: FaultPeriod, effect: Effect, node: int, size: int) -> list[Impairment]:
+    """Exits impair nothing here, because the history has the events of processes."""
+    whole = Impairment(Part.PROCESS, node, None, period.asked_us, period.end_us)
+    match effect:
+        case Pause() | Starvation():
+            return [whole]
+        case LogDirOffline():
+            return [whole._replace(part=Part.LOG_DIR)]
+        case SessionEnd() if period.fault is None:
+            return [whole._replace(part=Part.ZOOKEEPER, end_us=_expired_us(history, node, period.asked_us))]
+        case SessionEnd():
+            lost = whole._replace(part=Part.ZOOKEEPER, end_us=period.applied_us if effect.at_once else period.end_us)
+            return [lost, *_late_closes(history, period.asked_us, period.end_us, round(effect.linger_ms * 1000))]
+        case LinkReset():
+            return _on_links(whole._replace(end_us=period.applied_us), effect)
+        case LinkDelay():
+            return _on_links(whole._replace(round_trip_us=effect.round_trip_us(size)), effect)
+        case LinkEffect():
+            return _on_links(whole, effect)
+        case _:
+            return []
 
 
-def _is_known(kind: str) -> bool:
-    others = ("pause", "log_dir_failure", "lagging_follower")
-    return kind in (*_SHOWN_BY_EVENTS, *_ON_ZOOKEEPER_LINK, *_CUTS, *_SLOW, *others)
-
-
-def _of_fault(asked: Event, whole: Impairment, applied_us: int, message_bytes: int) -> list[Impairment]:
-    """Returns the impairments on one node. `whole` has that node and the time from injection to healing."""
-    kind, mode, parameters = asked["fault_kind"], asked["mode"], asked["parameters"]
-    if kind == "reset" or (kind, mode) == ("session_expiry", "server"):  # over as soon as it is applied
-        whole = whole._replace(end_us=applied_us)
-    if kind == "pause":
-        return [whole]
-    if kind == "log_dir_failure":
-        return [whole._replace(part=Part.LOG_DIR)]
-    if kind == "lagging_follower":
-        return [whole._replace(part=Part.ZOOKEEPER, round_trip_us=parameters["lag_ms"] * 1000)]
-    if kind in _ON_ZOOKEEPER_LINK:
-        return [whole._replace(part=Part.ZOOKEEPER)]
-    if kind in _SLOW:
-        return _on_links(whole._replace(round_trip_us=_round_trip_us(kind, parameters, message_bytes)), asked)
-    return _on_links(whole, asked) if kind in _CUTS else []
-
-
-def _on_links(whole: Impairment, asked: Event) -> list[Impairment]:
+def _on_links(whole: Impairment, effect: LinkEffect) -> list[Impairment]:
     """A fault in one direction impairs the whole link, because a request needs its response."""
-    mode, peer = asked["mode"], asked["parameters"].get("peer", -1)
-    zookeeper = whole._replace(part=Part.ZOOKEEPER)
-    if mode == "zookeeper":
-        return [zookeeper]
-    if mode in _LINKS:
-        return both_ways(whole._replace(part=_LINKS[mode], peer=None if peer < 0 else peer))
-    outbound = [whole._replace(part=part) for part in _LINKS.values()]
-    inbound = [one._replace(node=None, peer=whole.node) for one in outbound]
-    by_mode = {"outbound": outbound, "inbound": inbound, "all": [*outbound, *inbound, zookeeper]}
-    return by_mode.get(mode, [one._replace(node=None) for one in outbound])  # a partition into groups
+    if effect.link not in _PLANES:
+        return [whole._replace(part=Part.ZOOKEEPER)] if effect.link == ZOOKEEPER else []
+    outbound = whole._replace(part=_PLANES[effect.link], peer=None if effect.peer < 0 else effect.peer)
+    inbound = outbound._replace(node=outbound.peer, peer=outbound.node)
+    anywhere = outbound._replace(node=None, peer=None)
+    return {"outbound": [outbound], "inbound": [inbound], "both": [outbound, inbound], "any": [anywhere]}[
+        effect.connections
+    ]
 
 
-def _round_trip_us(kind: str, parameters: Mapping[str, Any], message_bytes: int) -> int:
-    if kind == "bandwidth":
-        return int(2 * message_bytes * 1000 // parameters["rate_kb_s"])
-    if kind == "slicer":
-        slices = 1 + message_bytes // max(1, parameters["average_size"] - parameters["size_variation"])
-        return int(2 * slices * parameters["delay_us"])
-    return int(2 * (parameters["delay_ms"] + parameters.get("jitter_ms", 0)) * 1000)
+def _expired_us(history: History, node: int, start_us: int) -> int:
+    """A test's call returns once the node's session has ended, which is before its next session and the next action."""
+    sessions = nodes_of_sessions(history)
+    opened = (txn for txn in history.txns if txn["type"] == "create-session" and sessions.get(txn["session"]) == node)
+    return min((one["t_us"] for one in (*opened, *history.of(TestAction)) if one["t_us"] > start_us), default=FOREVER)
 
 
 def _late_closes(history: History, start_us: int, end_us: int, delay_us: int) -> Iterator[Impairment]:
-    """Any session that ends during `late_ephemerals` is dead for `delay_us` before ZooKeeper's log shows it."""
+    """Any session that ends in this period is dead for `delay_us` before ZooKeeper's log shows it."""
     nodes = {event["session"]: node_of(event) for event in history.of(ZkState)}
-    for txn in history.txns:
+    for txn in history.txns if delay_us else ():
         if txn["type"] == "close-session" and start_us <= txn["t_us"] - delay_us <= end_us and txn["session"] in nodes:
             yield Impairment(Part.ZOOKEEPER, nodes[txn["session"]], None, txn["t_us"] - delay_us, txn["t_us"])
 

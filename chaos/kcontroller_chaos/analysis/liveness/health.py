@@ -15,8 +15,8 @@ Work is late only if one uninterrupted stretch gave it the whole bound.
 - Reset, dropped response: restarts the bound on the affected links.
 - `hold`, `stall`, `hold_request`: suspends that thread or those requests, while a task waits.
 - Latency, `bandwidth`, `slicer`, `slow_close`, `lagging_follower`: extends the bound on the affected links.
-- A fault on ZooKeeper's servers or on a container, or a plugin's fault: suspends everything until one session timeout
-  after healing.
+- A fault on ZooKeeper's servers: suspends every link to ZooKeeper until one session timeout after healing.
+- A plugin's fault that declares no effects: suspends everything for as long.
 
 A fault on another node or link suspends nothing. For example, a controller that reaches no broker must still elect
 leaders.
@@ -29,20 +29,19 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, lru_cache, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
+from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Slowdown, Span, Stretches
-from kcontroller_chaos.analysis.liveness.actions import action_impairments
 from kcontroller_chaos.analysis.liveness.backlogs import backlogs
-from kcontroller_chaos.analysis.liveness.faults import STOPPING, fault_impairments
+from kcontroller_chaos.analysis.liveness.faults import fault_impairments
 from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part
 from kcontroller_chaos.analysis.liveness.tenures import Tenure, tenures
-from kcontroller_chaos.checking import TERMINATING_ACTIONS, node_of
-from kcontroller_chaos.history.fault_kinds import builtin_kind
+from kcontroller_chaos.checking import node_of
+from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.controller.log_ends import TIMEOUT_US as LOG_ENDS_TIMEOUT_US
 from pytest_kcontroller.model.history import (
     BrokerLogDirOffline,
     ControllerControlledShutdown,
-    FaultAsked,
     MutantCounts,
     NodeStarted,
     NodeStopping,
@@ -50,7 +49,6 @@ from pytest_kcontroller.model.history import (
     ProcessExited,
     RunFailed,
     RunTiming,
-    TestAction,
 )
 from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
 
@@ -104,7 +102,7 @@ class Health:
         self._impairments: dict[Part, list[Impairment]] = {part: [] for part in Part}
         size = MESSAGE_BYTES + BYTES_PER_PARTITION * self._partitions
         faults = fault_impairments(history, session_timeout_us=self.session_timeout_ms * 1000, message_bytes=size)
-        for impairment in (*faults, *action_impairments(history)):
+        for impairment in faults:
             self._impairments[impairment.part].append(impairment)
 
     # --- nodes
@@ -272,11 +270,11 @@ def _end_us(history: History) -> int:
 
 def _processes(history: History, node: int) -> Iterator[Process]:
     starts = [event for event in history.of(NodeStarted) if event["node"] == node]
-    stops = [e["t_us"] for e in history.of(FaultAsked) if builtin_kind(e) in STOPPING and node in e["nodes"]]
-    stops += [
-        event["t_us"]
-        for event in history.of(TestAction)
-        if event["action"] in TERMINATING_ACTIONS and event["arguments"] == str(node)
+    stops = [
+        period.asked_us
+        for period in attempts(history)
+        for effect in period.effects_of(Exit)
+        if node in period.nodes and (effect.graceful or period.fault is None)
     ]
     stops += [e["t_us"] for kind in (ProcessExited, NodeStopping) for e in history.of(kind) if e["node"] == node]
     stops += [event["t_us"] for event in starts]

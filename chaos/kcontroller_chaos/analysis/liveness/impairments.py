@@ -34,8 +34,3 @@ class Impairment(NamedTuple):
     start_us: int
     end_us: int
     round_trip_us: int | None = None
-
-
-def both_ways(one: Impairment) -> list[Impairment]:
-    """Returns the impairment of a link, and that of the link in the opposite direction."""
-    return [one, one._replace(node=one.peer, peer=one.node)]

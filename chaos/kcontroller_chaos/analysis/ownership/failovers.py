@@ -3,25 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
-from math import inf
 from typing import Literal, TypedDict
 
-from kcontroller_chaos.analysis.ownership.znodes import Ownership, Pattern, end_us, ownerships
+from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
+from kcontroller_chaos.analysis.intervals import end_us
+from kcontroller_chaos.analysis.ownership.znodes import Ownership, Pattern, ownerships
 from kcontroller_chaos.checking import nodes_of_sessions
-from kcontroller_chaos.history.fault_kinds import builtin_kind
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.effects import ZooKeeperWipe
+from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import (
-    FaultApplied,
-    FaultAsked,
-    FaultHealed,
-    FaultSkipped,
     ProcessExited,
     SessionGranted,
 )
-
-_AFTERMATH_TIMEOUTS = 2
-"""For how many session timeouts after its healing a fault can still cost a session. ZooKeeper rounds up to a tick."""
 
 
 class Failover(TypedDict):
@@ -38,37 +31,6 @@ class Failover(TypedDict):
     lost_us: int | None
     elapsed_us: int
     """Until the next ownership began. If `unfinished`, until the end of the run; if `kept`, until the healing."""
-
-
-@dataclass(frozen=True, slots=True)
-class AppliedFault:
-    """A fault that was applied. `request` is its `fault.asked` event."""
-
-    request: Event
-    applied_us: int
-    healed_us: float
-    """Infinite if the fault was never healed."""
-
-    def targets(self, node: int | None) -> bool:
-        return node is not None and node in self.request.get("nodes", [self.request.get("node")])
-
-    def reaches(self, t_us: int, session_timeout_us: int) -> bool:
-        """Whether the fault can have caused something at this time, directly or through a session's expiry."""
-        return bool(self.request["t_us"] <= t_us <= self.healed_us + _AFTERMATH_TIMEOUTS * session_timeout_us)
-
-
-def applied_faults(history: History) -> list[AppliedFault]:
-    """Returns the applied faults, in the order of their requests. A fault that was only armed is left out."""
-
-    def times_us(step: type[FaultApplied | FaultHealed | FaultSkipped]) -> dict[tuple[str, int | None], int]:
-        return {(event["fault"], event.get("node")): event["t_us"] for event in history.of(step)}
-
-    applied, healed, skipped = times_us(FaultApplied), times_us(FaultHealed), times_us(FaultSkipped)
-    return [
-        AppliedFault(request, applied[key], healed.get(key, inf))
-        for request in history.of(FaultAsked)
-        if (key := (request["fault"], request.get("node"))) in applied and key not in skipped
-    ]
 
 
 def session_timeout_us(history: History, node: int) -> int:
@@ -94,24 +56,24 @@ def failovers(history: History, *patterns: Pattern) -> list[Failover]:
     return sorted(result, key=lambda one: (one["start_us"], one["path"]))
 
 
-def _affects(fault: AppliedFault, node: int | None) -> bool:
+def _affects(fault: FaultPeriod, node: int | None) -> bool:
     """A wipe of ZooKeeper targets no node, but takes the znode from every owner."""
-    return fault.targets(node) or (node is not None and builtin_kind(fault.request) == "zookeeper_wipe")
+    return node in fault.nodes or (node is not None and fault.has(ZooKeeperWipe))
 
 
-def _during(fault: AppliedFault, owner: Ownership) -> bool:
+def _during(fault: FaultPeriod, owner: Ownership) -> bool:
     """Compares zxids at the end, because a fault can end the ownership within the log's resolution of 1 ms."""
-    began = owner.from_zxid <= fault.request.get("zxid", 0) or owner.from_us <= fault.request["t_us"]
+    began = owner.from_zxid <= fault.request.get("zxid", 0) or owner.from_us <= fault.asked_us
     return began and (owner.to_zxid is None or owner.to_zxid > fault.request.get("zxid", 0))
 
 
 def _outcomes(
-    history: History, hits: list[AppliedFault], owner: Ownership, successor: Ownership | None, nodes: Mapping[str, int]
+    history: History, hits: list[FaultPeriod], owner: Ownership, successor: Ownership | None, nodes: Mapping[str, int]
 ) -> Iterator[Failover]:
     node, last_us = nodes[owner.session], end_us(history)
     lost_us = _abandoned_us(history, owner, node) if owner.to_us is None else owner.to_us
     timeout_us = session_timeout_us(history, node)
-    causes = [one for one in hits if lost_us is not None and one.reaches(max(lost_us, one.request["t_us"]), timeout_us)]
+    causes = [one for one in hits if lost_us is not None and one.reaches(max(lost_us, one.asked_us), timeout_us)]
     cause = causes[-1] if causes else None
     for fault in hits:
         request, start_us = fault.request, fault.applied_us
@@ -121,7 +83,7 @@ def _outcomes(
             fault=request["fault"], kind=request["fault_kind"], mode=request.get("mode"), path=owner.lock, node=node,
             successor=None, outcome="kept", start_us=start_us, lost_us=None, elapsed_us=0,
         )  # fmt: skip
-        until_us = int(min(fault.healed_us, last_us))
+        until_us = min(fault.end_us, last_us)
         if fault is cause:
             entry["outcome"], entry["lost_us"], until_us = "unfinished", owner.to_us, last_us
             if successor is not None:

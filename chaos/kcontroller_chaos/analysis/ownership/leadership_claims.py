@@ -12,7 +12,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from kcontroller_chaos.analysis.ownership.znodes import Pattern, end_us, lock_of
+from kcontroller_chaos.analysis.intervals import end_us
+from kcontroller_chaos.analysis.ownership.znodes import Pattern, lock_of
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited, ProgramSaid
 from pytest_kcontroller.model.text import int_or_none, printable

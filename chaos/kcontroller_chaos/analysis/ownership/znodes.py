@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 
+from kcontroller_chaos.analysis.intervals import end_us
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.transactions import WIPE
@@ -84,12 +85,6 @@ class Ownership:
     to_zxid: int | None = None
     to_us: int | None = None
     end: str = ""
-
-
-def end_us(history: History) -> int:
-    """Returns the time of the final check of the run or test. Events after it belong to the teardown."""
-    checks = history.of(RunEnded) or history.of(ZkTree, NodeReady)[-1:]
-    return max((int(event["t_us"]) for event in checks or history.events), default=0)
 
 
 def has_ended(history: History) -> bool:

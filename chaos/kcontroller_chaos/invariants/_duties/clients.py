@@ -4,20 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from kcontroller_chaos.analysis.intervals import Span
-from kcontroller_chaos.history.fault_kinds import builtin_kind
+from kcontroller_chaos.analysis.faults import applied_faults
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.effects import DATA, LinkCut
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties.facts import Due, Facts
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
-from pytest_kcontroller.model.history import (
-    FaultApplied,
-    FaultAsked,
-    FaultHealed,
-    FaultObserved,
-)
 
 TOO_LARGE = ("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE")
 """The errors with which a healthy leader rejects a record because of the topic's config."""
@@ -76,11 +71,6 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
 
 def _data_cuts(history: History) -> Iterator[tuple[int, Span]]:
     """Yields each node whose replication links were all cut in both directions, and when."""
-    ends = {(event["fault"], event["node"]): event["t_us"] for event in history.of(FaultHealed)}
-    observed = [(event["fault"], event["node"]) for event in history.of(FaultObserved)]
-    starts = {(event["fault"], event["node"]): event["t_us"] for event in history.of(FaultApplied)}
-    for event in history.of(FaultAsked):
-        key, parameters = (event["fault"], event["node"]), event["parameters"]
-        total = parameters.get("direction") == "both" and parameters.get("peer", -1) < 0
-        if (builtin_kind(event), event["mode"]) == ("partition", "data") and total and key in observed and key in ends:
-            yield event["node"], (starts[key], ends[key])
+    for fault in applied_faults(history):
+        if fault.evidence is not None and fault.end_us < FOREVER and LinkCut(link=DATA) in fault.effects:
+            yield from ((node, (fault.applied_us, fault.end_us)) for node in fault.nodes)

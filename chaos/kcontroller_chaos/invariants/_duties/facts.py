@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from functools import cached_property, reduce
 from operator import and_
 
-from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches
+from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.intervals import Span, Stretches
 from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.history.operations import CONSUME, INVOKE, PRODUCE, Operation
 from kcontroller_chaos.history.read import History
@@ -16,10 +17,6 @@ from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
-    FaultAsked,
-    FaultHealed,
-    FaultNotApplied,
-    FaultSkipped,
     PluginChosen,
     WorkloadStarted,
 )
@@ -114,13 +111,8 @@ class Facts:
 
     def faults(self, node: int | None = None) -> list[Span]:
         """The spans of all faults, or of those on one node."""
-        kinds = (FaultHealed, FaultSkipped, FaultNotApplied)
-        ended = {(e["fault"], e["node"]): e["t_us"] for kind in kinds for e in self.history.of(kind)}
-        return [
-            (event["t_us"], ended.get((event["fault"], event["node"]), FOREVER))
-            for event in self.history.of(FaultAsked)
-            if node is None or node in event["nodes"]
-        ]
+        faults = (one for one in attempts(self.history) if one.fault is not None)
+        return [(one.asked_us, one.end_us) for one in faults if node is None or node in one.nodes]
 
     @cached_property
     def fetch_delay_us(self) -> int:

@@ -1,0 +1,203 @@
+"""When each fault and each disruptive action of a test was active, and with which effects.
+
+This is the only module that pairs a fault's events. Checks select periods by their effects, never by a fault's name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, fields
+from functools import lru_cache
+from typing import Any, NamedTuple, TypeVar
+
+from kcontroller_chaos.analysis.actions import Action, disruptive_actions
+from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, seconds
+from kcontroller_chaos.effects import ZOOKEEPER, Effect, Exit, LinkCut, Pause, SessionEnd, decode_effect
+from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.model.history import (
+    FaultApplied,
+    FaultAsked,
+    FaultHealed,
+    FaultNotApplied,
+    FaultObserved,
+    FaultSkipped,
+    TestAction,
+)
+
+E = TypeVar("E", bound=Effect)
+
+AFTERMATH_TIMEOUTS = 2
+"""For how many session timeouts after its healing a fault can still cost a session. ZooKeeper rounds up to a tick."""
+_SLACK_US = 100_000
+"""How long after its record a test action can take effect, and how long before its record a healing can."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class FaultPeriod:
+    """A fault or a test action. The times are those of its events, and FOREVER for a step that did not happen."""
+
+    request: Event
+    """The `fault.asked` or `test.action` event."""
+    nodes: tuple[int, ...]
+    effects: tuple[Effect, ...]
+    declared: bool = True
+    """False for a fault that declares no effects, and so may have any."""
+    applied_us: int
+    """When the injection ended, with or without success."""
+    end_us: int
+    """When it was healed, skipped or found not to apply."""
+    to_us: int
+    """`end_us`, or the end of the run if it never ended."""
+    fired: bool = True
+    """False if it was not applied, or was armed for an event that did not come."""
+    evidence: Mapping[str, Any] | None = None
+    """What the fault observed, or None."""
+
+    @property
+    def fault(self) -> str | None:
+        """The id of a fault, or None for a test action."""
+        return self.request.get("fault")
+
+    @property
+    def asked_us(self) -> int:
+        return int(self.request["t_us"])
+
+    @property
+    def certain(self) -> Span:
+        """The period in which it was certainly in effect. It may end before it begins."""
+        if self.fault is None:
+            return self.applied_us + _SLACK_US, self.to_us
+        return self.applied_us, self.to_us - _SLACK_US * (self.end_us < FOREVER)
+
+    @property
+    def possible(self) -> Span:
+        """The period in which it may have been in effect."""
+        return self.asked_us, self.to_us + (_SLACK_US if self.fault is None else 0)
+
+    def effects_of(self, kind: type[E]) -> list[E]:
+        return [effect for effect in self.effects if isinstance(effect, kind)]
+
+    def has(self, *kinds: type[Effect]) -> bool:
+        return any(isinstance(effect, kinds) for effect in self.effects)
+
+    def cuts_off(self, node: int) -> bool:
+        """Whether it leaves the node without responses from ZooKeeper."""
+        return node in self.nodes and any(cut.link == ZOOKEEPER for cut in self.effects_of(LinkCut))
+
+    def stops(self, node: int) -> bool:
+        """Whether it keeps the node from leading, unlike latency or a cut between nodes."""
+        return self.cuts_off(node) or (node in self.nodes and self.has(Pause, Exit, SessionEnd))
+
+    def reaches(self, t_us: int, session_timeout_us: int) -> bool:
+        """Whether it can have caused something at this time, directly or through a session's expiry."""
+        return self.asked_us <= t_us <= self.end_us + AFTERMATH_TIMEOUTS * session_timeout_us
+
+    @property
+    def kind(self) -> str:
+        """KIND or KIND:MODE of a fault, or the test's method. It is meant for display."""
+        request = self.request
+        return str(request.get("action") or ":".join(filter(None, (request["fault_kind"], request.get("mode")))))
+
+    def __str__(self) -> str:
+        if self.fault is None:
+            name = f"the test's {self.kind}({self.request['arguments']})"
+        else:
+            nodes = ", ".join(map(str, self.nodes))
+            target = f" on node{'s' if len(self.nodes) > 1 else ''} {nodes}" if nodes else ""
+            main_only = (self.request.get("parameters") or {}).get("processes") == "main"
+            name = f"fault {self.fault} ({self.kind}{target}{', main process only' if main_only else ''})"
+        if self.request.get("ends_process"):  # its healing is recorded only when the restarted node is ready
+            return f"{name}, applied at {seconds(self.applied_us)}"
+        until = f" to {seconds(self.to_us)}" if self.to_us > self.applied_us else ""
+        return f"{name}, {seconds(self.applied_us)}{until}"
+
+
+def fault_periods(history: History) -> list[FaultPeriod]:
+    """Returns the faults that took effect and the disruptive test actions, by start."""
+    return [period for period in attempts(history) if period.fired]
+
+
+def applied_faults(history: History) -> list[FaultPeriod]:
+    """Like `fault_periods`, without the test actions."""
+    return [period for period in attempts(history) if period.fired and period.fault is not None]
+
+
+@lru_cache(maxsize=1)  # every invariant reads the same history
+def attempts(history: History) -> tuple[FaultPeriod, ...]:
+    """Like `fault_periods`, with the faults that did not fire. A failed injection may have had a part of its effect."""
+    last_us = end_us(history)
+    actions = (_of_action(action, last_us) for action in disruptive_actions(history.of(TestAction)))
+    faults = (_of_fault(steps, last_us) for steps in _lifecycles(history))
+    return tuple(sorted((*faults, *actions), key=lambda period: period.asked_us))
+
+
+def describe_faults(history: History, from_us: int, to_us: int) -> str:
+    """Names the faults and test actions that were active in this period, or else the last one before it."""
+    begun = [one for one in fault_periods(history) if one.asked_us <= to_us]
+    if active := list(dict.fromkeys(str(one) for one in begun if one.to_us >= from_us)):
+        return f"during {' and '.join(active[:3])}" + (f" and {len(active) - 3} more" if len(active) > 3 else "")
+    return f"after {max(begun, key=lambda one: one.to_us)}" if begun else "before any fault"
+
+
+def _of_action(action: Action, last_us: int) -> FaultPeriod:
+    return FaultPeriod(
+        request=action.event,
+        nodes=action.nodes,
+        effects=(action.effect,),
+        applied_us=action.event["t_us"],
+        end_us=action.end_us,
+        to_us=last_us if action.end_us == FOREVER else action.end_us,
+    )
+
+
+class _Steps(NamedTuple):
+    first: Event
+    by_kind: dict[str, Event]
+
+    def time_us(self, *kinds: str) -> int:
+        return min((self.by_kind[kind]["t_us"] for kind in kinds if kind in self.by_kind), default=FOREVER)
+
+
+def _lifecycles(history: History) -> Iterator[_Steps]:
+    """Yields the events of each fault. A test may use one id several times."""
+    current: dict[tuple[str, int | None], _Steps] = {}
+    for event in history.of(FaultAsked, FaultApplied, FaultNotApplied, FaultObserved, FaultHealed, FaultSkipped):
+        key = (event["fault"], event.get("node"))
+        if event["kind"] == FaultAsked.kind and key in current:
+            yield current.pop(key)
+        current.setdefault(key, _Steps(event, {})).by_kind.setdefault(event["kind"], event)
+    yield from current.values()
+
+
+def _of_fault(steps: _Steps, last_us: int) -> FaultPeriod:
+    request, effects = steps.first, _effects(steps.first)
+    ended_us = steps.time_us(FaultHealed.kind, FaultNotApplied.kind, FaultSkipped.kind)
+    return FaultPeriod(
+        request=request,
+        nodes=tuple(request.get("nodes") or (() if request.get("node") is None else (request["node"],))),
+        effects=tuple(effects or ()),
+        declared=effects is not None,
+        applied_us=steps.time_us(FaultApplied.kind, FaultNotApplied.kind, FaultSkipped.kind),
+        end_us=ended_us,
+        to_us=last_us if ended_us == FOREVER else ended_us,
+        fired=FaultApplied.kind in steps.by_kind and FaultSkipped.kind not in steps.by_kind,
+        evidence=steps.by_kind.get(FaultObserved.kind, {}).get("evidence"),
+    )
+
+
+def _effects(request: Event) -> Sequence[Effect] | None:
+    """Runs before schema 5 store no effects. Their built-in faults get those that they declare today."""
+    if "effects" in request:
+        return None if request["effects"] is None else [decode_effect(entry) for entry in request["effects"]]
+    from kcontroller_chaos.faults import kcontroller_faults  # a higher layer
+
+    kinds = [fault for fault in kcontroller_faults() if fault.kind == request.get("fault_kind")]
+    for fault in [one for one in kinds if one.mode == request.get("mode")] or kinds[:1]:
+        stored = request.get("parameters") or {}
+        try:
+            return fault(
+                **{one.name: stored[one.name] for one in fields(fault) if one.name in stored}
+            ).declared_effects()
+        except (TypeError, ValueError):  # a plugin's fault, whose name a later release gave to a built-in one
+            return None
+    return None
