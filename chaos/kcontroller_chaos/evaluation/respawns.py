@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import json
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
-from kcontroller_chaos.analysis.faults import applied_faults
-from kcontroller_chaos.analysis.ownership.failovers import session_timeout_us
+from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
+from kcontroller_chaos.analysis.ownership.outages import session_timeout_us
+from kcontroller_chaos.effects import ZooKeeperDown
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeRespawned, ProcessExited
 
 
-def respawns(history: History) -> list[Respawn]:
-    """Returns an entry for each respawn, in order.
+def respawns(history: History, system: Mapping[str, Any]) -> list[Respawn]:
+    """Returns an entry for each respawn, in order. `system` is that of run.json.
 
-    A fault on any node or on ZooKeeper explains an exit, because a service may exit when it loses a peer. The entry
-    names the latest such fault, and prefers one that targeted the node.
+    A fault on the node or on ZooKeeper explains an exit. So does one on another node if the nodes have ports, because a
+    service may exit when it loses a peer. The entry names the latest such fault, and prefers one that targeted the node.
     """
+    peers = bool(system.get("templates")) or any(name in json.dumps(system) for name in ("{port", "{peer", "{advert"))
     faults, result = applied_faults(history), list[Respawn]()
     exits = {}
     for event in history.of(ProcessExited, NodeRespawned):
@@ -27,10 +31,15 @@ def respawns(history: History) -> list[Respawn]:
         elif (exited := exits.pop(node, None)) is not None:
             timeout_us = session_timeout_us(history, node)
             active = [fault for fault in faults if fault.reaches(exited["t_us"], timeout_us)]
+            active = [fault for fault in active if _affects(fault, node, peers=peers)]
             causes = [fault for fault in active if node in fault.nodes] or active
             fault = causes[-1].fault if causes else None
             result.append(Respawn(node=node, status=exited["status"], exited_us=exited["t_us"], fault=fault))
     return result
+
+
+def _affects(fault: FaultPeriod, node: int, *, peers: bool) -> bool:
+    return not fault.declared or fault.has(ZooKeeperDown) or (bool(fault.effects) and (peers or node in fault.nodes))
 
 
 def respawn_notes(entries: Sequence[Respawn]) -> Iterator[str]:

@@ -38,16 +38,17 @@ ended in ZooKeeper's log.
 - `unfinished`: the node lost the znode or exited, and no owner followed. `elapsed_us` ends with the run.
 - `kept`: the fault did not cost the node its znode; this is no failover. `elapsed_us` ends with the healing.
 
-A loss is attributed to the latest fault on the owner that was active, or was healed at most two session timeouts
-earlier.
+A loss is attributed to the first fault that kept the owner from leading until then. Otherwise it is attributed to the
+latest fault on the owner that was active, or was healed at most two session timeouts earlier. A fault that stops the
+owner takes precedence over one that does not, such as latency.
 
 A `[system]` run has a `respawns` entry for each exit after which `respawn = true` restarted the node. `notes` has a
 line for each such node.
 
     {"node": 0, "status": 1, "exited_us": 4510000, "fault": "session_expiry-0" | null}
 
-`fault` explains the exit: it was active, or was healed at most two session timeouts earlier. It may have targeted
-another node or ZooKeeper.
+`fault` explains the exit: it was active, or was healed at most two session timeouts earlier. It targeted the node
+or ZooKeeper, or another node of a service that has ports.
 """
 
 from __future__ import annotations

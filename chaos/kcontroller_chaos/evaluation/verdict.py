@@ -163,7 +163,7 @@ def evaluate_history(
         measured |= write_figures(history)  # it reads all operations again
     measured |= {} if records is None else record_figures(records)
     failovers = leader_failovers(history, run) if run.get("system") and history.log_error is None else []
-    respawned = respawns(history)
+    respawned = respawns(history, run.get("system") or {})
     measured |= failover_figures(failovers)
     if (run.get("system") or {}).get("respawn") and history.of(RunStarted):
         measured |= respawn_figures(respawned)

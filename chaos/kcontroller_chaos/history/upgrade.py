@@ -60,7 +60,7 @@ _LIMITS_OF_SCHEMA_3 = (
 )
 _FIGURES_OF_SCHEMA_4 = ("failover_ms", "writes_acknowledged", "writes_lost", "respawns", "unexplained_respawns")
 _LIMITS_OF_SCHEMA_4 = ("max_failover_ms", "max_writes_lost", "max_respawns", "max_unexplained_respawns")
-_FIGURES_OF_SCHEMA_5 = ('values_duplicated', 'stale_reads', 'values_never_written', 'failed_writes_stored')
+_FIGURES_OF_SCHEMA_5 = ("values_duplicated", "stale_reads", "values_never_written", "failed_writes_stored")
 _LIMITS_OF_SCHEMA_5 = tuple(f"max_{figure}" for figure in _FIGURES_OF_SCHEMA_5)
 _KILL_MODES = {"sigkill": "kill", "sigterm": "graceful_stop"}
 """Legacy mode of `kill` -> the kind of fault that it is now."""

@@ -13,8 +13,9 @@ from typing import Any
 
 from kcontroller_chaos.znode_invariants.client_writes import MAX_GAP_S, NoLostWrites, OneWriter
 from kcontroller_chaos.znode_invariants.deadlines import FailoverWithin, StepsDownWithin
+from kcontroller_chaos.znode_invariants.fencing import OnlyOwnerWrites
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant
-from kcontroller_chaos.znode_invariants.ownership import OneClaimant, OneOwner, OnlyOwnerWrites, OwnedAfterHealing
+from kcontroller_chaos.znode_invariants.ownership import OneClaimant, OneOwner, OwnedAfterHealing
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ExistsAfterHealing, ValueNeverDecreases
 from pytest_kcontroller.errors import UsageError
 
@@ -74,6 +75,12 @@ def one_owner(path: str) -> tuple[ZnodeInvariant, ...]:
     Claims without `at_ns` overlap only if they do so however late the lines were read. Pausing the process, or
     repeating the claim with the same epoch, changes nothing. Output above about 10,000 objects per second can be read
     late, but keeps its timing. If reading all output takes over 30 s, the verdict is `environment`.
+
+    - A claim lasts until the process exits. If it exits within 2 s of a request to stop, or of releasing the znode
+      itself, the claim ends with that event.
+    - A later owner must not claim a lower epoch, unless ZooKeeper was wiped in between. ZooKeeper's log orders the
+      owners, so an old leader may print its epoch late. For a path without owners, a falling epoch is only noted.
+    - The verdict is "unknown" if some nodes print claims, and another owns the znode but never prints one.
     """
     return _create("one_owner", path=path)
 
@@ -83,6 +90,12 @@ def only_owner_writes(path: str, written_path: str) -> tuple[ZnodeInvariant, ...
 
     Set-up writes before the first owner are ignored. The verdict reports the first write made under another owner, or
     else the first made without an owner.
+
+    - Another session of the owner's process may write too. A session of a later process may not.
+    - If both paths are patterns, a znode belongs to the lock whose wildcards stand for the same text: with `/owners/*`
+      and `/data/*/**`, the owner of `/owners/a` writes `/data/a/x`.
+    - If no names correspond, a writer that owns none of the locks is a violation, and one that owns only some of them
+      makes the verdict "unknown".
     """
     return _create("only_owner_writes", path=path, written_path=written_path)
 
@@ -92,7 +105,8 @@ def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant
 
     The data is decimal text, or a signed big-endian integer of 4 bytes (Curator's `SharedCount`,
     `DistributedAtomicInteger`) or 8 bytes (`DistributedAtomicLong`). Ambiguous data such as `1000` is text, unless the
-    znode held a binary number before. Values are also compared across a `zookeeper_wipe`.
+    znode held a binary number before. Values are also compared across a `zookeeper_wipe`. Empty data is ignored.
+    Other data that follows an integer makes the verdict "unknown".
     """
     return _create("value_never_decreases", path=path, field=field)
 
@@ -100,19 +114,26 @@ def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant
 def ephemeral_back_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
     """A new session recreates an ephemeral znode after its session ends. `within` is "5s", "500ms" or seconds.
 
-    The time counts from the end of the session, excluding time in which a fault is active or the node is down. A node
-    is down from the moment a test kills or stops it.
+    The time counts from the end of the session. It excludes the time in which the node or ZooKeeper is down, or a fault
+    stops the node or cuts one of its links. Faults on other nodes exclude nothing.
+
+    - A slow link of the node extends the limit by 20 round trips, and an unavailable ZooKeeper follower by one session
+      timeout.
+    - A znode with a new name from the same node replaces one old znode, because names often contain a session id.
     """
     return _create("ephemeral_back_within", path=path, within_s=_seconds(within))
 
 
 def owned_after_healing(path: str) -> tuple[ZnodeInvariant, ...]:
-    """Some session owns the znode at the end of the run."""
+    """Some session owns the znode at the end of the run. If its process has exited, the verdict is "unknown"."""
     return _create("owned_after_healing", path=path)
 
 
 def exists_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, ...]:
-    """At the end of the run, at least `count` znodes match `path`."""
+    """At the end of the run, at least `count` znodes match `path`.
+
+    The verdict is "unknown" if that number needs an ephemeral znode whose process has exited.
+    """
     return _create("exists_after_healing", path=path, count=count)
 
 
@@ -122,7 +143,8 @@ def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
     Writes that ended with `fail` or `info` may be missing. Final reads with the same `node`, or without one, add up.
 
     - The verdict is "unknown" without a successful final read, or if values are read as another JSON type than they
-      were written.
+      were written. A workload without a final read holds only if the other final reads have all its writes.
+    - A node whose final read failed is named and not checked, if another final read succeeded.
     - Values must be unique, because a second write of a value hides the loss of the first. A run with a repeated value
       never holds.
     """
@@ -137,9 +159,9 @@ def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...
 
     - B rejected a write between its two, or a write to B timed out then;
     - B's two writes span more than `max_gap`; or
-    - ZooKeeper's log shows that a znode passed from B to another node and back in that time.
+    - ZooKeeper's log shows that a znode passed from B to A and back in that time.
 
-    An overlap shorter than one round of writes can go unnoticed.
+    An overlap shorter than one round of writes can go unnoticed. Writes to only one node exercise nothing.
     """
     return _create("one_writer", max_gap_s=_seconds(max_gap, "max_gap"))
 
@@ -153,8 +175,9 @@ def failover_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...
     - The time counts from a fault or test action that stops the leader: a pause, kill, stop, restart, session expiry or
       cut from ZooKeeper. Otherwise, as under latency, it counts from the loss of the znode.
     - A fault that is healed in time is no violation if the same node goes on leading.
-    - The time restarts after a stretch in which no other node could lead: ZooKeeper had a fault, or each other node had
-      one or was down.
+    - The time restarts after a stretch in which no other node could lead: ZooKeeper was down, or each other node was
+      down, stopped by a fault or had a cut link. Slow links extend the limit, as for `ephemeral_back_within`.
+    - An owner that loses the znode again before it claims it does not end the failover.
     - A failover that the end of the run interrupts before the limit is not counted.
     """
     return _create("failover_within", path=path, within_s=_seconds(within))
@@ -171,7 +194,10 @@ def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, .
     - Time in which the node is paused does not count. With `processes = "main"`, the other processes run, so that time
       counts for writes.
     - A fault on one server of an ensemble is not a loss of ZooKeeper.
-    - If `path` matches several locks, only claims are checked, because a write does not name its lock.
+    - If `path` matches several locks, a node may acknowledge writes while it owns any of them, because a write does not
+      name its lock.
+    - A rejected write shows that the leader stepped down only if it was sent within the limit of the loss, or of the
+      last acknowledgement.
     """
     return _create("steps_down_within", path=path, within_s=_seconds(within))
 

@@ -118,7 +118,9 @@ class OneWriter(ZnodeInvariant):
                 if to_us - from_us > self.max_gap_s * US_PER_S or writer.may_have_rejected(from_us, to_us):
                     continue
                 returns = failbacks.get((node, write.node), ())
-                if not any(from_us <= lost <= write.end_us and write.start_us <= back <= to_us for lost, back in returns):
+                if not any(
+                    from_us <= lost <= write.end_us and write.start_us <= back <= to_us for lost, back in returns
+                ):
                     yield around[0], write, around[1]
 
 

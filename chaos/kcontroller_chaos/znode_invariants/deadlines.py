@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 
 from kcontroller_chaos.analysis.clients.writes import Call, format_json, write_analysis
 from kcontroller_chaos.analysis.faults import FaultPeriod, describe_faults, fault_periods
-from kcontroller_chaos.analysis.intervals import Span, end_us, gaps, merged, seconds, time_outside
-from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers, session_timeout_us
+from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, gaps, merged, seconds, time_outside
+from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims
-from kcontroller_chaos.analysis.ownership.outages import pauses, unable_to_lead, without_zookeeper
-from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, ownerships
+from kcontroller_chaos.analysis.ownership.outages import hindrances, pauses, session_timeout_us, without_zookeeper
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, by_lock, ownerships
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter
+from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter, unchecked
 from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH
 from pytest_kcontroller.model.history import ProcessExited
 
@@ -33,10 +34,9 @@ class _Term:
 
 
 def _terms(history: History, pattern: Pattern) -> Iterator[_Term]:
-    nodes, by_lock = nodes_of_sessions(history), dict[str, list[tuple[int | None, Ownership]]]()
-    for owned in ownerships(history, pattern):
-        by_lock.setdefault(owned.lock, []).append((nodes.get(owned.session), owned))
-    for owners in by_lock.values():
+    nodes = nodes_of_sessions(history)
+    for of_lock in by_lock(ownerships(history, pattern)).values():
+        owners = [(nodes.get(owned.session), owned) for owned in of_lock]
         for index, (node, owned) in enumerate(owners):
             if node is not None:
                 yield _Term(node, owned, owners[index + 1 :])
@@ -55,6 +55,8 @@ class _Vacancy:
     """Whether the successor leads at `to_us`."""
     candidate: int | None
     waited: Span
+    waited_us: int
+    """The length of `waited`, without the time that slow links can have taken."""
 
 
 @dataclass(kw_only=True, eq=False)
@@ -62,7 +64,7 @@ class FailoverWithin(ZnodeInvariant):
     """After the leader is stopped by a fault or loses its znode, another node leads in time.
 
     A node leads when it owns the znode and, if the program prints claims, claims it. The limit applies to a stretch in
-    which ZooKeeper is up and some other node runs without a fault.
+    which ZooKeeper is up and some other node runs without a fault that stops it.
     """
 
     rule = "failover-within"
@@ -79,7 +81,9 @@ class FailoverWithin(ZnodeInvariant):
         if late := [one for one in vacancies if self._is_late(one)]:
             return self._violation(history, checks + len(late), min(late, key=lambda one: one.from_us))
         if vacancies:
-            return Verdict.of(checks, "the same node led again, no other node could lead, or the run ended too early")
+            why = "the same node led again, no other node could lead, or the run ended too early"
+            checked = {one.term.owned.lock for one in timely if one.successor != one.term.node}
+            return unchecked(Verdict.of(checks, why), why, {one.term.owned.lock for one in vacancies} - checked)
         if any(_terms(history, Pattern(self.path))):
             return Verdict.of(0, f"the owner of {self.path} was never stopped and never lost it")
         return Verdict.of(0, f"no node owned {self.path}")
@@ -93,7 +97,7 @@ class FailoverWithin(ZnodeInvariant):
         return self.within_s
 
     def _is_late(self, vacancy: _Vacancy) -> bool:
-        return vacancy.waited[1] - vacancy.waited[0] > self.within_s * US_PER_S
+        return vacancy.waited_us > self.within_s * US_PER_S
 
     def _violation(self, history: History, checks: int, late: _Vacancy) -> Verdict:
         node, lock, took_us = late.term.node, late.term.owned.lock, late.to_us - late.from_us
@@ -105,32 +109,40 @@ class FailoverWithin(ZnodeInvariant):
             seen += f"node {late.successor} took the znode, but had not claimed it {seconds(took_us)} later"
         else:
             seen += f"no other node led in the next {seconds(took_us)}"
-        seen += f", although node {late.candidate} had no fault from {seconds(late.waited[0])} to "
+        seen += f", although node {late.candidate} could lead from {seconds(late.waited[0])} to "
         seen += f"{seconds(late.waited[1])}; the limit is {self.within_s:g} s"
-        t_us = late.waited[0] + round(self.within_s * US_PER_S)
+        t_us = late.waited[1] - late.waited_us + round(self.within_s * US_PER_S)
         witness = {"t_us": t_us, "node": node, "path": lock, "successor": late.successor}
         witness |= {"from_us": late.from_us, "took_us": took_us}
         return Verdict.violated(checks, seen=seen, where=f"{seconds(t_us)} into the run, {lock}", witness=witness)
 
 
 def _vacancies(history: History, pattern: Pattern, within_s: float) -> Iterator[_Vacancy]:
-    measured, claimed = failovers(history, pattern), claims(history, pattern)
-    unable = {node: unable_to_lead(history, node) for node in sorted({*nodes_of_sessions(history).values()})}
+    measured, claimed = failovers(history, pattern), by_lock(claims(history, pattern))
+    hindered = {node: hindrances(history, node) for node in sorted({*nodes_of_sessions(history).values()})}
 
     def vacancy(term: _Term, from_us: int, to_us: int, successor: int | None, filled: bool) -> _Vacancy:
-        # While a successor that has the znode is disrupted itself, no other node can take over.
-        taken_us = to_us if successor is None else term.later[0][1].from_us
-        blocked = [] if successor is None else [(max(a, taken_us), b) for a, b in unable[successor] if b > taken_us]
-        others = (node for node in unable if node != term.node)
-        stretches = [(node, gap) for node in others for gap in gaps([*unable[node], *blocked], from_us, to_us)]
-        candidate, waited = max(stretches, key=lambda one: one[1][1] - one[1][0], default=(None, (from_us, from_us)))
+        # While a successor that has the znode is hindered itself, no other node can take over.
+        blocked, delay_us = list[Span](), 0
+        for node, owned in takewhile(lambda one: one[1].from_us < to_us, term.later):
+            since_us, until_us = owned.from_us, min(to_us, owned.to_us or to_us)
+            spans = [(since_us, until_us)] if node is None else hindered[node].blocked
+            blocked += [(max(a, since_us), min(b, until_us)) for a, b in spans if b > since_us and a <= until_us]
+            delay_us += 0 if node is None else hindered[node].delay_us(since_us, until_us)
+        stretches = [
+            (end - start - max(delay_us, own.delay_us(start, end)), node, (start, end))
+            for node, own in hindered.items()
+            if node != term.node
+            for start, end in gaps([*own.blocked, *blocked], from_us, to_us)
+        ]
+        waited_us, candidate, waited = max(stretches, key=lambda one: one[0], default=(0, None, (from_us, from_us)))
         return _Vacancy(
             term=term, from_us=from_us, to_us=to_us, successor=successor, filled=filled, candidate=candidate,
-            waited=waited,
+            waited=waited, waited_us=waited_us,
         )  # fmt: skip
 
     for term in _terms(history, pattern):
-        to_us, successor, filled = _takeover(term, [one for one in claimed if one.lock == term.owned.lock], history)
+        to_us, successor, filled = _takeover(term, claimed.get(term.owned.lock, ()), history)
         hits = [one for one in fault_periods(history) if one.stops(term.node) and term.covers(one.asked_us)]
         from_us, cause = _start(history, term, hits, measured) or (term.owned.to_us, None)
         if cause is not None and successor == term.node and cause.to_us - cause.applied_us <= within_s * US_PER_S:
@@ -143,17 +155,18 @@ def _vacancies(history: History, pattern: Pattern, within_s: float) -> Iterator[
 
 
 def _takeover(term: _Term, claimed: Sequence[Claim], history: History) -> tuple[int, int | None, bool]:
-    """Returns the earliest time at which the next owner can have led, that node, and whether it led at all."""
-    if not term.later:
-        return end_us(history), None, False
-    node, owned = term.later[0]
-    if not claimed or node is None:
-        return owned.from_us, node, node is not None
-    until_us = end_us(history) if owned.to_us is None else owned.to_us
-    for claim in claimed:
-        if claim.node == node and claim.earliest_us <= until_us and (claim.to_us or until_us) >= owned.from_us:
-            return max(owned.from_us, claim.earliest_us), node, True
-    return until_us, node, False
+    """Returns the earliest time at which a later owner can have led, that node, and whether it led at all."""
+    last_us = end_us(history)
+    for node, owned in term.later:
+        if not claimed or node is None:
+            return owned.from_us, node, node is not None
+        until_us = last_us if owned.to_us is None else owned.to_us
+        for claim in claimed:
+            if claim.node == node and claim.earliest_us <= until_us and (claim.to_us or until_us) >= owned.from_us:
+                return max(owned.from_us, claim.earliest_us), node, True
+        if owned.to_us is None:
+            return last_us, node, False
+    return last_us, None, False
 
 
 def _start(
@@ -162,12 +175,14 @@ def _start(
     """Returns when the leader was stopped, and by what, if that is why it lost the znode."""
     if not hits:
         return None
-    hit, owned = hits[-1], term.owned
+    owned = term.owned
+    own = (one for one in measured if (one["path"], one["node"]) == (owned.lock, term.node))
+    starts_us = {one["fault"]: one["start_us"] for one in own if one["outcome"] != "kept"}
+    hit = next((one for one in hits if one.fault in starts_us), hits[-1])
     if owned.end == DELETED and (owned.to_us or 0) > hit.to_us:
         return None  # the leader outlived the fault and resigned later
     if hit.fault is not None:
-        entries = (one for one in measured if (one["fault"], one["path"]) == (hit.fault, owned.lock))
-        return next(((one["start_us"], hit) for one in entries if one["outcome"] != "kept"), None)
+        return (starts_us[hit.fault], hit) if hit.fault in starts_us else None
     if owned.to_us is None or owned.to_us > hit.to_us + 2 * session_timeout_us(history, term.node):
         return None
     return min(hit.certain[0], owned.to_us), hit
@@ -211,7 +226,9 @@ class StepsDownWithin(ZnodeInvariant):
         ):
             return Verdict.of(0, f"no program claimed {self.path}, and no acknowledged write has a `node`")
         if losses:
-            return Verdict.of(checks, "the leader exited, recovered before the limit, or was sent no write")
+            why = "the leader exited, recovered before the limit, or was sent no write"
+            checked = {loss.term.owned.lock for loss in losses if loss.stepped_down}
+            return unchecked(Verdict.of(checks, why), why, {loss.term.owned.lock for loss in losses} - checked)
         return Verdict.of(0, f"no running owner of {self.path} lost ZooKeeper or the znode")
 
     def pending(self, history: History) -> bool:
@@ -223,21 +240,45 @@ class StepsDownWithin(ZnodeInvariant):
 
     def _losses(self, history: History) -> Iterator[_Loss]:
         pattern, last_us = Pattern(self.path), end_us(history)
-        terms, claimed = list(_terms(history, pattern)), claims(history, pattern)
-        # A write does not name its lock, so with several locks it may belong to one that the node still owns.
-        writes = write_analysis(history).writes if len({term.owned.lock for term in terms}) == 1 else ()
+        terms, claimed = list(_terms(history, pattern)), by_lock(claims(history, pattern))
+        nodes = sorted({term.node for term in terms})
+        cut = {node: without_zookeeper(history, node) for node in nodes}
+        writes = {node: [write for write in write_analysis(history).writes if write.node == node] for node in nodes}
         for term in terms:
-            periods = [period for period in without_zookeeper(history, term.node) if term.covers(period[0])]
+            periods = [period for period in cut[term.node] if term.covers(period[0])]
             if term.owned.to_us is not None:
                 back_us = next((owned.from_us for node, owned in term.later if node == term.node), last_us)
                 periods.append((term.owned.to_us, back_us))
-            own_claims = [one for one in claimed if (one.node, one.lock) == (term.node, term.owned.lock)]
-            own_writes = [write for write in writes if write.node == term.node]
+            own_claims = [one for one in claimed.get(term.owned.lock, ()) if one.node == term.node]
+            others = [one.owned for one in terms if one.node == term.node and one.owned.lock != term.owned.lock]
+            entitled = self._entitled(history, term.node, others, cut[term.node]) if periods else []
             for period in merged(periods):
-                yield self._loss(history, term, period, own_claims, own_writes)
+                yield self._loss(history, term, period, own_claims, writes[term.node], entitled)
+
+    def _entitled(self, history: History, node: int, others: Sequence[Ownership], cut: Sequence[Span]) -> list[Span]:
+        """Returns when another lock may entitle the node to acknowledge a write, which does not name its lock."""
+        frozen, limit_us = pauses(history, node, all_processes=True), round(self.within_s * US_PER_S)
+
+        def deadline_us(from_us: int) -> int:
+            left_us = limit_us
+            for start, end in gaps(frozen, from_us, FOREVER):
+                if end - start > left_us:
+                    return start + left_us
+                left_us -= end - start
+            return FOREVER
+
+        overdue = [(deadline_us(start), end) for start, end in merged(cut) if deadline_us(start) < end]
+        owned = ((one.from_us, FOREVER if one.to_us is None else deadline_us(one.to_us)) for one in others)
+        return [span for start, end in merged(owned) for span in gaps(overdue, start, end)]
 
     def _loss(
-        self, history: History, term: _Term, period: Span, claimed: Sequence[Claim], writes: Sequence[Call]
+        self,
+        history: History,
+        term: _Term,
+        period: Span,
+        claimed: Sequence[Claim],
+        writes: Sequence[Call],
+        entitled: Sequence[Span],
     ) -> _Loss:
         (from_us, to_us), limit_us = period, self.within_s * US_PER_S
         paused, frozen = pauses(history, term.node), pauses(history, term.node, all_processes=True)
@@ -248,6 +289,7 @@ class StepsDownWithin(ZnodeInvariant):
                 overdue.append((t_us, "still claimed to lead"))
         during = [write for write in writes if from_us <= write.end_us <= to_us]
         late = [one for one in during if one.outcome == OK and time_outside(frozen, from_us, one.start_us) > limit_us]
+        late = [one for one in late if not any(a <= one.end_us and one.start_us <= b for a, b in entitled)]
         if late:
             count = "a write" if len(late) == 1 else f"{len(late):,} writes"
             how = f"acknowledged {count} past the limit; {format_json(late[-1].value)} was sent"
@@ -257,7 +299,12 @@ class StepsDownWithin(ZnodeInvariant):
         ]
         wrote = any(one.outcome == OK and term.covers(one.end_us) for one in writes)
         signs = [all(one.to_us is not None and one.to_us <= to_us for one in held)] if held else []
-        signs += [during[-1].outcome != OK] if wrote and during else []
+        if wrote and during:
+            acknowledged_us = max([from_us, *(one.end_us for one in during if one.outcome == OK)])
+            rejected_us = [one.start_us for one in during if one.outcome != OK and one.end_us >= acknowledged_us]
+            # A rejection long after the loss does not show when the node stepped down.
+            if during[-1].outcome == OK or time_outside(frozen, acknowledged_us, min(rejected_us)) <= limit_us:
+                signs.append(during[-1].outcome != OK)
         exited = any(one["node"] == term.node and term.covers(one["t_us"]) for one in history.of(ProcessExited))
         return _Loss(
             term=term,

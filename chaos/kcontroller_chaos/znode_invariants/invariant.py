@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass, field, fields
+from collections.abc import Collection, Iterable
+from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any, ClassVar
 
-from kcontroller_chaos.analysis.ownership.znodes import path_error
-from kcontroller_chaos.checking import Verdict, nodes_of_sessions
+from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.ownership.znodes import Lifetime, Ownership, abandoned_sessions, path_error
+from kcontroller_chaos.checking import Outcome, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.compat.imports import with_former_names
@@ -70,6 +72,32 @@ def session_nodes(history: History) -> dict[str, int] | None:
 
 def session_name(session: str, nodes: dict[str, int] | None) -> str:
     return f"node {nodes[session]} (session {session})" if nodes and session in nodes else f"session {session}"
+
+
+def noted(verdict: Verdict, *notes: str) -> Verdict:
+    """Appends the notes that are not empty to what the verdict has seen."""
+    return replace(verdict, seen="; ".join(filter(None, (verdict.seen, *notes))))
+
+
+def unchecked(verdict: Verdict, why: str, paths: Collection[str]) -> Verdict:
+    """Names the matches of a pattern that a verdict of `held` does not cover."""
+    if verdict.verdict != Outcome.HELD or not paths:
+        return verdict
+    more = f" and {len(paths) - 3} more" if len(paths) > 3 else ""
+    return noted(verdict, f"never exercised for {', '.join(sorted(paths)[:3])}{more}: {why}")
+
+
+def abandoned(history: History, znodes: Iterable[Lifetime | Ownership]) -> Verdict | None:
+    """Returns `unknown` if one of these znodes exists only because the session of an exited process has not expired."""
+    sessions = abandoned_sessions(history)
+    for one in znodes:
+        if one.session in sessions and (isinstance(one, Ownership) or one.ephemeral):
+            path = one.znode if isinstance(one, Ownership) else one.path
+            return Verdict.unknown(
+                f"{path} still belongs to {session_name(one.session, session_nodes(history))}, whose process exited at "
+                f"{seconds(sessions[one.session])}; let the run last until that session expires"
+            )
+    return None
 
 
 def violation_at(checks: int, seen: str, zxid: int | None, **witness: Any) -> Verdict:

@@ -2,34 +2,48 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from kcontroller_chaos.analysis.intervals import end_us, seconds
-from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claimed_paths, claims, ignored_values
+from kcontroller_chaos.analysis.ownership.epochs import falling_epoch
+from kcontroller_chaos.analysis.ownership.leadership_claims import (
+    Claim,
+    claimed_paths,
+    claims,
+    ignored_values,
+    reporting_nodes,
+)
+from kcontroller_chaos.analysis.ownership.outages import hindrances
 from kcontroller_chaos.analysis.ownership.znodes import (
     DELETED,
     Ownership,
     Pattern,
+    by_lock,
+    directories,
     has_ended,
     lifetimes,
-    lock_of,
     ownerships,
-    txns,
 )
-from kcontroller_chaos.checking import LIVENESS, SAFETY, InvariantEntry, Outcome, Verdict, accepted
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.checking import LIVENESS, SAFETY, InvariantEntry, Outcome, Verdict, nodes_of_sessions
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.transactions import WIPE
 from kcontroller_chaos.znode_invariants.invariant import (
     ZnodeInvariant,
+    abandoned,
+    noted,
     parameter,
     session_name,
     session_nodes,
+    unchecked,
     violation_at,
 )
 from pytest_kcontroller.model.history import ProgramPrinted
 from pytest_kcontroller.model.text import printable
 
+_CLAIM_US = 2_000_000
+"""How long an owner may take to print its claim, in addition to twice the longest time that another one took."""
 LEADER_PATH = "the leader's ephemeral znode, or the directory of a lock, where the lowest sequence number is the owner"
 
 
@@ -48,9 +62,9 @@ class OneOwner(ZnodeInvariant):
 
     def check(self, history: History) -> Verdict:
         pattern, nodes = Pattern(self.path), session_nodes(history)
-        queues, checks = {lock_of(znode.path) for znode in lifetimes(history) if lock_of(znode.path) != znode.path}, 0
+        parents, checks = directories(history, pattern), 0
         for znode in lifetimes(history):
-            if not pattern.owns(znode.path) or (not znode.ephemeral and znode.path in queues):
+            if not pattern.owns(znode) or (not znode.ephemeral and znode.path in parents):
                 continue
             checks += 1
             if not znode.ephemeral:
@@ -71,7 +85,7 @@ class OneOwner(ZnodeInvariant):
 @dataclass(kw_only=True, eq=False)
 class OneClaimant(ZnodeInvariant):
     """At most one node claims leadership in the program's output: no two at once or, with epochs, no two in the same
-    epoch.
+    epoch, and no later owner in a lower one.
 
     A paused process cannot avoid holding its claim too long, but an epoch lets ZooKeeper reject its writes. Overlapping
     claims with different epochs are therefore allowed; `only_owner_writes` checks the fencing.
@@ -84,33 +98,52 @@ class OneClaimant(ZnodeInvariant):
     path: str = parameter(..., LEADER_PATH)
 
     def check(self, history: History) -> Verdict:
-        verdict = self._check_claims(history)
-        notes = (verdict.seen, *ignored_values(history, Pattern(self.path)))
-        return replace(verdict, seen="; ".join(filter(None, notes)))
+        return noted(self._check_claims(history), *ignored_values(history, Pattern(self.path)))
 
     def _check_claims(self, history: History) -> Verdict:
-        all_claims = claims(history, Pattern(self.path))
-        fenced, active, by_epoch = 0, list[Claim](), dict[tuple[str, int], Claim]()
-        for second in all_claims:
-            active = [one for one in active if one.certain_until_us > second.from_us]
-            overlapping = [one for one in active if one.lock == second.lock and one.node != second.node]
-            same = None if second.epoch is None else by_epoch.setdefault((second.lock, second.epoch), second)
-            certain = second.certain_until_us > second.from_us
-            conflicts = [one for one in overlapping if certain and None in (one.epoch, second.epoch)]
-            conflicts += [same] if same is not None and same.node != second.node else []
-            if conflicts:
-                return self._violation(history, len(all_claims), conflicts[0], second)
-            fenced += any(None not in (one.epoch, second.epoch) for one in overlapping)
-            active.append(second)
-        printed = [f"; node {one['node']}: {printable(one['otherwise'])}" for one in history.of(ProgramPrinted)][:1]
-        why = f"no program printed a leadership claim as a JSON line{''.join(printed)}"
-        verdict = Verdict.of(len(all_claims), why)
-        if not all_claims and (others := sorted(claimed_paths(history, Pattern(self.path)))):
-            return Verdict.of(0, f"no program claimed {self.path}; there are claims only for {', '.join(others[:3])}")
-        if not fenced:
-            return verdict
+        pattern, nodes = Pattern(self.path), nodes_of_sessions(history)
+        all_claims, owned = claims(history, pattern), by_lock(ownerships(history, pattern))
+        if not all_claims:
+            return self._without_claims(history)
+        claimed, fenced, doubts = by_lock(all_claims), 0, list[str]()
+        for first, second, conflicts in _meetings(all_claims):
+            if not conflicts:
+                fenced += 1
+            elif pattern.matches(second.lock) or first.path == second.path or second.lock in (first.path, second.path):
+                return self._violation(history, len(all_claims), first, second)
+            elif not doubts:
+                doubts.append(
+                    f"node {first.node} claims {first.path} and node {second.node} claims {second.path}, which are "
+                    f"sequential znodes; if they are the candidates of one lock, set `path` to {second.lock}"
+                )
+        wipes = [int(txn["zxid"]) for txn in history.txns if txn["type"] == WIPE]
+        for lock, own in claimed.items():
+            if (pair := falling_epoch(own, owned.get(lock, ()), nodes, wipes)) is not None:
+                return self._fallen(len(all_claims), *pair)
+        if doubts := doubts or list(_silent_owners(history, pattern, claimed, owned)):
+            return Verdict.unknown(doubts[0])
         times = "once" if fenced == 1 else f"{fenced} times"
-        return replace(verdict, seen=f"claims overlapped {times}, in different epochs")
+        verdict = noted(
+            Verdict.of(len(all_claims)),
+            f"claims overlapped {times}, in different epochs" if fenced else "",
+            next(_lower_claims(all_claims), ""),
+        )
+        return unchecked(verdict, "no program claimed it", owned.keys() - claimed.keys())
+
+    def _without_claims(self, history: History) -> Verdict:
+        if others := sorted(claimed_paths(history, Pattern(self.path))):
+            return Verdict.of(0, f"no program claimed {self.path}; there are claims only for {', '.join(others[:3])}")
+        printed = [f"; node {one['node']}: {printable(one['otherwise'])}" for one in history.of(ProgramPrinted)][:1]
+        return Verdict.of(0, f"no program printed a leadership claim as a JSON line{''.join(printed)}")
+
+    def _fallen(self, checks: int, earlier: Claim, later: Claim) -> Verdict:
+        seen = f"node {later.node} claims epoch {later.epoch}, which is lower than the epoch {earlier.epoch} of an "
+        seen += f"earlier owner, node {earlier.node}; a store that compares epochs would reject the new leader"
+        witness: dict[str, Any] = {"node": later.node, "nodes": [earlier.node, later.node], "path": self.path}
+        witness |= {"t_us": later.read_us, "lock": later.lock, "believed": [*map(_claim_witness, (earlier, later))]}
+        where = f"{seconds(later.from_us)} into the run, {later.lock}"
+        verdict = Verdict.violated(checks, seen=seen, where=where, witness=witness)
+        return replace(verdict, expected="each owner claims an epoch that is not lower than those of earlier owners")
 
     def _violation(self, history: History, checks: int, first: Claim, second: Claim) -> Verdict:
         owned = ownerships(history, Pattern(self.path))
@@ -134,6 +167,53 @@ class OneClaimant(ZnodeInvariant):
         return Verdict.violated(checks, seen=seen, where=where, witness=witness)
 
 
+def _meetings(all_claims: Sequence[Claim]) -> Iterator[tuple[Claim, Claim, bool]]:
+    """Yields (first, second, whether they conflict) for claims of two nodes that overlap or have the same epoch."""
+    active, by_epoch = dict[str, list[Claim]](), dict[tuple[str, int], Claim]()
+    for second in all_claims:
+        current = [one for one in active.get(second.lock, ()) if one.certain_until_us > second.from_us]
+        active[second.lock] = [*current, second]
+        overlapping = [one for one in current if one.node != second.node]
+        if second.certain_until_us > second.from_us:
+            yield from ((one, second, True) for one in overlapping if None in (one.epoch, second.epoch))
+        if second.epoch is not None:
+            if (same := by_epoch.setdefault((second.lock, second.epoch), second)).node != second.node:
+                yield same, second, True
+            yield from [(one, second, False) for one in overlapping if one.epoch is not None][:1]
+
+
+def _lower_claims(all_claims: Sequence[Claim]) -> Iterator[str]:
+    """Describes the epochs that fell without a violation: after a wipe, in a delayed line, or without an owner."""
+    highest: dict[str, int] = {}
+    for claim in all_claims:
+        if claim.epoch is not None:
+            if claim.epoch < (top := highest.setdefault(claim.lock, claim.epoch)):
+                yield f"node {claim.node} claimed the lower epoch {claim.epoch} after {top}, at {seconds(claim.from_us)}"
+            highest[claim.lock] = max(top, claim.epoch)
+
+
+def _silent_owners(
+    history: History, pattern: Pattern, claimed: Mapping[str, list[Claim]], owned: Mapping[str, list[Ownership]]
+) -> Iterator[str]:
+    """Describes the nodes that had the time to claim a lock that they owned, and never printed a line about it."""
+    nodes, reporting, last_us = nodes_of_sessions(history), reporting_nodes(history, pattern), end_us(history)
+    for lock, own in claimed.items():
+        owners = [(nodes[one.session], one) for one in owned.get(lock, ()) if one.session in nodes]
+        if not (silent := [(node, one) for node, one in owners if (lock, node) not in reporting]):
+            continue
+        delays_us = (
+            next((c.from_us - one.from_us for c in own if c.node == node and _covers(one, c.from_us)), 0)
+            for node, one in owners
+        )
+        limit_us = _CLAIM_US + 2 * max(delays_us)
+        for node, one in silent:
+            if hindrances(history, node).free_us(one.from_us, one.to_us or last_us) > limit_us:
+                yield (
+                    f"node {node} owned {lock} from {seconds(one.from_us)}, but never printed `leads` or `follows` "
+                    "for it, so its claims cannot be checked; does it flush its output?"
+                )
+
+
 def owned_paths(entries: Iterable[InvariantEntry]) -> list[str]:
     """Returns the paths of the `one-owner` invariants among these entries."""
     prefix = f"{OneOwner.rule}("
@@ -147,58 +227,6 @@ def _covers(owned: Ownership, t_us: int) -> bool:
 def _claim_witness(claim: Claim) -> dict[str, Any]:
     epoch = {} if claim.epoch is None else {"epoch": claim.epoch}
     return {"node": claim.node, **epoch, "from_us": claim.from_us, "to_us": claim.to_us}
-
-
-@dataclass(kw_only=True, eq=False)
-class OnlyOwnerWrites(ZnodeInvariant):
-    """Only the session that owns the leader's znode creates, sets or deletes the protected znodes.
-
-    Clients that are not nodes of the system, such as a fault or an administrator, are exempt. So are set-up writes
-    before the first owner. Of several violations, one that happened under another owner is reported first.
-    """
-
-    rule = "only-owner-writes"
-    kind = SAFETY
-    expected = "every write comes from the session that owns the leader's znode at that transaction"
-    source = "ZooKeeper's transaction log: the session of each write, and the owner at that time"
-    path: str = parameter(..., LEADER_PATH)
-    written_path: str = parameter(..., "the znodes that only the owner may write, such as /my/data/**")
-
-    def check(self, history: History) -> Verdict:
-        written, nodes = Pattern(self.written_path), session_nodes(history)
-        owned, checks, violations = ownerships(history, Pattern(self.path)), 0, list[Verdict]()
-        first, idle_reason = (
-            min((one.from_zxid for one in owned), default=None),
-            f"{self.written_path} was never written",
-        )
-        for txn, paths in _written(history, written):
-            session, zxid = str(txn["session"]), int(txn["zxid"])
-            if nodes is not None and session not in nodes:
-                idle_reason = f"no node wrote {self.written_path}"
-                continue
-            if first is None or zxid < first:
-                idle_reason = f"{self.written_path} was written only before {self.path} had an owner"
-                continue
-            checks += 1
-            # The writing transaction may itself acquire or release the ownership.
-            owners = [one for one in owned if one.from_zxid <= zxid and (one.to_zxid is None or zxid <= one.to_zxid)]
-            if any(one.session == session for one in owners):
-                continue
-            owner = owners[-1].session if owners else None
-            owner_name = "none" if owner is None else session_name(owner, nodes)
-            if nodes is not None and owner is not None and nodes.get(owner) == nodes[session]:
-                owner_name = f"another session of the same node, {owner}"
-            seen = f"{session_name(session, nodes)} wrote {paths[0]}, but the owner was {owner_name}"
-            violations.append(violation_at(checks, seen, zxid, session=session, path=paths[0], owner=owner))
-            if owner is not None:
-                return violations[-1]
-        return violations[0] if violations else Verdict.of(checks, idle_reason)
-
-
-def _written(history: History, pattern: Pattern) -> Iterator[tuple[Event, list[str]]]:
-    for txn in txns(history):
-        if paths := [op["path"] for op in accepted(txn) if pattern.matches(op["path"])]:
-            yield txn, paths
 
 
 @dataclass(kw_only=True, eq=False)
@@ -218,7 +246,8 @@ class OwnedAfterHealing(ZnodeInvariant):
         return self._check_now(history).verdict != Outcome.HELD
 
     def _check_now(self, history: History) -> Verdict:
-        last: dict[str, Ownership] = {one.lock: one for one in ownerships(history, Pattern(self.path))}
+        pattern = Pattern(self.path)
+        last: dict[str, Ownership] = {one.lock: one for one in ownerships(history, pattern)}
         for lock, one in last.items():
             if one.to_us is not None:
                 nodes, at_us = session_nodes(history), one.to_us
@@ -227,7 +256,11 @@ class OwnedAfterHealing(ZnodeInvariant):
                 )
                 witness = {"zxid": hex(one.to_zxid or 0), "session": one.session, "path": one.znode, "how": one.end}
                 return Verdict.violated(len(last), seen=seen, where=seconds(end_us(history)), witness=witness)
-        if not last:
-            seen = f"{self.path} never had an owner"
-            return Verdict.violated(1, seen=seen, where="the end", witness={"path": self.path})
-        return Verdict.of(len(last))
+        matching = {znode.path for znode in lifetimes(history) if znode.to_us is None and pattern.matches(znode.path)}
+        queued = {znode.path for znode in lifetimes(history) if znode.sequence is not None}
+        vacant = matching - queued - last.keys()
+        vacant = {path for path in vacant if not any(lock.startswith(f"{path}/") for lock in last)}
+        if vacant or not last:
+            path = min(vacant, default=self.path)
+            return Verdict.violated(1, seen=f"{path} never had an owner", where="the end", witness={"path": path})
+        return abandoned(history, last.values()) or Verdict.of(len(last))

@@ -3,25 +3,35 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kcontroller_chaos.analysis.faults import attempts
-from kcontroller_chaos.analysis.intervals import end_us, seconds, time_outside
-from kcontroller_chaos.analysis.ownership.znodes import DELETED, Lifetime, Pattern, has_ended, lifetimes, values
-from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, ended_by_test
+from kcontroller_chaos.analysis.faults import fault_periods
+from kcontroller_chaos.analysis.intervals import end_us, seconds
+from kcontroller_chaos.analysis.ownership.outages import Hindrances, hindrances
+from kcontroller_chaos.analysis.ownership.znodes import (
+    DELETED,
+    Lifetime,
+    Pattern,
+    abandoned_sessions,
+    has_ended,
+    lifetimes,
+    values,
+)
+from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import (
     US_PER_S,
     ZnodeInvariant,
+    abandoned,
     parameter,
     session_name,
     session_nodes,
+    unchecked,
     violation_at,
 )
-from pytest_kcontroller.model.history import ProcessExited
-from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.model.text import int_or_none, json_or_none
 
 
 @dataclass(kw_only=True, eq=False)
@@ -43,25 +53,35 @@ class ValueNeverDecreases(ZnodeInvariant):
         last: dict[str, tuple[int, Event]] = {}
         binary = set[str]()
         """Paths that have held a binary integer. They stay binary even if later bytes happen to be decimal digits."""
-        checks = unreadable = written = 0
+        checks = unreadable = 0
+        written, compared, doubt = set[str](), set[str](), ""
         for txn, path, data in values(history, Pattern(self.path)):
-            written += 1
+            written.add(path)
             value = self._number(data)
             if not self.field and (path in binary or value is None):
                 value = _decode_binary(data, printable=path in binary)
                 binary.update(() if value is None else (path,))
             if value is None:
                 unreadable += 1
+                if data and path in last and not doubt:
+                    doubt = (
+                        f"the data of {path} at zxid {txn['zxid']:#x} has no integer to compare with {last[path][0]}"
+                    )
                 continue
             before, last[path] = last.get(path), (value, txn)
             if before is None:
                 continue
             checks += 1
+            compared.add(path)
             if value < before[0]:
                 session = str(txn["session"])
                 seen = f"{session_name(session, session_nodes(history))} wrote {value} after {before[0]}"
                 earlier = {"before": before[0], "before_zxid": hex(before[1]["zxid"])}
                 return violation_at(checks, seen, txn["zxid"], session=session, path=path, value=value, **earlier)
+        if doubt:
+            return Verdict.unknown(doubt)
+        if checks:
+            return unchecked(Verdict.of(checks), "fewer than two integers", written - compared)
         if unreadable:
             return Verdict.of(
                 checks, f"{unreadable} {'value is not an integer' if unreadable == 1 else 'values are not integers'}"
@@ -71,8 +91,8 @@ class ValueNeverDecreases(ZnodeInvariant):
     def _number(self, data: Any) -> int | None:
         value = json_or_none(data)
         if self.field:
-            value = value.get(self.field) if isinstance(value, dict) else None
-        return value if type(value) is int else None
+            return int_or_none(value.get(self.field)) if isinstance(value, dict) else None
+        return int_or_none(data.strip() if value is None and isinstance(data, str) else value)
 
 
 def _decode_binary(data: Any, *, printable: bool) -> int | None:
@@ -91,8 +111,8 @@ class EphemeralBackWithin(ZnodeInvariant):
     """After an ephemeral znode's session ends, a new session recreates it in time, with the same path or from the same
     node.
 
-    Time during which a fault is active or the node is down does not count. Another znode of the old session does not
-    count as a replacement.
+    Time in which the node is down, or a fault keeps it from ZooKeeper, does not count. A znode that the node had all
+    along does not count as a replacement.
     """
 
     rule = "ephemeral-back-within"
@@ -100,7 +120,9 @@ class EphemeralBackWithin(ZnodeInvariant):
     expected = "a new session recreates the znode in time"
     source = "ZooKeeper's transaction log: session ends, and the znodes that new sessions create"
     path: str = parameter(..., "the ephemeral znodes, such as /my/members/*")
-    within_s: float = parameter(..., "the limit after the session ends, excluding faults", unit="s", least=0.001)
+    within_s: float = parameter(
+        ..., "the limit after the session ends, excluding the node's faults", unit="s", least=0.001
+    )
 
     def check(self, history: History) -> Verdict:
         nodes, checks, absent = session_nodes(history), 0, list(self._absences(history))
@@ -112,6 +134,9 @@ class EphemeralBackWithin(ZnodeInvariant):
                 times = {"took_us": took_us, "back_us": back_us}
                 return violation_at(checks + 1, seen, znode.to_zxid, session=znode.session, path=znode.path, **times)
             checks += back_us is not None
+        if checks:
+            missing = {znode.path for znode, back_us, _, _ in absent if back_us is None}
+            return unchecked(Verdict.of(checks), "the run ended, or the node was down", missing)
         if absent:
             return Verdict.of(checks, "the run ended, or the node was down, before a znode had to be recreated")
         if any(znode.ephemeral and Pattern(self.path).matches(znode.path) for znode in lifetimes(history)):
@@ -129,37 +154,43 @@ class EphemeralBackWithin(ZnodeInvariant):
         """Yields (znode, recreation time, time missing outside faults, node down at the end) per znode lost with its
         session.
         """
-        pattern, nodes, last_us = Pattern(self.path), session_nodes(history), end_us(history)
+        pattern, nodes, last_us = Pattern(self.path), nodes_of_sessions(history), end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
-        faults = [(one.applied_us, one.to_us) for one in attempts(history) if one.fault is not None]
-        for znode in matching:
-            if znode.to_us is None or znode.end == DELETED:
-                continue
-            back_us = next((max(one.from_us, znode.to_us) for one in matching if _replaces(one, znode, nodes)), None)
-            down = _downtimes(history, znode, nodes, last_us)
-            took_us = time_outside([*faults, *down], znode.to_us, last_us if back_us is None else back_us)
-            yield znode, back_us, took_us, any(end >= last_us for _, end in down)
+        lost = [(znode, znode.to_us) for znode in matching if znode.to_us is not None and znode.end != DELETED]
+        by_node = {node: _hindrances(history, node) for node in {nodes.get(znode.session) for znode, _ in lost}}
+        renamed = _first_of_their_name(matching)
+        for znode, lost_us in sorted(lost, key=lambda one: one[1]):
+            hindered = by_node[node := nodes.get(znode.session)]
+            own = [one for one in renamed if node is not None and nodes.get(one.session) == node]
+            new = next((one for one in matching if one.path == znode.path and _outlives(one, znode)), None)
+            if new is None:
+                new = next((one for one in own if _outlives(one, znode) and _succeeds(one, znode, hindered)), None)
+                if new is not None and znode.sequence is None:  # a retry can leave a session two sequential znodes
+                    renamed.remove(new)
+            back_us = None if new is None else max(new.from_us, lost_us)
+            took_us = hindered.free_us(lost_us, last_us if back_us is None else back_us)
+            yield znode, back_us, took_us, any(end >= last_us for _, end in hindered.blocked)
 
 
-def _replaces(new: Lifetime, old: Lifetime, nodes: dict[str, int] | None) -> bool:
-    """Whether `new` replaces `old` and existed at or after the end of `old`."""
-    same_node = nodes is not None and new.session in nodes and nodes[new.session] == nodes.get(old.session)
-    later = new.to_us is None or (old.to_us is not None and new.to_us > old.to_us)
-    return new.session != old.session and later and (new.path == old.path or same_node)
+def _hindrances(history: History, node: int | None) -> Hindrances:
+    """Any fault may affect a session of no known node, and a fault that declares no effects may affect any node."""
+    result = Hindrances([], []) if node is None else hindrances(history, node)
+    result.blocked.extend(one.possible for one in fault_periods(history) if node is None or not one.declared)
+    return result
 
 
-def _downtimes(history: History, znode: Lifetime, nodes: dict[str, int] | None, last_us: int) -> list[tuple[int, int]]:
-    """Returns the periods from each exit of the znode's node, or a test's request for one, until its next session."""
-    if nodes is None or (node := nodes.get(znode.session)) is None:
-        return []
-    opened = [
-        int(txn["t_us"])
-        for txn in history.txns
-        if txn["type"] == "create-session" and nodes.get(str(txn["session"])) == node
-    ]
-    ends = [int(event["t_us"]) for event in history.of(ProcessExited) if event["node"] == node]
-    ends += ended_by_test(history, node)  # a process may close its session long before it exits
-    return [(at_us, min((t for t in opened if t > at_us), default=last_us)) for at_us in ends if at_us <= last_us]
+def _first_of_their_name(znodes: Sequence[Lifetime]) -> list[Lifetime]:
+    return sorted({znode.path: znode for znode in reversed(znodes)}.values(), key=lambda znode: znode.from_zxid)
+
+
+def _outlives(new: Lifetime, old: Lifetime) -> bool:
+    return new.session != old.session and (new.to_zxid is None or new.to_zxid > (old.to_zxid or 0))
+
+
+def _succeeds(new: Lifetime, old: Lifetime, hindered: Hindrances) -> bool:
+    """Whether the node created `new` after it had lost `old` or was disrupted, and not in a session that ran beside it."""
+    disrupted = any(old.from_us <= from_us <= new.from_us for from_us, _ in hindered.blocked)
+    return disrupted or new.from_zxid > (old.to_zxid or 0)
 
 
 @dataclass(kw_only=True, eq=False)
@@ -183,7 +214,12 @@ class ExistsAfterHealing(ZnodeInvariant):
         matching = [znode for znode in lifetimes(history) if Pattern(self.path).matches(znode.path)]
         existing = sorted(znode.path for znode in matching if znode.to_us is None)
         if len(existing) >= self.count:
-            return Verdict.of(len(existing))
+            gone = abandoned_sessions(history)
+            doubtful = [
+                znode for znode in matching if znode.to_us is None and znode.ephemeral and znode.session in gone
+            ]
+            enough = len(existing) - len(doubtful) >= self.count
+            return (None if enough else abandoned(history, doubtful)) or Verdict.of(len(existing))
         removed = max(
             (znode for znode in matching if znode.to_us is not None), key=lambda one: one.to_us or 0, default=None
         )

@@ -270,7 +270,7 @@ def test_a_released_store_takes_the_figures_of_a_service(spark: SparkSession, tm
     def service(successor_s: float | None) -> Service:
         run = Service().fault(1, "latency", 0, until_s=2).fault(8, "kill", 0, until_s=12).loses(9, 0).exits(5, 2, 3)
         run.write(1, 0, "ok").write(2, 0, "ok").write(8, 0, "info", takes_s=2)
-        return run if successor_s is None else run.owns(successor_s, 1).exits(10, 2, 3).final_read([0])
+        return run if successor_s is None else run.owns(successor_s, 1).exits(10, 2, 3).final_read([0, 0])
 
     with SummaryWriter(tmp_path / f"runs{SUFFIX}") as writer:
         for seed, successor_s in enumerate((10, 11, None)):
@@ -293,6 +293,9 @@ def test_a_released_store_takes_the_figures_of_a_service(spark: SparkSession, tm
     assert rows("writes", "runs", "acknowledged", "lost", "uncounted", "unavailable_max_us") == [
         (3, 6, 2, 1, 2_000_000)
     ]
+    assert rows("writes", "values_duplicated", "values_never_written", "stale_reads") == [(2, 0, None)]
+    assert "| service | 2 | 0 | 0 | unknown |" in (out / "report.md").read_text()
+    assert '<h2 id="reads">' in (out / "report.html").read_text()
     assert rows("respawns", "node", "status", "n", "unexplained") == [(2, 3, 5, 3)]
     assert "| service | kill | 3 | 1 | 0 | 3.00 s |  | no end seen |" in (out / "report.md").read_text()
     assert '<h2 id="respawns">' in (out / "report.html").read_text()

@@ -35,8 +35,13 @@ def test_a_lost_write_is_found(kc_system: KSystems) -> None:
     with system.workload(f"{CLIENT} write {{zk}} a", final_command=f"{CLIENT} read {{zk}} {{dir}}") as client:
         client.wait_for_ok(2)
         system.zk.delete("/set/a-0")
+        system.zk.create("/set/stray")
     with pytest.raises(InvariantError, match="a-0"):
         system.check(no_lost_writes())
+    assert system.client_figures()["values_never_written"] == 1
+    system.check(max_writes_lost=1, max_values_duplicated=0)
+    with pytest.raises(InvariantError, match="stray"):
+        system.check(max_values_never_written=0)
 
 
 def assert_fails(system: KSystem, script: str, message: str) -> None:

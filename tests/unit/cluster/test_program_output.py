@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.nodes.program import output
+from pytest_kcontroller.cluster.nodes.program import json_lines, output
 from pytest_kcontroller.cluster.nodes.program.output import Output, Search
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.runtime.real import RunStart
@@ -77,6 +77,12 @@ def test_garbage_is_skipped_without_hiding_events(printing: Printing, garbage: b
     ("printed", "summary"),
     [
         (b'{"n": 1}\n', ""),
+        (b'\xef\xbb\xbf{"n": 1}\r\n  {"n": 2}\n', ""),
+        pytest.param(
+            b"x" * 100_000 + b'{"n": 1}\n',
+            f"1 printed line was not a JSON object; the first: {'x' * 200}... (longer than 64 KiB)",
+            id="long line",
+        ),
         (b"hello\n\n", "1 printed line was not a JSON object; the first: hello"),
         (b'INFO {"n": 1}\n{\n', '2 printed lines were not JSON objects; the first: INFO {"n": 1}'),
         (b"hello\n{\n} {\n", "3 printed lines were not JSON objects; the first with a brace: {"),
@@ -136,7 +142,7 @@ def test_ignores_a_timestamp_outside_the_run(printing: Printing, at_ns: str) -> 
 @pytest.fixture
 def slow(printing: Printing, monkeypatch: pytest.MonkeyPatch) -> Printing:
     """Reads a line or two per poll, and only polls when the test does."""
-    monkeypatch.setattr(output, "CHUNK_BYTES", 16)
+    monkeypatch.setattr(json_lines, "CHUNK_BYTES", 16)
     printing.reader._ended.set()
     printing.reader._thread.join()
     return printing

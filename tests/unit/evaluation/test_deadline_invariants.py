@@ -113,7 +113,7 @@ def test_late_failover_has_the_time_of_the_figure() -> None:
     assert result["witness"]["took_us"] == failovers(run, Pattern(LEADER))[0]["elapsed_us"]
     assert result["seen"] == (
         "node 0 stopped leading at 2.000 s, during fault f2 (partition:zookeeper on node 0), 2.000 s to 15.000 s; "
-        "node 1 led only 6.000 s later, although node 1 had no fault from 2.000 s to 8.000 s; the limit is 5 s"
+        "node 1 led only 6.000 s later, although node 1 could lead from 2.000 s to 8.000 s; the limit is 5 s"
     )
 
 

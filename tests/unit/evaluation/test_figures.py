@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
 from kcontroller_chaos.evaluation.figures import FIGURES, figures, unmeasured
 from kcontroller_chaos.evaluation.verdict import evaluate_history, evaluate_run
 from kcontroller_chaos.history.read import build_history
@@ -19,7 +20,7 @@ from tests.tools.stored_runs import RUNS
 
 TOPIC, MARKER = "/brokers/topics/t", "/admin/delete_topics/t"
 RECORD_FIGURES = {"records_acknowledged", "records_lost", "offsets_rewritten", "client_unavailable_s"}
-SERVICE_FIGURES = {"failover_ms", "writes_acknowledged", "writes_lost", "respawns", "unexplained_respawns"}
+SERVICE_FIGURES = {"failover_ms", "writes_acknowledged", "writes_lost", "respawns", "unexplained_respawns", *ANOMALIES}
 
 
 def broker(number, **value):

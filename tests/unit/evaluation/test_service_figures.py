@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from kcontroller_chaos.evaluation.limits import ClientLimit
+from kcontroller_chaos.evaluation.respawns import respawns
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.search import RunSpec, RunSummary, compare, describe
 from kcontroller_chaos.search.compared_variants import variant_spec
@@ -84,6 +86,65 @@ def test_respawns_are_reported_and_limited():
     ]
     assert limit(verdicts, "max_respawns")["verdict"] == "violated"
     assert limit(verdicts, "max_unexplained_respawns")["verdict"] == "held"
+
+
+@pytest.mark.parametrize(("command", "fault"), [("serve", None), ("serve {peers}", "pause-2")])
+def test_a_fault_on_another_node_explains_an_exit_only_between_peers(command, fault):
+    history = Service().fault(2, "pause", 1, until_s=5).exits(3, 0, 1).history()
+    assert [one["fault"] for one in respawns(history, {"command": command.split()})] == [fault]
+
+
+def test_a_later_harmless_fault_does_not_shorten_a_failover():
+    service = Service().fault(2, "pause", 0, until_s=9).fault(3, "latency", 0, until_s=9).loses(4, 0).owns(5, 1)
+    assert outcomes(service.verdicts())[0] == ("pause", "replaced", 3)
+
+
+def writing(*times_s):
+    service = Service().fault(8, "pause", 2, until_s=12)
+    for at_s in times_s:
+        service.write(at_s, 0, "ok")
+    return service
+
+
+@pytest.mark.parametrize("times_s", [range(1, 7), range(1, 10), [*range(1, 8), *range(13, 19)], range(13, 19)])
+def test_unavailability_is_unknown_if_no_client_observed_a_fault(times_s):
+    verdicts = writing(*times_s).verdicts(max_client_unavailable_s=1)
+    assert (verdicts["figures"]["client_unavailable_s"], verdicts["overall"]) == (None, "unknown")
+    assert "so none observed fault pause-8" in verdicts["notes"][0]
+
+
+@pytest.mark.parametrize("times_s", [range(1, 12), range(1, 19, 3)])
+def test_a_slow_client_observes_a_fault(times_s):
+    assert writing(*times_s).verdicts()["figures"]["client_unavailable_s"] == 0
+
+
+def test_an_observed_outage_exceeds_its_limit_although_another_fault_was_not_observed():
+    service = writing().write(1, 0, "ok", takes_s=2)
+    assert service.verdicts(max_client_unavailable_s=1)["overall"] == "violated"
+
+
+def test_anomalies_are_shown_with_an_example_and_can_be_limited():
+    service = Service().write(1, 0, "ok").write(2, 0, "fail").final_read([0, 0, 1, "x"])
+    verdicts = service.verdicts(max_writes_lost=0)
+    assert verdicts["overall"] == "held"
+    assert "1 duplicated, 1 read but never written, 1 failed but stored" in describe.summary_line(summary(verdicts))
+    assert describe.detail_lines(summary(verdicts)) == [
+        "duplicated values: 1; the final read has 2 copies of 0",
+        'values never written: 1; the final read has "x", which was never written',
+        "failed writes stored: 1; the final read has 1, whose write ended in `fail`",
+    ]
+    for name in ("max_values_duplicated", "max_values_never_written", "max_failed_writes_stored"):
+        for maximum, verdict in ((0, "violated"), (1, "held")):
+            entry = limit(service.verdicts(**{name: maximum}), name)
+            assert entry["verdict"] == verdict
+            assert ClientLimit(name, maximum).evaluate(service.history()).items() <= entry.items()
+    assert limit(service.verdicts(max_stale_reads=0), "max_stale_reads")["verdict"] == "unknown"
+
+
+@pytest.mark.parametrize(("name", "maximum"), [("max_respawns", 0), ("max_stale_reads", -1), ("max_stale_reads", "0")])
+def test_an_invalid_limit_of_a_test_is_rejected(name, maximum):
+    with pytest.raises(UsageError, match=name):
+        ClientLimit(name, maximum)
 
 
 def test_refusals_by_replicas_and_idle_clients_are_no_outage():

@@ -9,7 +9,18 @@ import pytest
 from kcontroller_chaos.analysis.clients.writes import write_analysis
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.znode_invariants import no_lost_writes, one_writer
-from tests.unit.evaluation.test_znode_invariants import END, LEADER, NODES, Event, S, create, delete, engine, fault
+from tests.unit.evaluation.test_znode_invariants import (
+    END,
+    LEADER,
+    NODES,
+    Event,
+    S,
+    create,
+    delete,
+    engine,
+    fault,
+    has_session,
+)
 
 (NO_LOSS,) = no_lost_writes()
 (ONE_WRITER,) = one_writer()
@@ -59,8 +70,13 @@ LOSSES = {
     "acknowledged during the read": ([SEVEN, write(18.9, 0, took_s=0.15), read([7])], "held", ""),
     "retry after fail": ([write(0.5, 1, "fail", value=7), SEVEN, read([7.0])], "held", ""),
     "two pages": ([SEVEN, write(2, 0), read(["0@2"], t_s=18), read([7])], "held", ""),
-    "one node is down": ([SEVEN, read(None, 0, "fail"), read([7])], "held", ""),
-    "other workload": ([SEVEN, write(2, 0, workload="b"), read([7])], "held", "b has no final read"),
+    "one node is down": (
+        [SEVEN, read(None, 0, "fail"), read([7])],
+        "held",
+        "node 0 failed, so that node is not checked",
+    ),
+    "other workload": ([SEVEN, write(2, 0, workload="b"), read([7])], "unknown", "b has no final read"),
+    "other workload is read too": ([SEVEN, write(2, 0, workload="b"), read([7, "0@2"])], "held", ""),
     "one node lacks it": ([SEVEN, read([7], 0), read([], 2)], "violated", "read of node 2 lacks 7"),
     "true is not 1": ([SEVEN, write(2, 0, value=1), read([7, True])], "violated", "1 of 2"),
     "lost duplicate": ([SEVEN, write(2, 0, value=7), read([])], "violated", "2 of 2"),
@@ -120,6 +136,8 @@ WRITERS = {
     "one write hangs": ([write(0.5, 0, "info", took_s=15), *THERE_AND_BACK], "violated"),
     "a client per node": ([write(1, 0), write(2, 1, workload="b"), write(3, 0)], "violated"),
     "resumed old leader": ([write(1, 0), write(9, 1), write(10, 0), write(11, 1)], "violated"),
+    "one node is tried": ([write(1, 0), write(2, 0)], "never exercised"),
+    "the other node rejects": ([write(1, 0), write(1.5, 1, "fail"), write(2, 0)], "held"),
     "no node": ([write(1, None)], "never exercised"),
 }
 
@@ -134,6 +152,12 @@ def test_failback_in_zookeepers_log_is_not_two_writers() -> None:
     failback = [delete(2.4, "0xb", LEADER), create(2.5, "0xa", LEADER)]
     assert ONE_WRITER.evaluate(history(THERE_AND_BACK, *failover))["verdict"] == "violated"
     assert ONE_WRITER.evaluate(history(THERE_AND_BACK, *failover, *failback))["verdict"] == "held"
+
+
+def test_failback_from_a_third_node_excuses_nothing() -> None:
+    moves = [create(0.5, "0xa", LEADER), delete(1.4, "0xa", LEADER), create(1.5, "0xd", LEADER)]
+    moves += [delete(2.4, "0xd", LEADER), create(2.5, "0xa", LEADER), has_session(2, 0.1, "0xd")]
+    assert ONE_WRITER.evaluate(history(THERE_AND_BACK, *NODES, *moves))["verdict"] == "violated"
 
 
 def test_max_gap_limits_the_distance_of_two_writes() -> None:

@@ -29,7 +29,7 @@ from pytest_kcontroller.model.history import FaultAsked
 
 S = 1_000_000
 LEADER, ELECTION, DATA = "/my/leader", "/my/election", "/my/data/x"
-FIRST, SECOND = f"{ELECTION}/a__lock__0000000001", f"{ELECTION}/b__lock__0000000002"
+FIRST, SECOND = f"{ELECTION}/a__lock__0000000000", f"{ELECTION}/b__lock__0000000001"
 Event = dict[str, Any]
 
 
@@ -170,7 +170,6 @@ HELD = [
     (EPOCH, [create(1, "0xa", "/my/epoch", "1"), put(2, "0xa", "/my/epoch", "1"), put(3, "0xa", "/my/epoch", "2")]),
     (RECREATED, [create(1, "0xa", MEMBER), expired(5, "0xa"), create(7, "0xc", MEMBER)]),
     (RECREATED, [create(1, "0xa", MEMBER), *fault(2, 12, 0), expired(5, "0xa"), create(14, "0xc", MEMBER)]),
-    (RECREATED, [create(1, "0xa", MEMBER), *fault(2, 12, 0, "skipped"), expired(5, "0xa"), create(14, "0xc", MEMBER)]),
     (RECREATED, [*NODES, create(1, "0xa", f"{MEMBER}1"), expired(5, "0xa"), create(7, "0xc", f"{MEMBER}2")]),
     (
         RECREATED,
@@ -285,10 +284,17 @@ VIOLATED = [
     (RECREATED, [*NODES, by_test(4, "kill", 1), create(1, "0xa", MEMBER), expired(5, "0xa")], "was not recreated"),
     (
         RECREATED,
-        [*NODES, by_test(0, "kill", 0), opened(0.1, "0xa"), create(1, "0xa", MEMBER), expired(5, "0xa")],
+        [
+            *NODES,
+            by_test(0, "kill", 0),
+            by_test(0.05, "restart", 0),
+            opened(0.1, "0xa"),
+            create(1, "0xa", MEMBER),
+            expired(5, "0xa"),
+        ],
         "was not recreated",
     ),
-    (RECREATED, [create(1, "0xa", MEMBER), *fault(2, 7, 0, "skipped"), expired(5, "0xa")], "was not recreated"),
+    (RECREATED, [create(1, "0xa", MEMBER), *fault(2, 18, 0, "skipped"), expired(5, "0xa")], "was not recreated"),
     # The node found the znode of its old session and did not create a new one.
     (RECREATED, [*NODES, create(1, "0xa", MEMBER), txn(4, "0xc", "error"), expired(5, "0xa")], "was not recreated"),
     (OWNED, [create(1, "0xa", LEADER), expired(5, "0xa")], "no owner since 5.000 s"),
@@ -347,7 +353,7 @@ NEVER = [
     (RECREATED, [create(1, "0xa", MEMBER), expired(18, "0xa")], "before a znode had to be recreated"),
     (
         RECREATED,
-        [*NODES, create(1, "0xa", MEMBER), exited(4, 0), expired(5, "0xa")],
+        [*NODES[:2], create(1, "0xa", MEMBER), exited(4, 0), expired(5, "0xa")],
         "before a znode had to be recreated",
     ),
     # No `process.exited` is recorded when a test kills a built-in node.

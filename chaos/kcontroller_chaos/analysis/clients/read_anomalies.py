@@ -51,7 +51,7 @@ def read_anomalies(history: History) -> Mapping[str, Anomaly]:
         workloads, values = sources.setdefault(read.workload, set()), {identity(one): one for one in read.value}
         for key, count in Counter(map(identity, read.value)).items():
             if count > 1:
-                result[DUPLICATED].add(key, read, f"has {format_json(values[key])} {count} times")
+                result[DUPLICATED].add(key, read, f"has {count} copies of {format_json(values[key])}")
             if (write := written.get(key)) is None:
                 result[NEVER_WRITTEN].add(key, read, f"has {format_json(values[key])}, which was never written")
             elif write.outcome == FAIL:
@@ -63,7 +63,9 @@ def read_anomalies(history: History) -> Mapping[str, Anomaly]:
         visible_us.pop(identity(write.value), None)
     result[STALE] = _stale_reads(history, written, visible_us, sources)
     if not result[DUPLICATED].found and (node := analysis.overlapping_reads):
-        result[DUPLICATED].doubt = f"{node} share values, so a duplicate may be hidden; print one `read` for each `node`"
+        result[
+            DUPLICATED
+        ].doubt = f"{node} share values, so a duplicate may be hidden; print one `read` for each `node`"
     unseen = len({(write.workload, write.process) for write in analysis.writes if write.implied})
     if 0 < len(result[NEVER_WRITTEN].found) <= unseen:
         result[NEVER_WRITTEN].doubt = (

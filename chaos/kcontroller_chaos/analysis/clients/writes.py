@@ -74,7 +74,7 @@ class WriteAnalysis:
         return tuple(sorted(self.missing, key=lambda write: write.end_us))
 
     def _find_in_other_reads(self, workload: str, reads: list[Call]) -> None:
-        """Another workload's final read can show that a write is stored. It may be of another store, so not that it is lost."""
+        """Another workload's final read can confirm a write. It cannot show a loss, because it may read another store."""
         due = [identity(write.value) for write in self.acknowledged if write.workload == workload]
         stored = [set(map(identity, read.value)) for read in _merged_by_node(reads)]
         if stored and all(values.issuperset(due) for values in stored):

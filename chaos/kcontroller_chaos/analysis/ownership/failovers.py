@@ -7,6 +7,7 @@ from typing import Literal, TypedDict
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
 from kcontroller_chaos.analysis.intervals import end_us
+from kcontroller_chaos.analysis.ownership.outages import session_timeout_us
 from kcontroller_chaos.analysis.ownership.znodes import Ownership, Pattern, ownerships
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import ZooKeeperWipe
@@ -33,15 +34,11 @@ class Failover(TypedDict):
     """Until the next ownership began. If `unfinished`, until the end of the run; if `kept`, until the healing."""
 
 
-def session_timeout_us(history: History, node: int) -> int:
-    """Returns the longest session timeout that the node negotiated, or 0."""
-    return max((one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == node), default=0)
-
-
 def failovers(history: History, *patterns: Pattern) -> list[Failover]:
     """Returns an entry for each fault that targeted the owner of a matching znode or lock, ordered by start.
 
-    If several faults can have cost the owner its znode, the latest one did, and the others have the outcome `kept`.
+    If several faults can have cost the owner its znode, one did, and the others have the outcome `kept`: the first that
+    kept the owner from leading until the loss, or else the latest that stopped it, or else the latest.
     """
     nodes, faults = nodes_of_sessions(history), applied_faults(history)
     by_lock: dict[str, dict[int, Ownership]] = {}
@@ -74,7 +71,9 @@ def _outcomes(
     lost_us = _abandoned_us(history, owner, node) if owner.to_us is None else owner.to_us
     timeout_us = session_timeout_us(history, node)
     causes = [one for one in hits if lost_us is not None and one.reaches(max(lost_us, one.asked_us), timeout_us)]
-    cause = causes[-1] if causes else None
+    stopping = [one for one in causes if one.stops(node) or one.has(ZooKeeperWipe)]
+    lasting = [one for one in stopping if lost_us is not None and lost_us <= one.end_us]
+    cause = next(iter((*lasting, *reversed(stopping), *reversed(causes))), None)
     for fault in hits:
         request, start_us = fault.request, fault.applied_us
         if fault is cause and owner.to_us is not None and owner.to_us < start_us:

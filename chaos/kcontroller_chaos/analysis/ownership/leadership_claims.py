@@ -3,20 +3,29 @@
 `{"leads": "/my/leader", "epoch": 7}` starts a claim. `{"follows": "/my/leader"}` or the exit of the process ends it,
 but a pause does not. A line without `at_ns` was written at some time between two polls of the harness, so only the
 period that holds for any such time is certain.
+
+A claim that ends with its process lasts until the last poll that found the process running. A process that exits within
+2 s of a request to stop, or of releasing the znode itself, was shutting down, and its claim ends with that event.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.intervals import end_us
-from kcontroller_chaos.analysis.ownership.znodes import Pattern, lock_of
+from kcontroller_chaos.analysis.ownership.znodes import CLOSED, DELETED, Pattern, lifetimes, numeric_suffix, parent_of
+from kcontroller_chaos.checking import nodes_of_sessions
+from kcontroller_chaos.effects import Exit, SessionEnd
 from kcontroller_chaos.history.read import Event, History
-from pytest_kcontroller.model.history import FaultAsked, ProcessExited, ProgramSaid
+from pytest_kcontroller.model.history import ProcessExited, ProgramEnded, ProgramSaid
 from pytest_kcontroller.model.text import int_or_none, printable
+
+SHUTDOWN_US = 2_000_000
+"""How long a process may take to exit once it has begun to, and how late an exit is recorded at most."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -35,74 +44,117 @@ class Claim:
     from_us: int
     certain_until_us: int
     to_us: int | None = None
+    path: str = ""
+    """The path that the line names: `lock`, or a candidate in it."""
+    repeated_us: int | None = None
+    """The earliest time at which the last repetition of the line can have been written."""
+
+
+class _Locks:
+    """Finds the lock that a line names. A program may name a lock by its directory or by a candidate in it."""
+
+    def __init__(self, history: History, pattern: Pattern) -> None:
+        self._pattern = pattern
+        self._created = {znode.path for znode in lifetimes(history)}
+        matching = [znode for znode in lifetimes(history) if pattern.owns(znode)]
+        self._locks = {path: znode.lock for znode in matching for path in (znode.lock, znode.path)}
+
+    def of(self, path: object) -> str | None:
+        """Returns None unless the path names a lock that matches the pattern."""
+        if not isinstance(path, str):
+            return None
+        if path in self._locks or path in self._created:
+            return self._locks.get(path)
+        if self._pattern.matches(path):
+            return path
+        return parent_of(path) if numeric_suffix(path) is not None and self._pattern.matches(parent_of(path)) else None
+
+
+def _line(event: Event) -> Mapping[str, Any]:
+    return event["said"] if isinstance(event["said"], Mapping) else {}
 
 
 def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
-    """Returns the claims on matching znodes, by start. A program may name a lock by its directory or a znode in it."""
-    last_us = end_us(history)
+    """Returns the claims on matching znodes, by start."""
+    last_us, locks = end_us(history), _Locks(history, pattern)
     active: dict[tuple[int, str], Claim] = {}
     result: list[Claim] = []
 
-    def end(key: tuple[int, str], at_us: int, sure_us: int) -> None:
-        if (claim := active.pop(key, None)) is not None:
-            claim.to_us, claim.certain_until_us = at_us, max(claim.from_us, sure_us)
+    def end(claim: Claim, at_us: int, sure_us: int) -> None:
+        claim.to_us, claim.certain_until_us = at_us, max(claim.from_us, sure_us)
+        del active[claim.node, claim.lock]
 
+    spoke_us: dict[int, int] = {}
     for event in history.of(ProgramSaid, ProcessExited):
         t_us, node = int(event["t_us"]), int(event["node"])
         if t_us > last_us:
             break
         if event["kind"] == ProcessExited.kind:
-            for key in [key for key in active if key[0] == node]:
-                end(key, t_us, _alive_us(history, event))
+            for claim in [claim for claim in active.values() if claim.node == node]:
+                end(claim, t_us, max(spoke_us[node], _claimed_until_us(history, claim, t_us)))
             continue
-        line = event["said"] if isinstance(event["said"], Mapping) else {}
-        if (lock := _matching_lock(line.get("leads", line.get("follows")), pattern)) is None:
+        line, exact_us, spoke_us[node] = _line(event), event.get("at_us"), event["since_us"]
+        earliest_us, latest_us = (int(event["since_us"]), t_us) if exact_us is None else (exact_us, exact_us)
+        lock, given_up = locks.of(line.get("leads")), locks.of(line.get("follows"))
+        if given_up not in (None, lock) and (current := active.get((node, str(given_up)))) is not None:
+            end(current, latest_us, earliest_us)
+        if lock is None:
             continue
-        if (current := active.get((node, lock))) is not None and "leads" in line and current.epoch == _epoch(line):
-            continue  # the same claim is repeated
-        exact_us = event.get("at_us")
-        end((node, lock), _exact_or(exact_us, t_us), _exact_or(exact_us, event["since_us"]))
-        if "leads" in line:
-            claim = Claim(
-                lock=lock,
-                node=node,
-                epoch=_epoch(line),
-                read_us=t_us,
-                earliest_us=_exact_or(exact_us, event["since_us"]),
-                from_us=_exact_or(exact_us, t_us),
-                certain_until_us=last_us,
-            )
-            active[node, lock] = claim
-            result.append(claim)
+        if (current := active.get((node, lock))) is not None:
+            if current.epoch == _epoch(line):
+                current.repeated_us = earliest_us
+                continue
+            end(current, latest_us, earliest_us)
+        active[node, lock] = Claim(
+            lock=lock, node=node, epoch=_epoch(line), read_us=t_us, earliest_us=earliest_us, from_us=latest_us,
+            certain_until_us=last_us, path=line["leads"],
+        )  # fmt: skip
+        result.append(active[node, lock])
     return tuple(sorted(result, key=lambda claim: claim.from_us))
+
+
+def _claimed_until_us(history: History, claim: Claim, exited_us: int) -> int:
+    """Returns until when a claim certainly lasted whose process was recorded as exited at `exited_us`."""
+    ends = (one for one in history.of(ProgramEnded) if one["node"] == claim.node)
+    polls_us = [one.get("alive_us") or 0 for one in ends if claim.read_us <= one["t_us"] <= exited_us]
+    alive_us = max(polls_us, default=0) or exited_us - SHUTDOWN_US
+    since_us = max(alive_us - SHUTDOWN_US, claim.from_us)
+    return min((t_us for t_us in _shutdowns_us(history, claim) if since_us <= t_us <= exited_us), default=alive_us)
+
+
+def _shutdowns_us(history: History, claim: Claim) -> Iterator[int]:
+    """Yields the times at which the node was requested to exit, or released the lock itself."""
+    faults, nodes = [one for one in attempts(history) if claim.node in one.nodes], nodes_of_sessions(history)
+    yield from (one.asked_us for one in faults if one.has(Exit) or one.request.get("ends_process"))
+    # The harness expires a session by closing it in the node's name.
+    expiries = [one.possible for one in faults if one.has(SessionEnd)]
+    for znode in lifetimes(history):
+        if znode.lock != claim.lock or znode.to_us is None or nodes.get(znode.ended_by) != claim.node:
+            continue
+        t_us = znode.to_us
+        if znode.end == DELETED or (znode.end == CLOSED and not any(a - 1000 <= t_us <= b for a, b in expiries)):
+            yield t_us
+
+
+def reporting_nodes(history: History, pattern: Pattern) -> set[tuple[str, int]]:
+    """Returns (lock, node) for each node that has printed `leads` or `follows` for a matching lock."""
+    locks = _Locks(history, pattern)
+    paths = ((_line(one).get(key), one["node"]) for one in history.of(ProgramSaid) for key in ("leads", "follows"))
+    return {(lock, node) for path, node in paths if (lock := locks.of(path)) is not None}
 
 
 def claimed_paths(history: History, but: Pattern) -> set[str]:
     """Returns the claimed znodes, except those that match `but`, which were claimed only after the run's end."""
-    paths = (event["said"].get("leads") for event in history.of(ProgramSaid) if isinstance(event["said"], Mapping))
-    return {printable(path, 100) for path in paths if isinstance(path, str) and _matching_lock(path, but) is None}
-
-
-def _exact_or(exact_us: int | None, bound_us: int) -> int:
-    return int(bound_us if exact_us is None else exact_us)
-
-
-def _alive_us(history: History, exited: Event) -> int:
-    """Returns when the process was last certainly alive: a fault was requested to end it, or it wrote a line."""
-    node, t_us = exited["node"], int(exited["t_us"])
-    alive_us = [
-        int(event["t_us"]) for event in history.of(FaultAsked) if node in event["nodes"] and event["ends_process"]
-    ]
-    alive_us += [int(event["since_us"]) for event in history.of(ProgramSaid) if event["node"] == node]
-    return max((at_us for at_us in alive_us if at_us <= t_us), default=0)
+    locks, paths = _Locks(history, but), (_line(event).get("leads") for event in history.of(ProgramSaid))
+    return {printable(path, 100) for path in paths if isinstance(path, str) and locks.of(path) is None}
 
 
 def ignored_values(history: History, pattern: Pattern) -> list[str]:
     """Describes the first invalid `epoch` and the first invalid `at_ns` in the claims. Such values are ignored."""
-    last_us, result = end_us(history), dict[str, str]()
+    last_us, locks, result = end_us(history), _Locks(history, pattern), dict[str, str]()
     for event in history.of(ProgramSaid):
-        line = event["said"] if isinstance(event["said"], Mapping) else {}
-        if int(event["t_us"]) > last_us or _matching_lock(line.get("leads", line.get("follows")), pattern) is None:
+        line = _line(event)
+        if int(event["t_us"]) > last_us or not (locks.of(line.get("leads")) or locks.of(line.get("follows"))):
             continue
         if line.get("epoch") is not None and _epoch(line) is None:
             result.setdefault("epoch", _format_ignored(event, "epoch", "not an integer"))
@@ -118,10 +170,3 @@ def _format_ignored(event: Event, field: str, why: str) -> str:
 
 def _epoch(line: Mapping[str, Any]) -> int | None:
     return int_or_none(line.get("epoch"))
-
-
-def _matching_lock(path: object, pattern: Pattern) -> str | None:
-    """Returns the lock that a line names, if it matches the pattern."""
-    if not isinstance(path, str):
-        return None
-    return lock_of(path) if pattern.owns(path) or pattern.owns(f"{path}/0000000000") else None

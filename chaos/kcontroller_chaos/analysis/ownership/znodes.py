@@ -10,10 +10,12 @@ znode is sequential if its name ends in that number, and so does every sibling's
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
+from typing import Protocol, TypeVar
 
+from kcontroller_chaos.analysis.faults import AFTERMATH_TIMEOUTS
 from kcontroller_chaos.analysis.intervals import end_us
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
@@ -24,6 +26,13 @@ from pytest_kcontroller.model.history import NodeReady, ProgramEnded, RunEnded, 
 DELETED, CLOSED, EXPIRED, WIPED = "deleted", "closed", "expired", "wiped"
 """How a znode ends: by a delete request, with its closed or expired session, or with all of ZooKeeper's data."""
 _CREATES = ("create", "create2", "create-container", "create-ttl")
+
+
+class _HasLock(Protocol):
+    lock: str
+
+
+_OfLock = TypeVar("_OfLock", bound=_HasLock)
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,19 +197,20 @@ def directories(history: History, pattern: Pattern) -> set[str]:
 
 
 def abandoned_sessions(history: History) -> Mapping[str, int]:
-    """Maps each session to the time at which all processes of its node exited, unless a later process resumed it."""
-    last_us, result, open_sessions = end_us(history), dict[str, int](), dict[str, int]()
+    """Maps sessions that may be about to expire to the time at which all processes of their node exited.
+
+    A later process has resumed a session that writes after the exit, or that outlasts it by two timeouts.
+    """
+    last_us, result, grants = end_us(history), dict[str, int](), dict[int, list[Event]]()
     for event in history.of(SessionGranted, ProgramEnded):
-        if event["t_us"] > last_us:
-            break
         if event["kind"] == SessionGranted.kind:
-            open_sessions[event["session"]] = event["node"]
-            result.pop(event["session"], None)
+            grants.setdefault(event["node"], []).append(event)
             continue
-        for session in [session for session, node in open_sessions.items() if node == event["node"]]:
-            del open_sessions[session]
-            result[session] = event["t_us"]
-    return result
+        for grant in grants.pop(event["node"], ()):
+            if 0 <= last_us - event["t_us"] < AFTERMATH_TIMEOUTS * grant["timeout_ms"] * 1000:
+                result[grant["session"]] = event["t_us"]
+    resumed = {txn["session"] for txn in txns(history) if txn["t_us"] > result.get(txn["session"], last_us)}
+    return {session: t_us for session, t_us in result.items() if session not in resumed}
 
 
 def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
@@ -232,6 +242,14 @@ def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
             current[lock] = owner, begun
             result.append(begun)
     return tuple(result)
+
+
+def by_lock(items: Iterable[_OfLock]) -> dict[str, list[_OfLock]]:
+    """Groups ownerships or claims by their lock, and keeps their order."""
+    result: dict[str, list[_OfLock]] = {}
+    for item in items:
+        result.setdefault(item.lock, []).append(item)
+    return result
 
 
 def values(history: History, pattern: Pattern) -> Iterator[tuple[Event, str, object]]:

@@ -53,7 +53,7 @@ class LineReader:
         self._file, self._now_us, self._max_bytes = file, now_us, max_bytes
         self._marks = deque([_Mark(0, started_us, started_us)])
         """The recorded file sizes, starting with the last one before the next unread byte."""
-        self._rest, self._count = bytearray(), 0
+        self._rest, self._count, self._skipping = bytearray(), 0, False
         self._rest_us = started_us, started_us
         """The times between which the last byte of the unfinished line was printed."""
         self.offset = 0
@@ -75,7 +75,7 @@ class LineReader:
         return size
 
     def read(self) -> list[Line]:
-        """Reads one chunk, up to the last recorded size, and returns the lines that it completes."""
+        """Reads one chunk, up to the last recorded size, and returns the lines that it completes or makes too long."""
         if not self.behind:
             return []
         if not (data := self._file.read(min(CHUNK_BYTES, self._marks[-1].size - self.offset))):
@@ -85,9 +85,14 @@ class LineReader:
         lines = []
         for part in complete:
             self._append(part, len(part) + 1)
-            lines.append(self.take_rest())
+            if not self._skipping:
+                lines.append(self.take_rest())
+            self._skipping = False
         if unfinished:
             self._append(unfinished, len(unfinished))
+        if len(self._rest) > self._max_bytes:
+            lines.append(self.take_rest())
+            self._skipping = True
         return lines
 
     def take_rest(self) -> Line:
@@ -99,7 +104,8 @@ class LineReader:
         return Line(number=self._count, text=text, earliest_us=earliest_us, latest_us=latest_us, truncated=truncated)
 
     def _append(self, part: bytes, consumed: int) -> None:
-        self._rest += part[: self._max_bytes + 1 - len(self._rest)]
+        if not self._skipping:
+            self._rest += part
         self.offset += consumed
         while self._marks[1].size < self.offset:
             self._marks.popleft()

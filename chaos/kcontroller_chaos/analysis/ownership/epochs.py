@@ -1,0 +1,64 @@
+"""Finds a later owner of a lock that claims a lower epoch than an earlier owner.
+
+ZooKeeper's log orders the owners, not the times of their claims: a paused leader may print its old epoch very late. A
+claim belongs to the latest ownership that its node had begun when the line was printed.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from kcontroller_chaos.analysis.ownership.leadership_claims import Claim
+from kcontroller_chaos.analysis.ownership.znodes import Ownership
+
+_SKEW_US = 20_000
+"""How far a time in ZooKeeper's log can be from the clock that times the claims."""
+
+
+class _Placed(NamedTuple):
+    """A claim, and the zxids that began the first and the last ownership that it can belong to."""
+
+    first: int
+    last: int
+    epoch: int
+    claim: Claim
+
+
+def falling_epoch(
+    claimed: Sequence[Claim], owned: Sequence[Ownership], nodes: Mapping[str, int], wipes: Sequence[int]
+) -> tuple[Claim, Claim] | None:
+    """Returns the claims of an earlier and a later owner of one lock. `wipes` are zxids, at which epochs may restart."""
+    placed = [
+        one
+        for node in sorted({claim.node for claim in claimed})
+        for one in _place([c for c in claimed if c.node == node], [o for o in owned if nodes.get(o.session) == node])
+    ]
+    final: dict[int, int] = {}
+    """A new owner may repeat its old claim before it claims its new epoch, so its highest epoch counts."""
+    for one in placed:
+        final[one.last] = max(one.epoch, final.get(one.last, one.epoch))
+    highest: dict[int, _Placed] = {}
+    waiting = sorted(placed, key=lambda one: one.last, reverse=True)
+    for later in sorted(placed, key=lambda one: one.first):
+        while waiting and waiting[-1].last < later.first:
+            earlier = waiting.pop()
+            era = bisect_left(wipes, earlier.first)
+            highest[era] = max(highest.get(era, earlier), earlier, key=lambda one: one.epoch)
+        if (top := highest.get(bisect_left(wipes, later.last))) is not None and final[later.last] < top.epoch:
+            return top.claim, later.claim
+    return None
+
+
+def _place(claimed: Sequence[Claim], owned: Sequence[Ownership]) -> Iterator[_Placed]:
+    """Places the claims of one node among its ownerships."""
+    starts_us, first = [one.from_us for one in owned], -1
+    for claim in claimed:
+        if claim.epoch is None or (last := bisect_right(starts_us, claim.from_us + _SKEW_US) - 1) < 0:
+            continue
+        # Where the times leave a choice, a new claim belongs to a new ownership.
+        first = min(last, max(first + 1, bisect_right(starts_us, claim.earliest_us - _SKEW_US) - 1))
+        yield _Placed(owned[first].from_zxid, owned[last].from_zxid, claim.epoch, claim)
+        if claim.repeated_us is not None and (again := bisect_right(starts_us, claim.repeated_us) - 1) > last:
+            yield _Placed(owned[again].from_zxid, owned[again].from_zxid, claim.epoch, claim)

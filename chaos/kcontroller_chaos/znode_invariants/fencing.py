@@ -1,0 +1,129 @@
+"""The invariant that only the owner of a lock writes the znodes that the lock protects."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from kcontroller_chaos.analysis.ownership.znodes import Ownership, Pattern, by_lock, ownerships, txns
+from kcontroller_chaos.checking import SAFETY, Verdict, accepted
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.znode_invariants.invariant import (
+    ZnodeInvariant,
+    noted,
+    parameter,
+    session_name,
+    session_nodes,
+    unchecked,
+    violation_at,
+)
+from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH
+from pytest_kcontroller.model.history import ProcessExited, SessionGranted
+
+
+@dataclass(kw_only=True, eq=False)
+class OnlyOwnerWrites(ZnodeInvariant):
+    """Only the process whose session owns the leader's znode creates, sets or deletes the protected znodes.
+
+    Clients that are not nodes of the system, such as a fault or an administrator, are exempt. So are set-up writes
+    before the first owner. Of several violations, one that happened under another owner is reported first.
+    """
+
+    rule = "only-owner-writes"
+    kind = SAFETY
+    expected = "every write comes from the process that owns the leader's znode at that transaction"
+    source = "ZooKeeper's transaction log: the session of each write, and the owner at that time"
+    path: str = parameter(..., LEADER_PATH)
+    written_path: str = parameter(..., "the znodes that only the owner may write, such as /my/data/**")
+
+    def check(self, history: History) -> Verdict:
+        owned, nodes = by_lock(ownerships(history, Pattern(self.path))), session_nodes(history)
+        writes, processes = list(_writes(history, Pattern(self.written_path))), _processes(history)
+        own = [write for write in writes if nodes is None or write[1] in nodes]
+        locks_of = self._locks_of({path for _, _, path in own}, owned)
+        checked, violations, doubt = dict[int, None](), list[Verdict](), ""
+        for zxid, session, path in own:
+            locks = [owned[lock] for lock in locks_of[path]]
+            if all(zxid < terms[0].from_zxid for terms in locks):
+                continue
+            checked[zxid] = None
+            allowed = processes.get(session, set()) | {session}
+            owners = [_owners_at(terms, zxid) for terms in locks]
+            owns = [not allowed.isdisjoint(sessions) for sessions in owners]
+            if all(owns):
+                continue
+            if any(owns) or any(zxid < terms[0].from_zxid for terms in locks):
+                doubt = doubt or (
+                    f"the name {path} does not show which of the locks {self.path} protects it; "
+                    "add an only_owner_writes for each lock, with its own written_path"
+                )
+                continue
+            owner = next((sessions[-1] for sessions in owners if sessions), None)
+            owner_name = "none" if owner is None else session_name(owner, nodes)
+            if nodes is not None and owner is not None and nodes.get(owner) == nodes[session]:
+                owner_name = f"another session of the same node, {owner}"
+            of_lock = f" of {locks[0][0].lock}" if len(owned) > len(locks) == 1 else ""
+            seen = f"{session_name(session, nodes)} wrote {path}, but the owner{of_lock} was {owner_name}"
+            violations.append(violation_at(len(checked), seen, zxid, session=session, path=path, owner=owner))
+            if owner is not None:
+                return violations[-1]
+        if violations or doubt:
+            return violations[0] if violations else Verdict.unknown(doubt)
+        if own and not checked:
+            return Verdict.of(0, f"{self.written_path} was written only before {self.path} had an owner")
+        if not checked:
+            return Verdict.of(
+                0, f"no node wrote {self.written_path}" if writes else f"{self.written_path} was never written"
+            )
+        others = len(writes) - len(own)
+        verdict = noted(Verdict.of(len(checked)), f"writes by clients that are no nodes: {others:,}" if others else "")
+        return unchecked(
+            verdict, "its lock never had an owner", [path for path, locks in locks_of.items() if not locks]
+        )
+
+    def _locks_of(self, paths: Collection[str], locks: Collection[str]) -> dict[str, list[str]]:
+        """Maps each written znode to the locks that can protect it: those with corresponding names, or else all."""
+        pattern, written = Pattern(self.path), Pattern(self.written_path)
+        names = {lock: _variable_names(pattern, lock) for lock in locks}
+        result: dict[str, list[str]] = {}
+        for path in paths:
+            own = written.variable_names(path)
+            result[path] = [lock for lock in locks if _correspond(names[lock], own)]
+        return result if any(result.values()) else {path: list(locks) for path in paths}
+
+
+def _variable_names(pattern: Pattern, lock: str) -> list[frozenset[str]]:
+    """A pattern may match the candidates of a lock instead of its directory."""
+    directory = pattern if pattern.matches(lock) else Pattern(pattern.text.rpartition("/")[0])
+    return directory.variable_names(lock) if directory.matches(lock) else []
+
+
+def _correspond(lock: Sequence[frozenset[str]], path: Sequence[frozenset[str]]) -> bool:
+    return len(lock) <= len(path) and all(one & other for one, other in zip(lock, path, strict=False))
+
+
+def _writes(history: History, pattern: Pattern) -> Iterator[tuple[int, str, str]]:
+    """Yields (zxid, session, path) for each change of a matching znode."""
+    for txn in txns(history):
+        for op in accepted(txn):
+            if op.get("path") and pattern.matches(op["path"]):
+                yield int(txn["zxid"]), str(txn["session"]), op["path"]
+
+
+def _owners_at(terms: Sequence[Ownership], zxid: int) -> list[str]:
+    """Returns up to two sessions, because the writing transaction may itself acquire or release the ownership."""
+    begun = bisect_right(terms, zxid, key=lambda one: one.from_zxid)
+    return [one.session for one in terms[max(0, begun - 2) : begun] if one.to_zxid is None or zxid <= one.to_zxid]
+
+
+def _processes(history: History) -> dict[str, set[str]]:
+    """Maps each session of a program to all sessions that its node opened between the same two exits."""
+    current, result = dict[int, set[str]](), dict[str, set[str]]()
+    for event in history.of(SessionGranted, ProcessExited):
+        if event["kind"] == ProcessExited.kind:
+            current.pop(event["node"], None)
+        else:
+            result[event["session"]] = current.setdefault(event["node"], set())
+            result[event["session"]].add(event["session"])
+    return result
