@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import lru_cache
 from typing import Any, NotRequired, TypedDict
@@ -92,6 +92,7 @@ class InvariantEntry(TypedDict):
     began_us: NotRequired[int | None]
     known: NotRequired[str]
     follows_from: NotRequired[list[str]]
+    unchecked: NotRequired[list[str]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -105,6 +106,8 @@ class Verdict:
     seen: str = ""
     where: str = ""
     witness: Mapping[str, Any] | None = None
+    unchecked: Sequence[str] = ()
+    """Each partition, node or period that the verdict does not cover, with the reason. The run's notes list them."""
 
     @classmethod
     def unknown(cls, why: str) -> Verdict:
@@ -123,9 +126,13 @@ class Verdict:
         """Reports a violation: what was `seen`, `where` (such as a zxid or a file), and the data that proves it."""
         return cls(verdict=Outcome.VIOLATED, checks=checks, seen=seen, where=where, witness=witness)
 
+    def except_for(self, unchecked: Iterable[str]) -> Verdict:
+        """Returns this verdict with more that it does not cover, such as `orders-0, whose log directory failed`."""
+        return replace(self, unchecked=tuple(dict.fromkeys((*self.unchecked, *unchecked))))
+
     def entry(self, name: str, kind: str, expected: str = "") -> InvariantEntry:
         """Returns this verdict as an invariant's entry in verdicts.json."""
-        return {
+        entry: InvariantEntry = {
             "name": name,
             "kind": kind,
             "verdict": Outcome(self.verdict),
@@ -135,6 +142,9 @@ class Verdict:
             "where": self.where,
             "witness": self.witness,
         }
+        if self.unchecked:
+            entry["unchecked"] = list(self.unchecked)
+        return entry
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -95,6 +95,19 @@ def unexercised_notes(entries: Iterable[InvariantEntry], requested: Collection[s
     return [f"{Outcome.NEVER_EXERCISED}: {'; '.join(names)}"] if idle else []
 
 
+def unchecked_notes(entries: Iterable[InvariantEntry]) -> list[str]:
+    """Returns a note for each list of partitions, nodes or periods that invariants did not cover."""
+    names: dict[tuple[str, ...], list[str]] = {}
+    for entry in entries:
+        if unchecked := tuple(entry.get("unchecked", ())):
+            names.setdefault(unchecked, []).append(entry["name"])
+    return [
+        f"not checked by {', '.join(invariants)}: {'; '.join(unchecked[:3])}"
+        + (f"; and {len(unchecked) - 3:,} more" if len(unchecked) > 3 else "")
+        for unchecked, invariants in names.items()
+    ]
+
+
 def untested_reason(verdicts: Verdicts) -> str:
     """Explains an `unknown` verdict whose only cause is that too little was tested. Otherwise returns an empty string."""
     undecided = any(entry["verdict"] == Outcome.UNKNOWN for entry in verdicts["invariants"]) or not verdicts["ended"]

@@ -40,6 +40,7 @@ from kcontroller_chaos.evaluation.coverage import (
     invariant_shortfall,
     operation_shortfall,
     operations,
+    unchecked_notes,
     unexercised_notes,
 )
 from kcontroller_chaos.evaluation.documents import Operation, Part, Verdicts
@@ -205,6 +206,7 @@ def evaluate_history(
             *respawn_notes(respawned),
             *_clock_notes(history),
             *_suspension_notes(history, invariants),
+            *unchecked_notes(entries),
             *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
             *(note for note in idle if note not in parts["invariants"]["detail"]),
         ],

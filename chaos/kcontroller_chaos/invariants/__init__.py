@@ -83,7 +83,7 @@ class Invariant(ABC):
         if problem := _problem(verdict):
             verdict = Verdict.unknown(f"{self._class_name}.check returned {problem}")
         elif verdict.verdict == Outcome.HELD and not verdict.checks:
-            verdict = Verdict.of(0)
+            verdict = Verdict.of(0).except_for(verdict.unchecked)
         return verdict.entry(self.name, self.kind, self.expected)
 
     def _check(self, history: History) -> Verdict:
@@ -142,6 +142,8 @@ def _problem(verdict: Any) -> str | None:
         return f"`checks` = {_format(verdict.checks)}, which is not a non-negative 64-bit integer"
     if invalid := [name for name in ("expected", "seen", "where") if not isinstance(getattr(verdict, name), str)]:
         return f"`{invalid[0]}` = {_format(getattr(verdict, invalid[0]))}, which is not a string"
+    if not isinstance(verdict.unchecked, list | tuple) or not all(isinstance(one, str) for one in verdict.unchecked):
+        return f"`unchecked` = {_format(verdict.unchecked)}, which is not a list of strings"
     try:
         json.dumps(verdict.entry("", "", ""), allow_nan=False)
     except (TypeError, ValueError) as error:

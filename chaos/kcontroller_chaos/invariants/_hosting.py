@@ -14,6 +14,7 @@ from pytest_kcontroller.model.history import (
     BrokerLogDirOffline,
     BrokerStopReplica,
     NodeStarted,
+    ProcessExited,
 )
 from pytest_kcontroller.model.history.event import rows
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -51,11 +52,23 @@ def hosted(history: History) -> Mapping[tuple[int, str], Event]:
     return roles
 
 
-def with_failed_log_dirs(history: History) -> list[int]:
-    """Returns the nodes whose last process reported a failed log directory, whose replicas are then offline."""
-    last = last_processes(history)
-    failed = [str(event["writer"]) for event in history.of(BrokerLogDirOffline)]
-    return [node for node, writer in last.items() if writer in failed]
+def with_failed_log_dirs(history: History) -> dict[int, list[str]]:
+    """Maps each node whose last process reported a failed log directory to the partitions that were in it."""
+    failed: dict[int, list[str]] = {}
+    nodes = {writer: node for node, writer in last_processes(history).items()}
+    for event in history.of(BrokerLogDirOffline):
+        if event["writer"] in nodes:
+            failed.setdefault(nodes[event["writer"]], []).extend(event["partitions"])
+    return failed
+
+
+def silent_nodes(history: History) -> list[str]:
+    """Describes the built-in nodes that were running and registered at the end, but did not report their state."""
+    tree = history.tree or {"brokers": (), "t_us": 0}
+    changes = (event for event in history.of(NodeStarted, ProcessExited) if event["t_us"] <= tree["t_us"])
+    running = {event["node"]: event["kind"] == NodeStarted.kind for event in changes}
+    silent = (node for node in tree["brokers"] if running.get(node) and node not in history.statuses)
+    return [f"node {node}, which did not report its state" for node in silent]
 
 
 def with_replaced_ids(history: History) -> list[str]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from abc import abstractmethod
 
+from kcontroller_chaos.analysis.intervals import end_us, seconds
+from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
@@ -18,7 +20,11 @@ class TimedInvariant(Invariant):
             return Verdict.of(
                 0, "the run has no `run.timing` event: it had `timed_invariants` off, or is from before 0.3.0"
             )
-        return self.check_timed(history)
+        verdict, tampered_us = self.check_timed(history), health(history).tampered_us
+        if tampered_us >= end_us(history):
+            return verdict
+        why = "when another client changed /controller_epoch or deleted a parent znode"
+        return verdict.except_for([f"the time after {seconds(tampered_us)}, {why}"])
 
     @abstractmethod
     def check_timed(self, history: History) -> Verdict:

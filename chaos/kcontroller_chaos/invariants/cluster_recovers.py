@@ -67,13 +67,15 @@ class ClusterRecovers(TimedInvariant):
             return Verdict.of(0, "a fault was not healed")
         event = history.of(RunRecovery)[-1]
         unrecoverable = _unrecoverable(history)
-        found: list[Verdict] = []
+        found, excused = list[Verdict](), list[str]()
         for subject, why, nodes, causes in (
             *_unfinished(history, event),
             *((name, why, (node,), (METADATA,)) for name, node, why in _wrong_replica_lists(history)),
             *((name, why, (node,), _KEPT) for name, node, why in _left_on_disk(history, event)),
         ):
-            if subject not in unrecoverable:
+            if subject in unrecoverable:
+                excused.append(f"{subject}, {unrecoverable[subject]}")
+            else:
                 topic, _, number = subject.rpartition("-")
                 found.append(
                     Violation(
@@ -96,7 +98,7 @@ class ClusterRecovers(TimedInvariant):
                     checks=1, seen=seen, where=f"zxid {zxid:#x}", witness=witness, follows_from=("failovers-end",)
                 )
             )
-        return first_of(found, 1)
+        return first_of(found, 1).except_for(excused)
 
 
 def _unfinished(history: History, recovery: Event) -> Iterator[tuple[str, str, tuple[int, ...], tuple[str, ...]]]:
@@ -155,18 +157,19 @@ def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, int,
             yield str(tp), node, f"node {node} has confirmed the deletion of {tp}, but still has it on disk"
 
 
-def _unrecoverable(history: History) -> list[str]:
+def _unrecoverable(history: History) -> dict[str, str]:
     """The partitions with a replica that its broker rejects, because of a failed log directory or of its topic id.
 
     A topic's first partition also stands for the topic's deletion, which waits for such a replica. A partition that
     a selector has left offline is listed too, because `offline-selector-elects` reports that.
     """
     replayed, failed, tree = periods(history), with_failed_log_dirs(history), history.tree
-    names: list[str] = []
+    names: dict[str, str] = {}
     for info in tree["partitions"] if tree else ():
         tp = TopicPartition(info["topic"], info["partition"])
         if tp.topic in replayed.new_ids or any(n in failed or (n, tp) in replayed.orphans for n in info["replicas"]):
-            names += [str(tp), *([f"{tp.topic}-0"] if tree and tp.topic in tree["deleting"] else [])]
+            subjects = [str(tp), *([f"{tp.topic}-0"] if tree and tp.topic in tree["deleting"] else [])]
+            names |= dict.fromkeys(subjects, "which has a replica that its broker may reject")
         elif info["leader"] == NO_LEADER and history.of(SelectorNoLeader):
-            names.append(str(tp))
+            names[str(tp)] = "which a selector may have left offline"
     return names

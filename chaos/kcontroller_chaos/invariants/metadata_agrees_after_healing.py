@@ -10,8 +10,9 @@ from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._hosting import silent_nodes
 from pytest_kcontroller.cluster.tree import metadata_pairs
-from pytest_kcontroller.model.history import NodeStarted
+from pytest_kcontroller.model.history import NodeStarted, RunEnded
 from pytest_kcontroller.model.text import format_value
 
 
@@ -39,4 +40,6 @@ class MetadataAgreesAfterHealing(Invariant):
                     witness = {"node": event["node"], "what": subject, "told": seen, "zookeeper": expected}
                     aspect = "cluster" if subject in ("controller", "brokers") else "partition"
                     found.append(Violation(checks=checks, seen=message, where=subject, witness=witness, aspect=aspect))
-        return first_of(found, checks)
+        if (silent := silent_nodes(history)) and not found and history.of(RunEnded):  # a test may have paused it
+            return Verdict.unknown(f"no metadata of {silent[0]}")
+        return first_of(found, checks).except_for(silent)

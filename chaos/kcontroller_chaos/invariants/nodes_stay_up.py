@@ -11,26 +11,23 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test, node_of
-from kcontroller_chaos.effects import Halt
+from kcontroller_chaos.effects import Exit, Halt
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import (
     PROCESS_EXITED,
     BrokerLogDirFailed,
-    FaultAsked,
-    FaultEvent,
-    FaultHealed,
     FaultNotHealed,
-    FaultSkipped,
     NodeReady,
     NodeRespawned,
     NodeStarted,
     ProcessExited,
     ProgramEnded,
     RunEnded,
+    SessionGranted,
     ZkTree,
 )
 from pytest_kcontroller.model.text import printable
@@ -39,6 +36,8 @@ SIGKILLED = -9
 KILL = "kill"
 """The only fault that ends a process in old histories, which lack `ends_process` and `statuses`."""
 
+DEFAULT_TIMEOUT_US = 3_000_000
+"""Stands for the session timeout of a built-in node, whose history does not have it."""
 HALT_STATUS = 1
 """The exit status of a broker that halts."""
 
@@ -103,11 +102,10 @@ def _is_relevant(history: History, ready: Event) -> bool:
 
 def _fault_active(history: History, ready: Event) -> bool:
     """Whether a fault that may have ended this node is still active, as in the middle of a test."""
-    ended = history.of(FaultHealed, FaultNotHealed, FaultSkipped)
-    finished = [event["fault"] for event in ended if event["t_us"] <= ready["t_us"]]
+    failed = [event["fault"] for event in history.of(FaultNotHealed) if event["t_us"] <= ready["t_us"]]
     return any(
-        ready["node"] in request.get("nodes", [request["node"]]) and request["fault"] not in finished
-        for request in _terminating_faults(history)
+        ready["node"] in one.nodes and one.asked_us <= ready["t_us"] < one.end_us and one.fault not in failed
+        for one in _terminating_faults(history)
     )
 
 
@@ -134,49 +132,53 @@ def unplanned_exits(history: History) -> list[Event]:
         return (
             _ended_by_test(history, event)
             or _respawned(history, event)
-            or any(_explains(history, request, event) for request in faults)
+            or any(_explains(history, period, event) for period in faults)
         )
 
     exits = history.of(ProcessExited)
     return [event for event in exits if (ended_us is None or event["t_us"] < ended_us) and not planned(event)]
 
 
-def _explains(history: History, request: Event, exited: Event) -> bool:
+def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
     """Whether this fault explains the exit.
 
     A disk fault explains only a halt while it is active. A built-in broker must also have recorded the loss of its last
     log directory.
     """
+    request = period.request
     if (
-        exited["node"] not in request.get("nodes", [request["node"]])
+        exited["node"] not in period.nodes
         or exited["t_us"] < request["t_us"]
         or exited["status"] not in (_statuses(request) or [exited["status"]])
     ):
         return False
-    if not any(one.request is request and one.has(Halt) for one in attempts(history)):
-        return not _reached_before(history, request, exited, FaultSkipped)
+    if not period.has(Halt):
+        return _in_reach(history, period, exited)
     if exited["status"] != HALT_STATUS or not _is_builtin(history, exited["node"]):
-        return not _reached_before(history, request, exited, FaultHealed, FaultSkipped)
+        return bool(exited["t_us"] <= period.end_us)
     began_us = _previous_exit_us(history, exited)
     return any(
-        began_us < failed["t_us"] <= exited["t_us"]
-        and not _reached_before(history, request, failed, FaultHealed, FaultSkipped)
+        began_us < failed["t_us"] <= exited["t_us"] and period.asked_us <= failed["t_us"] <= period.end_us
         for failed in history.of(BrokerLogDirFailed)
-        if node_of(failed) == exited["node"] and failed["t_us"] >= request["t_us"]
+        if node_of(failed) == exited["node"]
     )
 
 
-def _reached_before(history: History, request: Event, event: Event, *steps: type[FaultEvent]) -> bool:
-    """Whether the fault reached one of these steps before the event."""
-    return any(
-        step["fault"] == request["fault"] and request["t_us"] <= step["t_us"] < event["t_us"]
-        for step in history.of(*steps)
-    )
+def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
+    """A request to stop explains one exit. Another fault explains any while it lasts, and the first one soon after."""
+    first = _previous_exit_us(history, exited) < period.asked_us
+    if not period.fired and exited["t_us"] > period.end_us:
+        return False
+    if any(effect.graceful for effect in period.effects_of(Exit)):
+        return first
+    timeouts_us = [one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == exited["node"]]
+    soon = period.reaches(exited["t_us"], max(timeouts_us, default=DEFAULT_TIMEOUT_US))
+    return bool(exited["t_us"] <= period.end_us) or (first and soon)
 
 
-def _terminating_faults(history: History) -> list[Event]:
-    """Returns the requests of faults that may end a process."""
-    return [request for request in history.of(FaultAsked) if request.get("ends_process", request["fault_kind"] == KILL)]
+def _terminating_faults(history: History) -> list[FaultPeriod]:
+    """Returns the faults that may end a process."""
+    return [one for one in attempts(history) if one.fault and one.request.get("ends_process", one.kind == KILL)]
 
 
 def _respawned(history: History, exited: Event) -> bool:

@@ -12,6 +12,7 @@ from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._hosting import silent_nodes
 from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned, NodeStarted
 
 
@@ -30,7 +31,7 @@ class OneControllerAfterHealing(Invariant):
         active = {node: status["session"] for node, status in sorted(history.statuses.items()) if status["active"]}
         owner = tree["controller_owner"]
         if len(active) == 1 and owner is not None and list(active.values()) == [owner]:
-            return Verdict.of(len(history.statuses))
+            return Verdict.of(len(history.statuses)).except_for(silent_nodes(history))
         named = ", ".join(f"node {n} ({s})" for n, s in active.items()) or "none"
         seen = f"active controllers: {named}; owner of /controller: {owner or 'none'}"
         witness = {"active": sorted(active), "sessions": active, "controller_owner": owner}

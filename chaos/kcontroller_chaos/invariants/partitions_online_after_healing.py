@@ -26,10 +26,11 @@ class PartitionsOnlineAfterHealing(Invariant):
         for partition in tree["partitions"]:
             if partition["topic"] in tree["deleting"]:
                 continue  # a topic that is being deleted has no leaders
-            checks += 1
             leader, isr = partition["leader"], partition["isr"]
             candidates = partition["replicas"] if isr is None else isr
-            if leader in live or not any(broker in live for broker in candidates):
+            may_be_led = leader in live or any(broker in live for broker in candidates)
+            checks += may_be_led
+            if leader in live or not may_be_led:
                 continue
             name = f"{partition['topic']}-{partition['partition']}"
             seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, live brokers {format_item(live)}"

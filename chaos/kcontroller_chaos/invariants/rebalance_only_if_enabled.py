@@ -5,6 +5,7 @@ Checked with the timed invariants, because it needs the settings that they recor
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.operations import COMMAND
@@ -41,7 +42,8 @@ class RebalanceOnlyIfEnabled(TimedInvariant):
             if event["reason"] != ElectionReason.PREFERRED:
                 continue
             if any(e["t_us"] <= t_us and not e["action"].startswith(NOT_ELECTING) for e in history.of(AdminInvoke)):
-                break
+                why = "in which an admin action may have requested an election"
+                return Verdict.of(0, f"preferred leaders were elected at {seconds(t_us)}, in a run {why}")
             # A controller may act on a request that it has read until it has deleted that request itself.
             if not any(
                 one.start_us <= t_us and (one.closed is None or one.closed.own != event["epoch"] or t_us <= one.end_us)

@@ -8,7 +8,7 @@ A broker may reject the request if it has already reported the replica's log dir
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import Event, History
@@ -33,9 +33,7 @@ class RemovedReplicasAreGone(Invariant):
 
     def check(self, history: History) -> Verdict:
         hosted: dict[tuple[str, str], int] = {}
-        failed: dict[str, int] = {}
-        for event in history.of(BrokerLogDirOffline, BrokerLogDirFailed):
-            failed.setdefault(str(event["writer"]), int(event["seq"]))
+        failed = history.of(BrokerLogDirOffline, BrokerLogDirFailed)
         checks, deleted = 0, dict[tuple[str, str], Event]()
         events = history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
         for event in sorted(events, key=lambda event: int(event["seq"])):
@@ -66,10 +64,13 @@ def _check_logs(history: History, deleted: Mapping[tuple[str, str], Event], chec
     return Verdict.of(checks)
 
 
-def _is_offline(request: Event, failed: Mapping[str, int]) -> bool:
-    """Whether the broker returned a storage error after reporting a failed log directory (`failed` has its `seq`)."""
-    since = failed.get(str(request["writer"]), int(request["seq"]))
-    return bool(request["refused"] == ErrorCode.KAFKA_STORAGE_ERROR and since < int(request["seq"]))
+def _is_offline(request: Event, failed: Sequence[Event]) -> bool:
+    """Whether the broker returned a storage error after it had reported the replica's, or its last, directory as failed."""
+    name = f"{request['topic']}-{request['partition']}"
+    return request["refused"] == ErrorCode.KAFKA_STORAGE_ERROR and any(
+        one["writer"] == request["writer"] and one["seq"] < request["seq"] and name in one.get("partitions", [name])
+        for one in failed
+    )
 
 
 def _violated(checks: int, request: Event, hosted_epoch: int) -> Verdict:

@@ -13,7 +13,13 @@ from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.invariants._hosting import hosted, orphaned_replicas, with_failed_log_dirs, with_replaced_ids
+from kcontroller_chaos.invariants._hosting import (
+    hosted,
+    orphaned_replicas,
+    silent_nodes,
+    with_failed_log_dirs,
+    with_replaced_ids,
+)
 
 
 class ReplicasHostedAfterHealing(Invariant):
@@ -27,17 +33,22 @@ class ReplicasHostedAfterHealing(Invariant):
             return Verdict.unknown("the run did not finish: no zk.tree event")
         roles, orphans, failed = hosted(history), orphaned_replicas(history), with_failed_log_dirs(history)
         checks, replaced = 0, with_replaced_ids(history)
-        found: list[Verdict] = []
+        found, excused = list[Verdict](), silent_nodes(history)
         for partition in tree["partitions"]:
             for node in partition["replicas"]:
                 if partition["leader"] not in tree["brokers"] or node not in history.statuses:
                     continue
                 name = f"{partition['topic']}-{partition['partition']}"
-                if (node, name) in orphans or node in failed or partition["topic"] in replaced:
+                role = roles.get((node, name), {})
+                current = all(role.get(key) == partition[key] for key in ("leader", "leader_epoch"))
+                if not current and ((node, name) in orphans or partition["topic"] in replaced):
+                    excused.append(f"{name} on node {node}, which has the topic under another id")
+                    continue
+                if not current and node in failed and (not role or name in failed[node]):
+                    excused.append(f"{name} on node {node}, whose log directory has failed")
                     continue
                 checks += 1
-                role = roles.get((node, name), {})
-                if all(role.get(key) == partition[key] for key in ("leader", "leader_epoch")):
+                if current:
                     continue
                 actual = f"leader {role['leader']} with leader epoch {role['leader_epoch']}" if role else "no replica"
                 seen = (
@@ -48,4 +59,4 @@ class ReplicasHostedAfterHealing(Invariant):
                 witness |= {"leader_epoch": partition["leader_epoch"], "hosted": role.get("leader_epoch")}
                 where = f"node {node} at the end"
                 found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
-        return first_of(found, checks)
+        return first_of(found, checks).except_for(excused)

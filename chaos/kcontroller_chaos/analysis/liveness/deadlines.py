@@ -39,7 +39,8 @@ class Deadlines:
         `seen` describes the state in which the work is not done, such as "orders-0 has no leader". In the spans
         `stalls`, a missed deadline means that there was no working controller. See `Violation` for `nodes` and `same_as`.
         """
-        self.checks += 1
+        # Work that was late, but could never be done, is no evidence.
+        self.checks += until_us - since_us <= self.bound_us or bool(able.within([(since_us, until_us)]).spans)
         if (missed := able.overdue(since_us, until_us, self.bound_us)) is None:
             return
         start_us, deadline_us = missed

@@ -92,6 +92,7 @@ class Health:
         self.scale: float = timing["scale"]
         self.config: Mapping[str, Any] = timing["config"]
         self.session_timeout_ms: int = timing["session_timeout_ms"]
+        self.tampered_us = owned.tampered_us
         self.end_us = min(_end_us(history), owned.tampered_us)
         self.nodes = sorted({int(event["node"]) for event in history.of(NodeStarted)})
         self.controllers, self.brokers = owned.controllers, owned.brokers

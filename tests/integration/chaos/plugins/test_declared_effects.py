@@ -1,0 +1,104 @@
+"""What a plugin's fault declares decides what the run excuses."""
+
+import asyncio
+from dataclasses import dataclass
+
+import pytest
+
+from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.effects import Pause
+from kcontroller_chaos.faults import Fault, parameter
+from kcontroller_chaos.faults.clock_jump import ClockJump
+from kcontroller_chaos.runner.run import Options, run_once
+from pytest_kcontroller.hookspecs import hookimpl
+
+pytestmark = pytest.mark.simulated
+
+CAMPAIGN = """
+[campaign]
+name = "declared"
+duration_s = 20
+
+[cluster]
+session_timeout_ms = {session_ms}
+
+[[topics]]
+name = "orders"
+replicas = [[1, 2]]
+"""
+DECLARATIONS = {"none": None, "harmless": [], "pause": [Pause()], "invalid": ["pause"]}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Freeze(Fault):
+    """Freezes the node."""
+
+    kind = "freeze"
+    declares: str = parameter("none", "a key of DECLARATIONS")
+
+    def declared_effects(self):
+        return DECLARATIONS[self.declares]
+
+    async def inject(self, on):
+        await on.cluster.pause(on.node)
+
+    async def observe(self, on):
+        return {"state": on.cluster.process_state(on.node)}
+
+    async def heal(self, on):
+        await on.cluster.resume(on.node)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Drift(ClockJump):
+    """Another kind of fault, which reuses a built-in one."""
+
+    kind = "drift"
+
+
+@hookimpl
+def kcontroller_faults():
+    return [Freeze, Drift]
+
+
+def fault(kind, node, at_s, duration_s, more=""):
+    return f'[[faults]]\nkind = "{kind}"\ntarget = "node:{node}"\nat_s = {at_s}\nduration_s = {duration_s}\n{more}\n'
+
+
+@pytest.fixture
+def run(tmp_path):
+    def run(*faults, session_ms=6000):
+        (tmp_path / "c.toml").write_text(CAMPAIGN.format(session_ms=session_ms) + "".join(faults))
+        campaign = load_campaign(tmp_path / "c.toml", load_catalogue([__name__]))
+        return asyncio.run(run_once(campaign, 1, Options(out=tmp_path, backend="sim"))).details
+
+    return run
+
+
+@pytest.mark.parametrize(("declares", "verdict"), [("none", "held"), ("pause", "held"), ("harmless", "violated")])
+def test_only_a_declared_pause_or_no_declaration_excuses_a_late_node(run, declares, verdict):
+    stop = fault("graceful_stop", 1, 2, 1)  # the frozen node misses the new leader
+    found = run(fault("freeze", 2, 1, 3, f'declares = "{declares}"'), stop)
+    assert found["overall"] == verdict
+    suspended = [note for note in found["notes"] if note.startswith("the fault freeze declares no effects")]
+    assert ["metadata-in-time" in note for note in suspended] == [True] * (declares == "none")
+
+
+def test_an_invalid_declaration_is_not_applied(run):
+    found = run(fault("freeze", 2, 1, 1, 'declares = "invalid"'))
+    assert found["overall"] == "environment"
+    assert (
+        "declared_effects() raised TypeError: a str is not one of the effects" in found["parts"]["injected"]["detail"]
+    )
+
+
+def test_another_kind_of_fault_does_not_inherit_the_declaration_of_a_builtin_one(run):
+    assert any(note.startswith("the fault drift declares no effects") for note in run(fault("drift", 2, 1, 1))["notes"])
+
+
+@pytest.mark.parametrize("earlier", [fault("kill", 1, 1, 3), fault("pause", 1, 1, 0.1)], ids=["kill", "pause"])
+def test_an_earlier_fault_does_not_explain_an_expiry(run, earlier):
+    assert run(earlier, session_ms=1000)["overall"] == "held"
+    found = run(earlier, fault("freeze", 1, 12, 3), session_ms=1000)
+    assert (found["overall"], len(found["overloaded"])) == ("environment", 1)

@@ -1,0 +1,168 @@
+"""The periods and effects of faults and test actions, and what they excuse."""
+
+import pytest
+
+from kcontroller_chaos import effects
+from kcontroller_chaos.analysis.faults import attempts, fault_periods
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.health import health
+from kcontroller_chaos.effects import DataLoss, Exit, LinkCut, LinkDelay, Pause, SessionEnd, ZooKeeperDown
+from kcontroller_chaos.faults import kcontroller_faults
+from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.history.validation import event_problem
+from kcontroller_chaos.invariants import named
+from kcontroller_chaos.runner.overload import SessionOwner, unexplained_expiries
+
+S = 1_000_000
+
+
+def history(*events):
+    return build_history({"writer": "engine", "seq": seq, **event} for seq, event in enumerate(events))
+
+
+def at(t_s, kind, **fields):
+    return {"t_us": round(t_s * S), "kind": kind, **fields}
+
+
+def fault(from_s, to_s, *declared, node=1, end="healed", name="f", **asked):
+    ids = {"fault": name, "fault_kind": "mine", "mode": None, "node": node}
+    asked = {"effects": [effects.encode_effect(one) for one in declared], "sessions": ["0xa"], **asked}
+    nodes = [] if node is None else [node]
+    steps = [at(from_s, "fault.asked", nodes=nodes, **ids, **asked), at(from_s, "fault.applied", **ids)]
+    return [*steps, at(to_s, f"fault.{end}", **ids)]
+
+
+def action(t_s, name, arguments=""):
+    return at(t_s, "test.action", action=name, arguments=arguments)
+
+
+@pytest.mark.parametrize("kind", kcontroller_faults(), ids=lambda kind: f"{kind.kind}:{kind.mode}")
+def test_each_builtin_fault_declares_effects_that_a_stored_run_gets_too(kind):
+    declared = tuple(kind().declared_effects())
+    asked = at(0, "fault.asked", fault="f", fault_kind=kind.kind, mode=kind.mode, node=1, parameters=kind().parameters)
+    recorded = asked | {"effects": [effects.encode_effect(one) for one in declared]}
+    assert [attempts(history(event))[0].effects for event in (asked, recorded)] == [declared, declared]
+
+
+def test_a_plugin_fault_does_not_get_the_effects_of_a_builtin_one_with_its_name():
+    (period,) = fault_periods(history(*(event | {"fault_kind": "disk_wipe"} for event in fault(1, 2, effects=None))))
+    assert not period.declared and not period.has(DataLoss)
+
+
+def test_a_fault_that_never_fired_has_no_period_and_an_id_may_be_used_again():
+    events = history(*fault(1, 2, end="skipped"), *fault(3, 4), *fault(5, 6)[:2], at(9, "run.ended"))
+    assert [(one.asked_us, one.end_us, one.to_us) for one in fault_periods(events)] == [
+        (3 * S, 4 * S, 4 * S),
+        (5 * S, FOREVER, 9 * S),
+    ]
+    assert len(attempts(events)) == 3
+
+
+def test_each_link_of_a_test_action_heals_alone():
+    calls = history(
+        action(1, "net.cut", "0, 1, direction=a-to-b"),
+        action(2, "pause", "2, processes=main"),
+        action(3, "net.heal", "1, 0, plane=data"),
+        action(4, "resume", "2"),
+        action(5, "net.heal"),
+    )
+    assert [(one.nodes, one.effects, one.end_us // S) for one in fault_periods(calls)] == [
+        ((0,), (LinkCut(link="control", peer=1, connections="outbound"),), 5),
+        ((0,), (LinkCut(link="data", peer=1, connections="outbound"),), 3),
+        ((2,), (Pause(main_only=True),), 4),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("make", "message"),
+    [
+        (lambda: LinkCut(link="zk"), "`link` must be one of zookeeper, control, data, client, not 'zk'"),
+        (lambda: LinkDelay(link="data", delay_ms=-1), "`delay_ms` must be a float that is not negative"),
+        (lambda: LinkDelay(link="data", delay_ms=float("nan")), "`delay_ms` must be"),
+    ],
+)
+def test_an_invalid_effect_is_rejected(make, message):
+    with pytest.raises(ValueError, match=message):
+        make()
+
+
+def test_a_damaged_effect_is_an_invalid_event():
+    asked = fault(1, 2, effects=[{"effect": "flood"}], target=None, session=None, zxid=0, parameters={})[0]
+    problem = event_problem({"writer": "engine", "seq": 0, "ends_process": False, "statuses": [], **asked})
+    assert problem == "invalid fault.asked event: `effects[0]` is not a known effect"
+
+
+@pytest.mark.parametrize(
+    ("events", "connected", "replicating"),
+    [
+        (fault(1, 2), [0, 1], True),
+        (fault(1, 2, Pause()), [0], False),
+        (fault(1, 2, LinkCut(link="zookeeper")), [0], True),
+        (fault(1, 2, LinkCut(link="data", peer=2)), [0, 1], True),
+        (fault(1, 2, LinkCut(link="data", connections="outbound")), [0, 1], True),
+        (fault(1, 2, LinkCut(link="data", connections="inbound")), [0, 1], False),
+        (fault(1, 2, ZooKeeperDown(), node=None), [], True),
+        (fault(1, 2, effects=None), [], False),
+    ],
+)
+def test_a_fault_suspends_only_what_it_declares(events, connected, replicating):
+    timing = at(0, "run.timing", bound_us=5, scale=1, session_timeout_ms=1, config={})
+    starts = [at(0, "node.started", node=node, writer=f"node-{node}") for node in (0, 1)]
+    model = health(history(timing, *starts, *events, at(9, "run.ended")))
+    assert [node for node in (0, 1) if model.connected(node).covers(3 * S // 2)] == connected
+    assert model.replication(0, 1).covers(3 * S // 2) == replicating
+
+
+def exits(t_s, node=1):
+    return at(t_s, "process.exited", node=node, status=1)
+
+
+@pytest.mark.parametrize(
+    ("declared", "times_s", "verdict"),
+    [
+        ([Exit(graceful=True)], [2], "held"),
+        ([Exit(graceful=True)], [2, 3], "violated"),  # the restarted process crashed
+        ([Exit()], [2, 3], "held"),  # as after `bounce`
+        ([Exit()], [2, 5], "violated"),
+        ([], [5], "held"),
+        ([], [20], "violated"),
+    ],
+)
+def test_a_fault_explains_an_exit_only_while_it_reaches_that_process(declared, times_s, verdict):
+    events = history(*fault(1, 4, *declared, ends_process=True), *map(exits, times_s), at(30, "run.ended"))
+    assert named("nodes-stay-up").check(events).verdict == verdict
+
+
+CUT = LinkCut(link="zookeeper")
+
+
+@pytest.mark.parametrize(
+    ("events", "session", "opened_s", "expired_s", "explained"),
+    [
+        (fault(10, 12, CUT), "0xa", 0, 11, True),
+        (fault(10, 12, CUT), "0xb", 0, 13.9, True),  # the node's second session
+        (fault(10, 12, CUT), "0xa", 0, 14.1, False),
+        (fault(10, 12, CUT), "0xa", 0, 9, False),
+        (fault(10, 12, CUT), "0xc", 0, 11, False),  # another node
+        (fault(10, 12, CUT), "0xd", 12.5, 14, True),  # its client never got the response
+        (fault(10, 12, CUT), "0xd", 0, 11, False),
+        (fault(10, 12, LinkDelay(link="zookeeper", delay_ms=2000)), "0xa", 0, 17, True),
+        (fault(10, 12, ZooKeeperDown(), node=None), "0xc", 0, 13, True),
+        (fault(10, 12, SessionEnd(at_once=True)), "0xa", 0, 11, True),
+        (fault(10, 12, SessionEnd(at_once=True)), "0xb", 0, 11, False),
+        ([exits(10)], "0xa", 0, 11, True),
+        ([exits(10)], "0xa", 12, 20, False),  # the next process
+        ([exits(10)], "0xc", 0, 11, False),
+        ([*fault(10, 16, Exit()), exits(10)], "0xa", 0, 11, True),
+        ([*fault(10, 16, Exit()), exits(10)], "0xa", 12, 15, False),
+    ],
+)
+def test_an_expiry_is_explained_only_by_what_could_cause_it(
+    monkeypatch, events, session, opened_s, expired_s, explained
+):
+    monkeypatch.delenv("KC_TIMEOUT_SCALE", raising=False)
+    granted = {name: SessionOwner(node, 1000) for name, node in (("0xa", 1), ("0xb", 1), ("0xc", 2))}
+    opened = at(opened_s, "zk.txn", zxid=1, type="create-session", session=session, cxid=0)
+    expired = at(expired_s, "zk.txn", zxid=2, type="close-session", session=session, cxid=0)
+    found = unexplained_expiries(history(*events, opened, expired), granted, ["f"], 1000)
+    assert [txn["session"] for txn in found] == ([] if explained else [session])
