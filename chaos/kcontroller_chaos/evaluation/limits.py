@@ -107,7 +107,9 @@ def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdi
     if value is None:
         return Verdict.of(0, f"the run has no value for {limit.figure}")
     if value <= maximum:
-        return Verdict.of(1) if has_ended(measured.history) else Verdict.unknown("the run did not finish")
+        unread = write_analysis(measured.history).unread if limit.figure == "writes_lost" else ()
+        ended = has_ended(measured.history)
+        return Verdict.of(1).except_for(unread) if ended else Verdict.unknown("the run did not finish")
     witness: dict[str, Any] = {"figure": limit.figure, "value": value, "limit": maximum}
     if (exceeded_us := _EXCEEDED_US.get(limit.figure)) is not None:
         witness["t_us"] = exceeded_us(measured.history, maximum)

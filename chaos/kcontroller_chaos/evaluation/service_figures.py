@@ -111,6 +111,5 @@ def write_notes(history: History, figures: Figures) -> Iterator[str]:
         if figure.name in ANOMALIES and (anomaly := read_anomalies(history)[figure.name]).found:
             count = "unknown" if anomaly.doubt else f"{anomaly.count:,}"
             yield f"{figure.label}: {count}; {anomaly.doubt or anomaly.example}"
-    yield from write_analysis(history).unread
     if figures["client_unavailable_s"] is None and (availability := write_availability(history)) is not None:
         yield f"the time unavailable to clients is unknown: {availability.unobserved}"

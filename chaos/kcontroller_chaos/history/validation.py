@@ -14,7 +14,7 @@ from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
 from kcontroller_chaos.effects import decode_effect
 from kcontroller_chaos.history.transactions import ZkTxn
-from pytest_kcontroller.model.history import FaultAsked, NodeMetadata, NodeStatus, ZkTree
+from pytest_kcontroller.model.history import FaultAsked, NodeMetadata, NodeStatus, ProgramEnded, ZkTree
 from pytest_kcontroller.model.history.engine import AdminEvent
 from pytest_kcontroller.model.history.event import TOPICS, Batch, HistoryEvent, declared, field_names
 from pytest_kcontroller.model.history.fields import COLUMNS
@@ -181,6 +181,7 @@ _METADATA_PARTITION = _record(
 _REFINED: Mapping[type[HistoryEvent], Mapping[str, _Shape]] = {
     ZkTxn: {"error": _optional(_nullable(_INTEGER)), "ops": _optional(_list(_Shape("an object", (dict,), _operation)))},
     FaultAsked: {"effects": _optional(_nullable(_list(_Shape("an object", (dict,), _effect))))},  # since schema 5
+    ProgramEnded: {"alive_us": _optional(_nullable(_INTEGER))},  # since schema 5
     NodeStatus: {"stray_logs": _optional(_list(_STRING))},  # since schema 4
     ZkTree: {"partitions": _list(_TREE_PARTITION)},
     NodeMetadata: {

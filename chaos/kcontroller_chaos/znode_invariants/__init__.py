@@ -198,6 +198,7 @@ def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, .
       name its lock.
     - A rejected write shows that the leader stepped down only if it was sent within the limit of the loss, or of the
       last acknowledgement.
+    - The verdict is "unknown" if some nodes print claims, and a leader that never prints one is sent no write.
     """
     return _create("steps_down_within", path=path, within_s=_seconds(within))
 

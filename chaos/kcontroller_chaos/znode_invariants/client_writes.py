@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import accumulate
 from operator import attrgetter
 from typing import Any
@@ -44,7 +44,7 @@ class NoLostWrites(ZnodeInvariant):
             return Verdict.unknown("; ".join(analysis.doubts))
         if not analysis.compared:
             return Verdict.of(0, _why_idle(analysis) or "no write was acknowledged before the final read")
-        return replace(Verdict.of(analysis.compared), seen="; ".join(analysis.unread))
+        return Verdict.of(analysis.compared).except_for(analysis.unread)
 
     def _violation(self, history: History, analysis: WriteAnalysis, lost: Sequence[Call]) -> Verdict:
         by_node: dict[int | None, list[Call]] = {}
@@ -184,8 +184,7 @@ def _verdict_without_overlap(analysis: WriteAnalysis, acknowledged: Sequence[Cal
     if len({write.node for write in analysis.writes} - {None}) == 1:
         return Verdict.of(0, f"only node {acknowledged[0].node} was sent writes, so no second writer could be seen")
     count = len(analysis.acknowledged) - len(acknowledged)
-    note = f"acknowledged writes without a `node` are not checked: {count:,}" if count else ""
-    return replace(Verdict.of(len(acknowledged)), seen=note)
+    return Verdict.of(len(acknowledged)).except_for([f"the writes without a `node` ({count:,})"] if count else [])
 
 
 def _witness(write: Call) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from kcontroller_chaos.analysis.clients.writes import Call, format_json, write_a
 from kcontroller_chaos.analysis.faults import FaultPeriod, describe_faults, fault_periods
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, gaps, merged, seconds, time_outside
 from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
-from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims
+from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims, silent_owners
 from kcontroller_chaos.analysis.ownership.outages import hindrances, pauses, session_timeout_us, without_zookeeper
 from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, by_lock, ownerships
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
@@ -199,6 +199,8 @@ class _Loss:
     """The last time past the limit at which the node certainly claimed leadership, and how it did."""
     stepped_down: bool
     claiming: bool
+    unobserved: bool
+    """Whether the node ran past the limit, and neither a claim nor a write shows what it did."""
 
 
 @dataclass(kw_only=True, eq=False)
@@ -225,10 +227,14 @@ class StepsDownWithin(ZnodeInvariant):
             w.node is None for w in write_analysis(history).acknowledged
         ):
             return Verdict.of(0, f"no program claimed {self.path}, and no acknowledged write has a `node`")
+        blind = [(loss.term.owned.lock, loss.term.node, loss.from_us) for loss in losses if loss.unobserved]
+        silent = silent_owners(history, Pattern(self.path)) if blind else {}
+        if doubt := next((silent[lock, node] for lock, node, _ in blind if (lock, node) in silent), ""):
+            return Verdict.unknown(doubt)
         if losses:
-            why = "the leader exited, recovered before the limit, or was sent no write"
-            checked = {loss.term.owned.lock for loss in losses if loss.stepped_down}
-            return unchecked(Verdict.of(checks, why), why, {loss.term.owned.lock for loss in losses} - checked)
+            verdict = Verdict.of(checks, "the leader exited, recovered before the limit, or was sent no write")
+            unseen = [f"node {node} after {seconds(t_us)}, for {lock}" for lock, node, t_us in blind]
+            return unchecked(verdict, "no claim or write shows whether it stepped down", unseen)
         return Verdict.of(0, f"no running owner of {self.path} lost ZooKeeper or the znode")
 
     def pending(self, history: History) -> bool:
@@ -313,6 +319,7 @@ class StepsDownWithin(ZnodeInvariant):
             overdue=max(overdue, default=None),
             stepped_down=bool(signs) and all(signs) and not (exited and from_us == term.owned.to_us),
             claiming=to_us >= end_us(history) and any(one.to_us is None for one in held),
+            unobserved=not signs and not exited and time_outside(paused, from_us, to_us) > limit_us,
         )
 
     def _violation(self, history: History, checks: int, loss: _Loss, t_us: int, how: str) -> Verdict:

@@ -11,7 +11,6 @@ from kcontroller_chaos.checking import SAFETY, Verdict, accepted
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import (
     ZnodeInvariant,
-    noted,
     parameter,
     session_name,
     session_nodes,
@@ -77,7 +76,8 @@ class OnlyOwnerWrites(ZnodeInvariant):
                 0, f"no node wrote {self.written_path}" if writes else f"{self.written_path} was never written"
             )
         others = len(writes) - len(own)
-        verdict = noted(Verdict.of(len(checked)), f"writes by clients that are no nodes: {others:,}" if others else "")
+        exempt = [f"the writes of clients that are not nodes ({others:,})"] if others else []
+        verdict = Verdict.of(len(checked)).except_for(exempt)
         return unchecked(
             verdict, "its lock never had an owner", [path for path, locks in locks_of.items() if not locks]
         )

@@ -81,10 +81,8 @@ def noted(verdict: Verdict, *notes: str) -> Verdict:
 
 def unchecked(verdict: Verdict, why: str, paths: Collection[str]) -> Verdict:
     """Names the matches of a pattern that a verdict of `held` does not cover."""
-    if verdict.verdict != Outcome.HELD or not paths:
-        return verdict
-    more = f" and {len(paths) - 3} more" if len(paths) > 3 else ""
-    return noted(verdict, f"never exercised for {', '.join(sorted(paths)[:3])}{more}: {why}")
+    held = verdict.verdict == Outcome.HELD
+    return verdict.except_for(f"{path} ({why})" for path in sorted(paths)) if held else verdict
 
 
 def abandoned(history: History, znodes: Iterable[Lifetime | Ownership]) -> Verdict | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -13,9 +13,8 @@ from kcontroller_chaos.analysis.ownership.leadership_claims import (
     claimed_paths,
     claims,
     ignored_values,
-    reporting_nodes,
+    silent_owners,
 )
-from kcontroller_chaos.analysis.ownership.outages import hindrances
 from kcontroller_chaos.analysis.ownership.znodes import (
     DELETED,
     Ownership,
@@ -42,8 +41,6 @@ from kcontroller_chaos.znode_invariants.invariant import (
 from pytest_kcontroller.model.history import ProgramPrinted
 from pytest_kcontroller.model.text import printable
 
-_CLAIM_US = 2_000_000
-"""How long an owner may take to print its claim, in addition to twice the longest time that another one took."""
 LEADER_PATH = "the leader's ephemeral znode, or the directory of a lock, where the lowest sequence number is the owner"
 
 
@@ -120,7 +117,7 @@ class OneClaimant(ZnodeInvariant):
         for lock, own in claimed.items():
             if (pair := falling_epoch(own, owned.get(lock, ()), nodes, wipes)) is not None:
                 return self._fallen(len(all_claims), *pair)
-        if doubts := doubts or list(_silent_owners(history, pattern, claimed, owned)):
+        if doubts := doubts or list(silent_owners(history, pattern).values()):
             return Verdict.unknown(doubts[0])
         times = "once" if fenced == 1 else f"{fenced} times"
         verdict = noted(
@@ -148,7 +145,7 @@ class OneClaimant(ZnodeInvariant):
     def _violation(self, history: History, checks: int, first: Claim, second: Claim) -> Verdict:
         owned = ownerships(history, Pattern(self.path))
         nodes = session_nodes(history)
-        owner = next((one for one in owned if one.lock == second.lock and _covers(one, second.from_us)), None)
+        owner = next((one for one in owned if one.lock == second.lock and one.covers(second.from_us)), None)
         lost = [one for one in owned if nodes and nodes.get(one.session) == first.node and one.to_us is not None]
         lost = [one for one in lost if one.lock == first.lock and first.from_us <= (one.to_us or 0)]
         epochs = "" if None in (first.epoch, second.epoch) else f" in epoch {first.epoch}"
@@ -192,36 +189,10 @@ def _lower_claims(all_claims: Sequence[Claim]) -> Iterator[str]:
             highest[claim.lock] = max(top, claim.epoch)
 
 
-def _silent_owners(
-    history: History, pattern: Pattern, claimed: Mapping[str, list[Claim]], owned: Mapping[str, list[Ownership]]
-) -> Iterator[str]:
-    """Describes the nodes that had the time to claim a lock that they owned, and never printed a line about it."""
-    nodes, reporting, last_us = nodes_of_sessions(history), reporting_nodes(history, pattern), end_us(history)
-    for lock, own in claimed.items():
-        owners = [(nodes[one.session], one) for one in owned.get(lock, ()) if one.session in nodes]
-        if not (silent := [(node, one) for node, one in owners if (lock, node) not in reporting]):
-            continue
-        delays_us = (
-            next((c.from_us - one.from_us for c in own if c.node == node and _covers(one, c.from_us)), 0)
-            for node, one in owners
-        )
-        limit_us = _CLAIM_US + 2 * max(delays_us)
-        for node, one in silent:
-            if hindrances(history, node).free_us(one.from_us, one.to_us or last_us) > limit_us:
-                yield (
-                    f"node {node} owned {lock} from {seconds(one.from_us)}, but never printed `leads` or `follows` "
-                    "for it, so its claims cannot be checked; does it flush its output?"
-                )
-
-
 def owned_paths(entries: Iterable[InvariantEntry]) -> list[str]:
     """Returns the paths of the `one-owner` invariants among these entries."""
     prefix = f"{OneOwner.rule}("
     return [one["name"][len(prefix) : -1] for one in entries if one["name"].startswith(prefix)]
-
-
-def _covers(owned: Ownership, t_us: int) -> bool:
-    return owned.from_us <= t_us and (owned.to_us is None or t_us < owned.to_us)
 
 
 def _claim_witness(claim: Claim) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.analysis.clients.read_anomalies import read_anomalies
+from kcontroller_chaos.history.validation import event_problem
 from kcontroller_chaos.znode_invariants import (
     ZnodeInvariant,
     exists_after_healing,
@@ -67,7 +68,7 @@ def directory(path: str, t_s: float = 0.2) -> Event:
 def check(invariant: ZnodeInvariant, events: list[Event], verdict: str, seen: str = "") -> None:
     result = invariant.evaluate(history([], *SESSIONS, *events))
     assert result["verdict"] == verdict, result["seen"]
-    assert seen in result["seen"]
+    assert seen in "; ".join((result["seen"], *result.get("unchecked", ())))
 
 
 def leads(node: int, t_s: float, epoch: int | None = None) -> Event:
@@ -118,6 +119,20 @@ def test_claims(events: list[Event], verdict: str, seen: str) -> None:
 @pytest.mark.parametrize(("exit_s", "verdict"), [(4.9, HELD), (5.2, VIOLATED)])
 def test_a_leader_may_step_down_by_exiting(exit_s: float, verdict: str) -> None:
     check(STEPS_DOWN, [OWNS, CLAIM, *CUT, *ends(exit_s)], verdict)
+
+
+@pytest.mark.parametrize(
+    ("lines", "verdict", "seen"),
+    [([], UNKNOWN, "node 1 owned"), ([printed(1, 1, follows=LEADER)], HELD, "node 1 after 12.000 s")],
+)
+def test_a_leader_without_claims_is_not_seen_to_step_down(lines: list[Event], verdict: str, seen: str) -> None:
+    check(STEPS_DOWN, [*PASSES, CLAIM, printed(0, 6, follows=LEADER), expired(12, "0xb"), *lines], verdict, seen)
+
+
+def test_reads_an_exit_that_was_stored_without_a_poll() -> None:
+    (ended, _) = ends(5)
+    del ended["alive_us"]
+    assert event_problem(ended) is None
 
 
 @pytest.mark.parametrize(

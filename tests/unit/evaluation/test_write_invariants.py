@@ -73,7 +73,7 @@ LOSSES = {
     "one node is down": (
         [SEVEN, read(None, 0, "fail"), read([7])],
         "held",
-        "node 0 failed, so that node is not checked",
+        "node 0, whose final read failed",
     ),
     "other workload": ([SEVEN, write(2, 0, workload="b"), read([7])], "unknown", "b has no final read"),
     "other workload is read too": ([SEVEN, write(2, 0, workload="b"), read([7, "0@2"])], "held", ""),
@@ -95,7 +95,7 @@ def test_no_lost_writes(calls: list[Call], verdict: str, seen: str) -> None:
     run = history(calls)
     result = NO_LOSS.evaluate(run)
     assert result["verdict"] == verdict
-    assert seen in result["seen"]
+    assert seen in "; ".join((result["seen"], *result.get("unchecked", ())))
     assert (write_analysis(run).lost is None) == (verdict not in ("held", "violated"))
 
 

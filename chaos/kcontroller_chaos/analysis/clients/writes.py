@@ -88,7 +88,7 @@ class WriteAnalysis:
             self.doubts.append(f"the workload {workload} has no successful final read{error}")
             return
         failed = {read.node for read in reads if read.node is not None} - {read.node for read in merged}
-        self.unread += [f"the final read of node {node} failed, so that node is not checked" for node in sorted(failed)]
+        self.unread += [f"node {node}, whose final read failed" for node in sorted(failed)]
         writes = [write for write in self.writes if write.workload == workload]
         if (repeated := _first_repeated(writes)) is not None:
             self.doubts.append(

@@ -16,8 +16,18 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.analysis.faults import attempts
-from kcontroller_chaos.analysis.intervals import end_us
-from kcontroller_chaos.analysis.ownership.znodes import CLOSED, DELETED, Pattern, lifetimes, numeric_suffix, parent_of
+from kcontroller_chaos.analysis.intervals import end_us, seconds
+from kcontroller_chaos.analysis.ownership.outages import hindrances
+from kcontroller_chaos.analysis.ownership.znodes import (
+    CLOSED,
+    DELETED,
+    Pattern,
+    by_lock,
+    lifetimes,
+    numeric_suffix,
+    ownerships,
+    parent_of,
+)
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import Exit, SessionEnd
 from kcontroller_chaos.history.read import Event, History
@@ -26,6 +36,8 @@ from pytest_kcontroller.model.text import int_or_none, printable
 
 SHUTDOWN_US = 2_000_000
 """How long a process may take to exit once it has begun to, and how late an exit is recorded at most."""
+_CLAIM_US = 2_000_000
+"""How long an owner may take to print its claim, in addition to twice the longest time that another one took."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -136,11 +148,31 @@ def _shutdowns_us(history: History, claim: Claim) -> Iterator[int]:
             yield t_us
 
 
-def reporting_nodes(history: History, pattern: Pattern) -> set[tuple[str, int]]:
-    """Returns (lock, node) for each node that has printed `leads` or `follows` for a matching lock."""
-    locks = _Locks(history, pattern)
+def silent_owners(history: History, pattern: Pattern) -> dict[tuple[str, int], str]:
+    """Describes each (lock, node) that had the time to claim a lock that others claim, and never printed a line about it."""
+    nodes, locks, last_us = nodes_of_sessions(history), _Locks(history, pattern), end_us(history)
     paths = ((_line(one).get(key), one["node"]) for one in history.of(ProgramSaid) for key in ("leads", "follows"))
-    return {(lock, node) for path, node in paths if (lock := locks.of(path)) is not None}
+    reporting, owned = {(locks.of(path), node) for path, node in paths}, by_lock(ownerships(history, pattern))
+    result: dict[tuple[str, int], str] = {}
+    for lock, claimed in by_lock(claims(history, pattern)).items():
+        owners = [(nodes[one.session], one) for one in owned.get(lock, ()) if one.session in nodes]
+        if not (silent := [(node, one) for node, one in owners if (lock, node) not in reporting]):
+            continue
+        delays_us = (
+            next(
+                (claim.from_us - one.from_us for claim in claimed if claim.node == node and one.covers(claim.from_us)),
+                0,
+            )
+            for node, one in owners
+        )
+        limit_us = _CLAIM_US + 2 * max(delays_us)
+        for node, one in reversed(silent):
+            if hindrances(history, node).free_us(one.from_us, one.to_us or last_us) > limit_us:
+                result[lock, node] = (
+                    f"node {node} owned {lock} from {seconds(one.from_us)}, but never printed `leads` or `follows` "
+                    "for it, so its claims cannot be checked; does it flush its output?"
+                )
+    return result
 
 
 def claimed_paths(history: History, but: Pattern) -> set[str]:

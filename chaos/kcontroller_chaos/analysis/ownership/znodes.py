@@ -113,6 +113,9 @@ class Ownership:
     to_us: int | None = None
     end: str = ""
 
+    def covers(self, t_us: int) -> bool:
+        return self.from_us <= t_us and (self.to_us is None or t_us < self.to_us)
+
 
 def has_ended(history: History) -> bool:
     """Whether the history includes a final check."""
