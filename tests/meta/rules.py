@@ -18,7 +18,7 @@ DETERMINISTIC = ("model", "controller", "broker", "stubs", "zookeeper", "wire", 
 
 TOP_LEVEL_FILES = {
     "pytest_kcontroller": ("__init__.py", "errors.py", "hookspecs.py", "pytest_plugin.py", "seams.py", "py.typed"),
-    "kcontroller_chaos": ("__init__.py", "checking.py", "injection.py", "feed.py", "py.typed"),
+    "kcontroller_chaos": ("__init__.py", "checking.py", "injection.py", "effects.py", "feed.py", "py.typed"),
 }
 """Only these public modules may be at the top level of each package."""
 

@@ -69,7 +69,7 @@ def _check_candidate(
     def is_replica(phase: Phase) -> bool:
         return node in phase.assignment.replicas
 
-    live = offline & model.eligible(node)
+    live = offline & model.eligible_for(node, life.tp)
     # As in Kafka, a reassignment that adds a live replica starts no election. These events do.
     triggers = [offline.spans[0][0], *(one.start_us for one in (*model.registrations[node], *model.terms))]
     for may_lead, reason in (

@@ -5,7 +5,7 @@ Detects a LeaderAndIsr request that was lost or ignored, even if a later one rep
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches
 from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
 from kcontroller_chaos.analysis.liveness.health import Health, health
 from kcontroller_chaos.analysis.liveness.lag import Step, check_lag
@@ -34,10 +34,10 @@ class RolesInTime(TimedInvariant):
     def check_timed(self, history: History) -> Verdict:
         model, views = health(history), _views(history)
         deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
-        able = {node: model.to_broker(node) & model.eligible(node) for node in model.nodes}
+        able: dict[tuple[int, tuple[Span, ...]], Stretches] = {}
         for life in partition_lives(history):
             for node in life.brokers:
-                if node not in able or node in life.leftovers:
+                if node not in model.nodes or node in life.leftovers:
                     continue
                 view = [(one.start_us, None) for one in model.processes[node]] + views.get(
                     (node, life.tp.topic, life.tp.partition), []
@@ -45,7 +45,10 @@ class RolesInTime(TimedInvariant):
                 seen = (
                     f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
                 )
-                check_lag(deadlines, able[node], _roles(model, life, node), view, seen, node=node, **life.witness)
+                eligible = model.eligible_for(node, life.tp)
+                if (key := (node, eligible.spans)) not in able:
+                    able[key] = model.to_broker(node) & eligible
+                check_lag(deadlines, able[key], _roles(model, life, node), view, seen, node=node, **life.witness)
         return deadlines.verdict()
 
 

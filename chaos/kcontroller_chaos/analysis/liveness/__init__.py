@@ -27,7 +27,8 @@ deadline passed (`t_us`).
 
 A restarted broker knows nothing, so its whole state is due. These are not due:
 
-- A broker in controlled shutdown, a broker with a failed log directory, and a stub broker need not lead or take a role.
+- A broker in controlled shutdown and a stub broker need not lead or take a role. Nor need a broker with a failed log
+  directory, except for the replicas that it already had in another directory.
 - As in Kafka, an election is due only after a lost leader, a new partition, a broker's registration or a failover. A
   reassignment that adds a live replica to an offline partition starts none.
 - As in Kafka, a broker need not follow a leader that is not registered. It rejects a topic whose id was replaced

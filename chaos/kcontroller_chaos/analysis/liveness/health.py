@@ -30,17 +30,21 @@ from functools import cached_property, lru_cache, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
 from kcontroller_chaos.analysis.faults import attempts
-from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Slowdown, Span, Stretches
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Slowdown, Span, Stretches, merged
 from kcontroller_chaos.analysis.liveness.backlogs import backlogs
 from kcontroller_chaos.analysis.liveness.faults import fault_impairments
 from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part
 from kcontroller_chaos.analysis.liveness.tenures import Tenure, tenures
 from kcontroller_chaos.checking import node_of
 from kcontroller_chaos.effects import Exit
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.controller.log_ends import TIMEOUT_US as LOG_ENDS_TIMEOUT_US
+from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import (
+    BrokerBecomeFollower,
+    BrokerBecomeLeader,
     BrokerLogDirOffline,
+    BrokerStopReplica,
     ControllerControlledShutdown,
     MutantCounts,
     NodeStarted,
@@ -128,14 +132,46 @@ class Health:
     @_cached
     def eligible(self, node: int) -> Stretches:
         """The controller may make the node a leader: it is registered, not shutting down, and has all log directories."""
+        return self._not_shutting_down(node).without(self._without_a_log_dir(node).spans)
+
+    def eligible_for(self, node: int, tp: TopicPartition) -> Stretches:
+        """Like `eligible`, but a failed log directory does not count if the replica is known to be in another one."""
+        if not (failed := self._without_a_log_dir(node)).spans:
+            return self.eligible(node)
+        spared = [span for process in self.processes[node] for span in self._outside_failed_log_dirs(process, tp)]
+        return self._not_shutting_down(node).without(failed.without(spared).spans)
+
+    def _outside_failed_log_dirs(self, process: Process, tp: TopicPartition) -> list[Span]:
+        """The process had the replica when a directory first failed, and no failure has taken it offline."""
+        failures = [one for one in self._history.of(BrokerLogDirOffline) if one["writer"] == process.writer]
+        if not failures or any(str(tp) in one["partitions"] for one in failures):
+            return []
+        own = self._role_changes.get((process.writer, tp), [])
+        stopped_us = min((row["t_us"] for row in own if row["kind"] == BrokerStopReplica.kind), default=FOREVER)
+        had = bool(own) and own[0]["seq"] < failures[0]["seq"] and failures[0]["t_us"] < stopped_us
+        return [(own[0]["t_us"], min(stopped_us, process.end_us))] if had else []
+
+    @cached_property
+    def _role_changes(self) -> dict[tuple[str, TopicPartition], list[Event]]:
+        changes: dict[tuple[str, TopicPartition], list[Event]] = {}
+        for row in self._history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica):
+            changes.setdefault((row["writer"], TopicPartition(row["topic"], row["partition"])), []).append(row)
+        return changes
+
+    @_cached
+    def _not_shutting_down(self, node: int) -> Stretches:
         shutdowns = [e["t_us"] for e in self._history.of(ControllerControlledShutdown) if e["broker"] == node]
-        unusable = [(t_us, self._next_registration_us(node, t_us)) for t_us in shutdowns]
+        return self.registered(node).without((t_us, self._next_registration_us(node, t_us)) for t_us in shutdowns)
+
+    @_cached
+    def _without_a_log_dir(self, node: int) -> Stretches:
+        unusable = list[Span]()
         # A failed directory stays offline until the node restarts, and the controller learns that from the registration.
         failures = [(e["t_us"], e["t_us"]) for e in self._history.of(BrokerLogDirOffline) if node_of(e) == node]
         for start_us, end_us in (*failures, *(one[3:5] for one in self._impairments[Part.LOG_DIR] if one.node == node)):
             restart_us = next((one.start_us for one in self.processes[node] if one.start_us > start_us), FOREVER)
             unusable.append((start_us, max(end_us, self._next_registration_us(node, restart_us))))
-        return self.registered(node).without(unusable)
+        return Stretches(tuple(merged(unusable)))
 
     @_cached
     def absent(self, broker: int) -> Stretches:

@@ -199,3 +199,17 @@ def test_switched_off(run, monkeypatch):
     lose_elections(monkeypatch)
     entries = run(KILL_LEADER, FAILOVER, cluster="timed_invariants = false")
     assert "leaders-in-time" not in entries and violated(entries) == set()
+
+
+def test_a_failed_log_directory_excuses_only_its_own_replicas(run, monkeypatch):
+    faults = fault("log_dir_failure", 2, directory=0, duration_s=9), fault("kill", 1, 7, duration_s=2)
+    cluster = 'log_dirs = 2\nconfig = { "replica.high.watermark.checkpoint.interval.ms" = 500 }'
+    assert not violated(run(*faults, cluster=cluster))
+    lead_or_follow = Replicas.lead_or_follow
+
+    def ignore_after_a_failure(self, tp, *arguments):
+        ignored = self._offline and tp not in self._offline
+        return (ErrorCode.NONE, None) if ignored else lead_or_follow(self, tp, *arguments)
+
+    monkeypatch.setattr(Replicas, "lead_or_follow", ignore_after_a_failure)
+    assert_found_only_in_time(run(*faults, cluster=cluster), "roles-in-time", "node 2 has")
