@@ -46,6 +46,7 @@ OTHER_MEANINGS = {
             "invariants/_duties/facts",
             "analysis/clients/availability",
             "analysis/clients/ledger",
+            "analysis/clients/writes",
             "workloads/process",
         )
     },

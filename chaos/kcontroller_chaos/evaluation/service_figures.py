@@ -8,7 +8,7 @@
 - `values_duplicated`: the values that one `read` returns more than once. Null if there is none, but several final reads
   of one node share values.
 - `stale_reads`: the reads of `command` that lack a value that was acknowledged, or returned by another read, before they
-  began. A lost write makes no read stale. A read is compared with the writes of its own workload, and of the workloads
+  began. A read is compared with the writes of its own workload, and of the workloads
   whose values its workload ever reads. Null if no such read began after a value was stored.
 - `values_never_written`: the values that a read returns and that no workload wrote. A thread that prints no `invoke` can
   be stopped during a write, so the figure is null unless it is 0 or exceeds the number of such threads.

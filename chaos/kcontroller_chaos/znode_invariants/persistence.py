@@ -157,7 +157,7 @@ class EphemeralBackWithin(ZnodeInvariant):
         pattern, nodes, last_us = Pattern(self.path), nodes_of_sessions(history), end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
         lost = [(znode, znode.to_us) for znode in matching if znode.to_us is not None and znode.end != DELETED]
-        by_node = {node: _hindrances(history, node) for node in {nodes.get(znode.session) for znode, _ in lost}}
+        by_node = {node: _hindrances(history, node) for node in dict.fromkeys(nodes.get(znode.session) for znode, _ in lost)}
         renamed = _first_of_their_name(matching)
         for znode, lost_us in sorted(lost, key=lambda one: one[1]):
             hindered = by_node[node := nodes.get(znode.session)]

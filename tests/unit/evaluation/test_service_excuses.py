@@ -273,7 +273,7 @@ READS = {
     "read during the write": ([ONE, early([], 1.005), early([1], 2)], "stale_reads", 0),
     "read after the write": ([ONE, early([], 1.02)], "stale_reads", 1),
     "value disappears": ([write(1, 0, "info", value=1), early([1], 2), early([], 3)], "stale_reads", 1),
-    "lost write": ([ONE, write(2, 0, value=2), early([2], 3), read([2])], "stale_reads", 0),
+    "lost write": ([ONE, write(2, 0, value=2), early([2], 3), read([2])], "stale_reads", 1),
     "other store": ([ONE, write(1, 0, value=2, workload="b"), early([1], 2)], "stale_reads", 0),
     "same store": ([ONE, write(1, 0, value=2, workload="b"), early([1], 2), read([1, 2])], "stale_reads", 1),
     "only a final read": ([ONE, read([1])], "stale_reads", None),

@@ -246,7 +246,7 @@ def test_reads(writes: list[tuple[int, int, int, str]], reads: list[tuple[int, l
 
     lists, kept = (
         [final, *(values for _, values in reads)],
-        [n for n in outcomes if outcomes[n] != "fail" and n not in lost],
+        [n for n in outcomes if outcomes[n] != "fail"],
     )
     assert {name: anomaly.count or 0 for name, anomaly in read_anomalies(run).items()} == {
         "values_duplicated": len({n for values in lists for n in values if values.count(n) > 1}),

@@ -59,8 +59,6 @@ def read_anomalies(history: History) -> Mapping[str, Anomaly]:
             else:
                 workloads.add(write.workload)
                 visible_us[key] = min(visible_us.get(key, FOREVER), read.end_us)
-    for write in analysis.missing:  # it counts as lost
-        visible_us.pop(identity(write.value), None)
     result[STALE] = _stale_reads(history, written, visible_us, sources)
     if not result[DUPLICATED].found and (node := analysis.overlapping_reads):
         result[
