@@ -9,13 +9,15 @@ from __future__ import annotations
 
 import functools
 import inspect
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any, ParamSpec, TypeVar
 
 from pytest_kcontroller.compat.plugins import with_current_parameters, with_former_parameters
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.per_thread import PerThread
 
 __all__ = [
     "Mutant",
@@ -34,10 +36,20 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 _originals: dict[str, Callable[..., Any]] = {}
-_replaced: dict[str, Callable[..., Any]] = {}
-_counts: dict[str, int] = {}
-_mutants: dict[str, Callable[..., Any]] = {}
-"""The replacements of the most recently installed mutant, by seam."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Installation:
+    replaced: Mapping[str, Callable[..., Any]] = field(default_factory=dict)
+    counted: tuple[str, ...] = ()
+    """The seams that the mutant replaces, as opposed to those of `kafka_compat`."""
+    calls: Counter[str] = field(default_factory=Counter)
+
+    def counts(self) -> dict[str, int]:
+        return {name: self.calls[name] for name in sorted(self.counted) if self.calls[name]}
+
+
+_installation = PerThread(_Installation())
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,9 +92,10 @@ def seam(name: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
 
         @functools.wraps(original)
         def step(*args: P.args, **kwargs: P.kwargs) -> R:
-            if (replacement := _replaced.get(name)) is None:
+            current = _installation.get()
+            if (replacement := current.replaced.get(name)) is None:
                 return original(*args, **kwargs)
-            _counts[name] = _counts.get(name, 0) + 1
+            current.calls[name] += 1
             result: R = replacement(*args, **kwargs)
             return result
 
@@ -102,7 +115,7 @@ def original(name: str) -> Callable[..., Any]:
 
 def unchanged(name: str) -> None:
     """Excludes the current call from the counts. A replacement calls this when it behaved like the original."""
-    _counts[name] -= 1
+    _installation.get().calls[name] -= 1
 
 
 def check_applies(mutant: Mutant | None) -> None:
@@ -132,27 +145,26 @@ def _accepts_arguments(name: str, replacement: Callable[..., Any]) -> bool:
 
 
 @contextmanager
-def installed(mutant: Mutant | None, kafkas: Sequence[Mutant] = ()) -> Iterator[None]:
+def installed(mutant: Mutant | None, kafkas: Sequence[Mutant] = ()) -> Iterator[Callable[[], dict[str, int]]]:
     """Installs the replacements of `mutant` and of the `kafka_compat` mutants `kafkas` for the duration of the block.
 
-    Only calls of the replacements of `mutant` are counted, and they win where both replace a seam. Raises
-    MutantDoesNotApplyError.
+    The replacements apply to the calling thread and to the simulations that it runs. Only calls of the replacements of
+    `mutant` are counted, and they win where both replace a seam. Yields a `counts` for this block, which any thread can
+    call. Raises MutantDoesNotApplyError.
     """
     chosen = [*kafkas, *(() if mutant is None else (mutant,))]
     for each in chosen:
         check_applies(each)
-    _counts.clear()
-    _mutants.clear()
-    _replaced.update((name, with_current_parameters(name, step)) for each in chosen for name, step in each.replacements)
-    _mutants.update(() if mutant is None else mutant.replacements)
+    outer = _installation.get()
+    steps = {name: with_current_parameters(name, step) for each in chosen for name, step in each.replacements}
+    inner = _Installation({**outer.replaced, **steps}, () if mutant is None else tuple(dict(mutant.replacements)))
+    _installation.set(inner)
     try:
-        yield
+        yield inner.counts
     finally:
-        for each in chosen:
-            for name, _ in each.replacements:
-                _replaced.pop(name, None)
+        _installation.set(outer if outer.replaced else replace(inner, replaced={}))  # `counts` works after the block
 
 
 def counts() -> dict[str, int]:
     """Returns, by seam, how often the installed mutant's replacement ran, without the calls marked `unchanged`."""
-    return {name: count for name, count in sorted(_counts.items()) if count and name in _mutants}
+    return _installation.get().counts()

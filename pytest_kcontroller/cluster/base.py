@@ -56,6 +56,7 @@ from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.zookeeper.session import (
     ConnectionLossError,
     GetData,
+    Node,
     NoNodeError,
     SessionExpiredError,
     ZkSession,
@@ -378,12 +379,18 @@ class BaseCluster(Cluster):
         return await self.read(lambda session: read_leader(session, partition))
 
     async def controller(self) -> int | None:
-        async def read(session: ZkSession) -> int | None:
+        return (await self._controller_znode())[0]
+
+    async def _controller_znode(self) -> tuple[int | None, int]:
+        """Returns the node that /controller names and the session that owns the znode, or (None, 0)."""
+
+        async def read(session: ZkSession) -> tuple[int | None, int]:
             try:
                 node = await session.submit(GetData(CONTROLLER))
             except NoNodeError:
-                return None
-            return decode_controller(getattr(node, "data", b""))
+                return None, 0
+            assert isinstance(node, Node)
+            return decode_controller(node.data), node.stat.ephemeral_owner
 
         return await self.read(read)
 
@@ -449,15 +456,53 @@ class BaseCluster(Cluster):
         found: list[int] = []
 
         async def check() -> str | None:
-            controller = await self.controller()
+            controller, owner = await self._controller_znode()
             if controller is None or controller == other_than:
                 return f"/controller names {controller}"
+            if (reason := self._why_gone(controller, owner)) is not None:
+                return f"/controller names {controller}, {reason}"
             found.append(controller)
             return None
 
         other = "" if other_than is None else f" other than node {other_than}"
         await self.wait_until(f"a controller{other} is elected", check, timeout_s=timeout_s)
         return found[-1]
+
+    async def wait_until_online(self, topic: str | None, *, timeout_s: float) -> None:
+        async def check() -> str | None:
+            tree = await self.tree()
+            topics = sorted({tp.topic for tp in tree.partitions}) if topic is None else [topic]
+            if reason := next(filter(None, map(tree.leaderless, topics)), None):
+                return reason
+            states = {tp: info.state for tp, info in tree.partitions.items() if topic in (None, tp.topic)}
+            for leader, tp in {state.leader: tp for tp, state in states.items() if state is not None}.items():
+                if (reason := await self._why_not_serving(leader)) is not None:
+                    return f"{tp} is led by node {leader}, {reason}"
+            return None
+
+        await self.wait_until(f"the partitions{f' of {topic}' if topic else ''} are online", check, timeout_s=timeout_s)
+
+    async def _why_not_serving(self, broker: int) -> str | None:
+        if not (owner := await self.broker_owner(broker)):
+            return "which is not registered"
+        if broker in self.nodes and self.process_state(broker) == "T":
+            return "which is paused"
+        return self._why_gone(broker, owner)
+
+    def _why_gone(self, broker: int, owner: int) -> str | None:
+        """Returns a clause if the session `owner`, which holds a znode of `broker`, is not that of a running process.
+
+        Nothing is known about external brokers, or about a znode that a test wrote in a node's name.
+        """
+        if broker not in self.nodes:
+            return None
+        if broker not in self.running:
+            return "which is not running"
+        current = self.session(broker)
+        former = [
+            each.session_id for each in self.sessions(broker) if not current or each.session_id != current.session_id
+        ]
+        return f"whose session {owner:#x} is not its current one" if owner in former else None
 
     async def wait_until_known(self, *, timeout_s: float) -> None:
         """Waits until the controller knows all running nodes. Returns immediately if the nodes are not brokers.
@@ -470,11 +515,15 @@ class BaseCluster(Cluster):
         async def check() -> str | None:
             if (controller := await self.controller()) is None:
                 return "there is no controller"
+            if controller in self.nodes and controller not in self.running:
+                return f"the controller, node {controller}, is not running"
             if not self.has(REPORTS):
                 return None
             counts = await self.capability(REPORTS).metrics(controller) or {}
-            known, running = counts.get("ActiveBrokerCount", 0), len(self.running)
-            return None if known >= running else f"the controller, node {controller}, knows {known} of {running} nodes"
+            known, due = counts.get("ActiveBrokerCount", 0), len(self.running)
+            if due < len(self.nodes):  # the count includes a killed node until its session expires
+                due = len({*self.running, *(await self.tree()).brokers})
+            return None if known >= due else f"the controller, node {controller}, knows {known} of {due} nodes"
 
         await self.wait_until("the controller knows all nodes", check, timeout_s=timeout_s)
 

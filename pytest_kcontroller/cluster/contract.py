@@ -246,6 +246,8 @@ class NodeSession:
     """True while the connection that created or resumed the session is open."""
     connection: int = field(compare=False)
     """The sequence number of the session's connection. It is ignored when sessions are compared."""
+    abandoned: bool = field(default=False, compare=False)
+    """True if the session is disconnected and its node has been restarted since. Only real backends set it."""
 
 
 class Sessions(Protocol):
@@ -357,7 +359,11 @@ class Coordination(Protocol):
         ...
 
     async def wait_for_controller(self, *, other_than: int | None = None, timeout_s: float) -> int:
-        """Waits until a node other than `other_than` is the controller, and returns its id."""
+        """Waits until a running node other than `other_than` is the controller, and returns its id."""
+        ...
+
+    async def wait_until_online(self, topic: str | None, *, timeout_s: float) -> None:
+        """Waits until every partition of `topic`, or of all topics, has a registered leader that runs and is not paused."""
         ...
 
     async def wait_until_known(self, *, timeout_s: float) -> None:

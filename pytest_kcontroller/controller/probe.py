@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.per_thread import PerThread
 
 State = TypeVar("State", PartitionState, ReplicaState)
 Step = tuple[int, str, str]
@@ -27,29 +28,27 @@ class _Trace:
     """The current event of each simulated process, by the id of its event loop."""
 
 
-_traces: list[_Trace] = []
+_traces = PerThread[tuple[_Trace, ...]](())
 
 
 @contextmanager
 def tracing(now_us: Callable[[], int]) -> Iterator[list[Step]]:
-    """Yields a list that receives the steps of all controllers in this process, in order."""
-    _traces.append(trace := _Trace(now_us))
-    try:
+    """Yields a list that receives the steps of all controllers that this thread simulates, in order."""
+    trace = _Trace(now_us)
+    with _traces.holding((*_traces.get(), trace)):
         yield trace.steps
-    finally:
-        _traces.pop()
 
 
 def trace_event(name: str) -> None:
     """Notes that a controller starts to handle an event."""
-    for trace in _traces:
+    for trace in _traces.get():
         trace.events[id(asyncio.get_running_loop())] = name
         trace.steps.append((trace.now_us(), name, ""))
 
 
 def trace_transitions(tps: Iterable[TopicPartition], states: Mapping[TopicPartition, State], target: State) -> None:
     """Notes that the current event attempts valid transitions from `states`, which omits non-existent ones."""
-    for trace in _traces:
+    for trace in _traces.get():
         event, absent = trace.events[id(asyncio.get_running_loop())], type(target).NON_EXISTENT
         for before in dict.fromkeys([states.get(tp, absent) for tp in tps]):
             trace.steps.append((trace.now_us(), event, transition_name(before, target)))

@@ -24,7 +24,7 @@ from pytest_kcontroller.broker.replication.settings import ReplicationSettings
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
 from pytest_kcontroller.broker.topic_configs import TopicConfigs
 from pytest_kcontroller.controller.controller import Controller
-from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import (
@@ -41,6 +41,7 @@ from pytest_kcontroller.model.kafka_config import (
     REPLICA_CHECKPOINT_INTERVAL_MS,
     ZOOKEEPER_CONNECTION_TIMEOUT_MS,
 )
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.node.control import NodeReport
 from pytest_kcontroller.node.requests import with_faults
 from pytest_kcontroller.node.settings import NodeSettings
@@ -141,14 +142,15 @@ class Node:
     async def run_recorded(self, pid: int, ready: Callable[[Address], None]) -> None:
         """Calls `run`, and records the node's start and stop in the history."""
         self._runtime.record(NodeStarted(node=self._settings.node_id, pid=pid))
+        reason = ""
         try:
             await self.run(ready)
         except Exception as error:
+            reason = exit_reason(error)
             record_if_bug(self._runtime.record, "a task", error)
             raise
         finally:
-            if not self._halted:
-                self._runtime.record(NodeStopping(node=self._settings.node_id, pid=pid))
+            self._runtime.record(NodeStopping(node=self._settings.node_id, pid=pid, error=reason))
 
     async def run(self, ready: Callable[[Address], None]) -> None:
         """Runs the node until cancelled, then closes its session. Use `stop` for a controlled shutdown.
@@ -414,6 +416,12 @@ class Node:
     def metadata(self) -> dict[str, object]:
         """Returns the metadata cache, for comparisons between nodes."""
         return self._broker.state.metadata.to_json()
+
+
+def exit_reason(error: BaseException) -> str:
+    """Describes the error that ended a node, on one line and without its hint."""
+    known = isinstance(error, KControllerError)
+    return str(error).partition("\n")[0] if known else safe_repr(error)
 
 
 def _address(text: str, key: str) -> Address:

@@ -20,6 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Generic, NoReturn, TypeVar
 
+from pytest_kcontroller.per_thread import inheriting
 from pytest_kcontroller.runtime.starvation import MAX_STARVATION_FACTOR, cpu_time_s, starved_s
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -53,7 +54,10 @@ class CallAborted(BaseException):
 
 
 class ThreadedCall(Generic[T]):
-    """Runs one call in a daemon thread. `on_done` is called in that thread when the call has finished."""
+    """Runs one call in a daemon thread, with the context and the `PerThread` values of its creator.
+
+    `on_done` is called in that thread when the call has finished.
+    """
 
     def __init__(self, call: Callable[[], T], on_done: Callable[[], object] | None = None) -> None:
         self._call, self._at_end = call, on_done
@@ -61,7 +65,9 @@ class ThreadedCall(Generic[T]):
         self._results: list[T] = []
         self._raised: BaseException | None = None
         self._called = self._notified = False
-        self._thread = threading.Thread(target=copy_context().run, args=(self._run,), name="guarded call", daemon=True)
+        self._thread = threading.Thread(
+            target=copy_context().run, args=(inheriting(self._run),), name="guarded call", daemon=True
+        )
 
     def start(self) -> None:
         self._thread.start()

@@ -17,7 +17,15 @@ DETERMINISTIC = ("model", "controller", "broker", "stubs", "zookeeper", "wire", 
 """Packages of pytest_kcontroller that must be deterministic for a seed, like all of kcontroller_chaos."""
 
 TOP_LEVEL_FILES = {
-    "pytest_kcontroller": ("__init__.py", "errors.py", "hookspecs.py", "pytest_plugin.py", "seams.py", "py.typed"),
+    "pytest_kcontroller": (
+        "__init__.py",
+        "errors.py",
+        "hookspecs.py",
+        "per_thread.py",
+        "pytest_plugin.py",
+        "seams.py",
+        "py.typed",
+    ),
     "kcontroller_chaos": ("__init__.py", "checking.py", "injection.py", "feed.py", "py.typed"),
 }
 """Only these public modules may be at the top level of each package."""

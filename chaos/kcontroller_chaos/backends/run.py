@@ -18,6 +18,7 @@ from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
+from pytest_kcontroller.cluster.nodes.logs import last_error
 from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
@@ -96,7 +97,9 @@ class Run(ABC):
     def exited(self, node: int, status: int) -> None:
         """Records the exit of a node. A program's exit is always recorded, because it ends that program's claims."""
         if node not in self.expected_exits or self.settings.program is not None:
-            self.record(ProcessExited(node=node, status=status))
+            failed = status > 0 and self.settings.program is None
+            logged = last_error(self.directory / "logs", node) if failed else ""
+            self.record(ProcessExited(node=node, status=status, logged=logged))
         self.on_exit(node, status)
 
 

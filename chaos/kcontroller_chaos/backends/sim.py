@@ -40,7 +40,7 @@ from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.runtime.scheduler import InterruptedRunError, Scheduler, SimLoop
 from pytest_kcontroller.runtime.simulated import WALL_START_MS
 from pytest_kcontroller.runtime.timeouts import within
-from pytest_kcontroller.seams import Mutant, counts, installed
+from pytest_kcontroller.seams import Mutant, installed
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.zookeeper.txn import Txn
 
@@ -165,10 +165,11 @@ class Simulation:
         self._settings, self._directory, self._work = settings, directory, work
         self._mutant, self._compat_mutants, self._plugins = mutant, compat_mutants, plugins
         self._run: SimRun | None = None
+        self._counts: Callable[[], dict[str, int]] = dict
 
     def execute(self) -> RunStats:
         """Runs the simulation. Raises EnvironmentFailure as a real cluster does, and on a livelock."""
-        with self.scheduler as scheduler, unscaled(), installed(self._mutant, self._compat_mutants):
+        with self.scheduler as scheduler, unscaled(), installed(self._mutant, self._compat_mutants) as self._counts:
             world = World(scheduler, self._settings.seed)
             loop = scheduler.process(ENGINE)
             self._run = SimRun(world, loop, self._settings, self._directory, self._plugins)
@@ -188,7 +189,7 @@ class Simulation:
         if self._run is None:
             return []
         if self._mutant is not None:
-            self._run.record(MutantCounts(mutant=self._mutant.name, counts=counts()))
+            self._run.record(MutantCounts(mutant=self._mutant.name, counts=self._counts()))
         if timeout is not None:
             self._run.record(RunFailed(error=str(timeout)))
         return self._run.events

@@ -13,7 +13,7 @@ from types import NoneType, UnionType
 from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
 from kcontroller_chaos.history.transactions import ZkTxn
-from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, ZkTree
+from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, NodeStopping, ProcessExited, ZkTree
 from pytest_kcontroller.model.history.engine import AdminEvent
 from pytest_kcontroller.model.history.event import TOPICS, Batch, HistoryEvent, declared, field_names
 from pytest_kcontroller.model.history.fields import COLUMNS
@@ -172,6 +172,8 @@ _METADATA_PARTITION = _record(
 _REFINED: Mapping[type[HistoryEvent], Mapping[str, _Shape]] = {
     ZkTxn: {"error": _optional(_nullable(_INTEGER)), "ops": _optional(_list(_Shape("an object", (dict,), _operation)))},
     NodeStatus: {"stray_logs": _optional(_list(_STRING))},  # since schema 4
+    NodeStopping: {"error": _optional(_STRING)},  # since schema 5
+    ProcessExited: {"logged": _optional(_STRING)},  # since schema 5
     ZkTree: {"partitions": _list(_TREE_PARTITION)},
     NodeMetadata: {
         "metadata": _record(

@@ -27,6 +27,7 @@ from pytest_kcontroller.model.history import (
     NodeReady,
     NodeRespawned,
     NodeStarted,
+    NodeStopping,
     ProcessExited,
     ProgramEnded,
     RunEnded,
@@ -58,7 +59,7 @@ class NodesStayUp(Invariant):
         checks = max(len(history.statuses), len({event["node"] for event in ready}), 1)
         found: list[Verdict] = []
         for event in unplanned_exits(history):
-            seen = f"node {event['node']} exited with status {event['status']}{_last_output(history, event)}"
+            seen = f"node {event['node']} exited with status {event['status']}{_reason(history, event)}"
             where = f"{_files(history, event['node'])}, {event['t_us'] / 1e6:.3f} s into the run"
             witness = {"node": event["node"], "status": event["status"], "t_us": event["t_us"]}
             found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
@@ -116,6 +117,19 @@ def _not_ready(history: History, event: Event) -> str:
     if event["why"] == PROCESS_EXITED:
         return f"node {event['node']} was restarted, then exited unexpectedly{_last_output(history, event)}"
     return f"node {event['node']} is running but did not become ready again: {event['why']}"
+
+
+def _reason(history: History, exited: Event) -> str:
+    """Returns a suffix with the reason for an exit: a built-in node's error, a logged error, or a program's output."""
+    before = [
+        e for e in history.of(NodeStarted, NodeStopping) if e["node"] == exited["node"] and e["t_us"] <= exited["t_us"]
+    ]
+    if before and (error := before[-1].get("error")):
+        return f": {printable(error)}"
+    if logged := exited.get("logged"):
+        return f"; the last error in its log: {printable(logged)}"
+    signalled = f" (killed by signal {-exited['status']})" if exited["status"] < 0 else ""
+    return signalled + _last_output(history, exited)
 
 
 def _last_output(history: History, event: Event) -> str:

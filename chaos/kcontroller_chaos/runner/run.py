@@ -252,11 +252,20 @@ async def run_schedule(
     await engine.run(schedule)
 
 
-@cache
 def current_commit() -> str | None:
     """Returns the git commit of the working directory, or None outside a checkout."""
     try:
-        result = subprocess.run(["git", "rev-parse", "HEAD"], capture_output=True, text=True, timeout=5, check=False)
+        return _commit_in(Path.cwd())
+    except FileNotFoundError:  # the working directory was removed
+        return None
+
+
+@cache
+def _commit_in(directory: Path) -> str | None:
+    try:
+        result = subprocess.run(
+            ["git", "rev-parse", "HEAD"], cwd=directory, capture_output=True, text=True, timeout=5, check=False
+        )
     except (OSError, subprocess.TimeoutExpired):
         return None
     return result.stdout.strip() or None if result.returncode == 0 else None

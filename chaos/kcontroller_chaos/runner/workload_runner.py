@@ -38,12 +38,15 @@ class WorkloadRunner:
         self._recorder = recorder
         self._stopping = asyncio.Event()
         self._running: list[asyncio.Task[None]] = []
+        self._ids: list[str] = []
+        """The workloads that this runner started. In a test, several runners share the recorder."""
         self._stop_s = 0.0
         self._final: list[tuple[WorkloadSpec, Process]] = []
 
     def start(self, specs: Sequence[WorkloadSpec], seed: int) -> None:
         for spec in specs:
             self._record(WorkloadStarted(workload=spec.id, name=spec.does.kind, arguments=recorded_keys(spec.does)))
+            self._ids.append(spec.id)
             self._stop_s = max(self._stop_s, spec.stop_s)
             for number in range(spec.processes):
                 work = _call(spec, "run", spec.does.run, self._process(spec, seed, number))
@@ -75,7 +78,7 @@ class WorkloadRunner:
             task.cancel()
         for task in self._running:
             await wait_done(task)
-        self._recorder.abandon_open()
+        self._recorder.abandon_open(self._ids)
 
     async def read_back(self) -> None:
         """Performs the final reads of all partitions that were written, concurrently."""
@@ -94,7 +97,7 @@ class WorkloadRunner:
         except EnvironmentFailure as failure:
             return failure
         finally:
-            self._recorder.abandon_open()
+            self._recorder.abandon_open(self._ids)
         return None
 
 

@@ -19,7 +19,8 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_chaos.search import describe
 from kcontroller_chaos.search.compared_variants import variant_spec
 from kcontroller_chaos.search.executor import Executor, or_default
-from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment
+from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError, UsageError
 
 DEFAULT_SEEDS = range(1, 51)

@@ -19,6 +19,7 @@ from kcontroller_chaos.campaign.builtin import builtin_campaigns
 from kcontroller_chaos.search.describe import run_command
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
+from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerError, UsageError
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
@@ -147,7 +148,8 @@ def _is_clean(summary: RunSummary) -> bool:
 
 def _context() -> tuple[Path, dict[str, str]]:
     """The working directory and environment for a worker. One that was started with others is not reused."""
-    env = {**os.environ, **child_environment(), VARIABLE: session_id()}
+    with environment({}):  # without the variables of a run in another thread
+        env = {**os.environ, **child_environment(), VARIABLE: session_id()}
     env.pop("PYTEST_CURRENT_TEST", None)  # changes with every test
     return Path.cwd(), env
 

@@ -22,8 +22,9 @@ from kcontroller_chaos.runner.run import check, cluster_settings, run_facts, run
 from kcontroller_chaos.search.coverage import run_coverage
 from kcontroller_chaos.search.garbage import rare_collections
 from kcontroller_chaos.search.signals import run_interruptibly
-from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, environment, schedule_of
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, schedule_of
 from kcontroller_chaos.search.stopwatch import stopwatch
+from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.controller.probe import tracing
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import MutantCounts

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from functools import lru_cache
 from pathlib import Path
@@ -23,6 +21,7 @@ from kcontroller_chaos.evaluation.documents import Part, Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.runner.run import Options, check
 from kcontroller_chaos.search.coverage import RunCoverage
+from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model.text_files import decode, parse_toml
 from pytest_kcontroller.runtime.rng import MAX_SEED
@@ -68,7 +67,7 @@ class RunSpec(Options):
     program_directory: str = ""
     """Replaces `directory` of the campaign's `[system]`."""
     env: Mapping[str, str] = field(default_factory=dict)
-    """Environment variables that are set during the run."""
+    """Environment variables that are set during the run. In one process, runs with different variables take turns."""
 
     def __post_init__(self) -> None:
         if not isinstance(self.seed, int) or not 0 <= self.seed <= MAX_SEED:
@@ -153,19 +152,6 @@ def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
         during(campaign),
         campaign.client_workloads,
     )
-
-
-@contextmanager
-def environment(variables: Mapping[str, str]) -> Iterator[None]:
-    """Sets environment variables for the duration of the block."""
-    previous = {name: os.environ[name] for name in variables if name in os.environ}
-    os.environ.update(variables)
-    try:
-        yield
-    finally:
-        for name in variables:
-            os.environ.pop(name, None)
-        os.environ.update(previous)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

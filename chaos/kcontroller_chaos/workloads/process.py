@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
@@ -25,8 +27,8 @@ class OperationRecorder:
     def __init__(self, log: OperationLog, clock: Clock) -> None:
         self._log, self._clock = log, clock
         self._count = 0
-        self.succeeded = 0
-        """The number of `ok` operations."""
+        self.succeeded = Counter[str]()
+        """The number of `ok` operations of each workload."""
         self._open: dict[int, dict[str, Any]] = {}
         self.written: dict[TopicPartition, None] = {}
         """The partitions of all `produce` operations, whatever their outcome."""
@@ -51,12 +53,11 @@ class OperationRecorder:
         if operation not in self._open:
             raise ValueError(f"operation {operation} is already complete")
         self._write(self._open[operation] | {"type": outcome}, fields, t_us)
-        del self._open[operation]
-        self.succeeded += outcome == OK
+        self.succeeded[self._open.pop(operation)["workload"]] += outcome == OK
 
-    def abandon_open(self) -> None:
-        """Completes every open operation as `info`."""
-        for operation in list(self._open):
+    def abandon_open(self, workloads: Collection[str]) -> None:
+        """Completes every open operation of these workloads as `info`."""
+        for operation in [number for number, step in self._open.items() if step["workload"] in workloads]:
             self.complete(operation, INFO, {"error": STOPPED})
 
     def _write(self, head: dict[str, Any], fields: dict[str, Any], t_us: int | None) -> dict[str, Any]:

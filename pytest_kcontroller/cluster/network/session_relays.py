@@ -80,7 +80,10 @@ class LinkSessions:
 
     @property
     def all(self) -> tuple[NodeSession, ...]:
-        return tuple(self._sessions.values())
+        return tuple(
+            session if session.connected or session.connection > self._previous else replace(session, abandoned=True)
+            for session in self._sessions.values()
+        )
 
 
 class SessionRelays:

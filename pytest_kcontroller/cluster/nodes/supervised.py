@@ -14,6 +14,7 @@ import psutil
 from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
 from pytest_kcontroller.cluster.network.child import Child
+from pytest_kcontroller.cluster.nodes.logs import process_name
 from pytest_kcontroller.cluster.usage_errors import already_running, not_running
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.supervision.deadline import Deadline
@@ -95,7 +96,7 @@ class SupervisedNode(ABC):
 
     @property
     def _name(self) -> str:
-        return f"node-{self.node}" if self._starts <= 1 else f"node-{self.node}.{self._starts}"
+        return process_name(self.node, self._starts)
 
     async def launch(self) -> None:
         """Starts the process without waiting for readiness. Raises UsageError if the node is running."""

@@ -102,7 +102,9 @@ class SimCluster(BaseCluster):
         else:
             if self._nodes[node].alive:
                 return
-            phase = f"it exited with status {self._nodes[node].status}"
+            phase = ": ".join(
+                filter(None, (f"it exited with status {self._nodes[node].status}", self._nodes[node].reason))
+            )
         seconds = (self._world.clock.now_us() - start_us) / 1e6
         log = self.directory / "logs" / f"node-{node}.log"
         hint = "run the same seed again to reproduce it"

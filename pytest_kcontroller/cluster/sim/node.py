@@ -13,7 +13,7 @@ from pytest_kcontroller.cluster.reports import status_of
 from pytest_kcontroller.cluster.usage_errors import not_responding, not_running
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.model.toxics import STREAMS, Direction, Toxic
-from pytest_kcontroller.node.main import Node
+from pytest_kcontroller.node.main import Node, exit_reason
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.runtime.scheduler import SimLoop
 from pytest_kcontroller.runtime.simulated import SimRuntime
@@ -37,6 +37,8 @@ class SimNode:
         self._node: Node | None = None
         self._runtime: SimRuntime | None = None
         self.status: int | None = None
+        self.reason = ""
+        """The error that ended the latest process, if any."""
         self._paused = False
         self.frozen = False
         """True at a crash point. The node does not run, but unlike a paused node it still reports its status."""
@@ -85,7 +87,7 @@ class SimNode:
         self._starts += 1
         self._paused = self.stopping = False
         name = self.machine if self._starts == 1 else f"{self.machine}.{self._starts}"
-        self.status = None
+        self.status, self.reason = None, ""
         self._loop = loop = self._world.scheduler.process(name)
         self._runtime = self._world.runtime(loop, self.machine, session_timeout_ms=self._settings.session_timeout_ms)
         self._node = Node(self._runtime, self._settings, plugins)  # type: ignore[arg-type]
@@ -95,6 +97,7 @@ class SimNode:
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
         """Exits when the main task ends, with the status that a real node would have (node/process.py)."""
         error = None if task.cancelled() else task.exception()
+        self.reason = "" if error is None else exit_reason(error)
         known = error if isinstance(error, KControllerError) else KControllerError
         self._exit(0 if error is None else known.exit_status)
 

@@ -9,7 +9,9 @@ from typing import Self
 from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
 
 SIGNAL_BASE = 128
-"""An exit status above this is a signal number plus 128, as in a shell."""
+"""Docker reports a death by signal as this plus the signal's number, as a shell does."""
+FATAL_SIGNALS = (*range(1, 17), 24, 25, 26, 27, 29, 30, 31)
+"""The standard Linux signals that kill a process by default. A program that exits with 128 plus one looks the same."""
 
 
 class SupervisedContainer:
@@ -46,7 +48,7 @@ class SupervisedContainer:
         """The exit status, or None while the container runs. A negative status is the signal that killed it."""
         if (status := self.container.returncode) is None:
             return None if self.container.error is None else 1
-        return status if status <= SIGNAL_BASE else SIGNAL_BASE - status
+        return SIGNAL_BASE - status if status - SIGNAL_BASE in FATAL_SIGNALS else status
 
     async def wait(self) -> int:
         """Waits for the container to exit and returns its status. It may not be removed yet."""

@@ -105,8 +105,10 @@ def prepare(is_set: int, keep_closed: tuple[int, ...]) -> None:
     """Sets up the child's process group, default signal handlers and parent-death signal, then writes a byte to `is_set`."""
     os.setpgid(0, 0)
     signal.set_wakeup_fd(-1)
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGCHLD, signal.SIGPIPE, signal.SIGXFSZ):
-        signal.signal(number, signal.SIG_DFL)  # Python ignores the last two, and exec would preserve that
+    # exec preserves ignored and blocked signals. Python ignores SIGPIPE, nohup SIGHUP, and a shell's `&` SIGQUIT.
+    for number in sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}):
+        signal.signal(number, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     for fd in keep_closed:

@@ -112,6 +112,7 @@ class ProcessExited(EngineEvent):
     text = "the process of node {node} exited with status {status}"
     node: Node
     status: Annotated[int, About("the exit status; negative if a signal killed the process")]
+    logged: Annotated[str, About("the last error in the log of a broker that exited with a status above 0")] = ""
 
 
 @event

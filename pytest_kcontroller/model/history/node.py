@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pytest_kcontroller.model.history.event import About, HistoryEvent, Rank, event
+from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, event
 from pytest_kcontroller.model.history.fields import Counts, Error, Node, Point, Session, Why
 
 Pid = Annotated[int, About("the process id")]
@@ -22,12 +22,18 @@ class NodeStarted(HistoryEvent):
 
 @event
 class NodeStopping(HistoryEvent):
-    """The node was asked to stop and is shutting down."""
+    """The node is shutting down, on request or because of an error."""
 
     kind = "node.stopping"
     text = "node {node} is stopping on request"
     node: Node
     pid: Pid
+    error: Annotated[str, About("the error that stops the node; empty if it stops on request")] = ""
+
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
+        if self.error:
+            return f"node {self.node} is stopping because of an error: {self.error}"
+        return HistoryEvent.describe(self, focus)
 
 
 @event

@@ -18,7 +18,9 @@ class ProgramSaid(HistoryEvent):
     text = "the program of node {node} printed: {said}"
     node: Node
     said: Annotated[Mapping[str, Any], About("the object as it was printed")]
-    since_us: Annotated[int, About("the run time of the last poll before the line appeared", unit="microseconds")]
+    since_us: Annotated[
+        int, About("the earliest run time at which the line can have been printed", unit="microseconds")
+    ]
     at_us: Annotated[
         int | None,
         About(

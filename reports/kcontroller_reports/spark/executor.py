@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any
 from kcontroller_chaos import backends
 from kcontroller_chaos.search import RunSpec, RunSummary
 from kcontroller_chaos.search.executor import reproduce_hint
-from kcontroller_chaos.search.spec import environment
 from kcontroller_chaos.search.stopwatch import stopwatch
+from kcontroller_chaos.search.variables import environment
 from kcontroller_reports.spark import task, task_plugins
 from kcontroller_reports.spark.executor_output import Output
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, NotOnThisBackend, UsageError

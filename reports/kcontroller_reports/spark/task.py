@@ -16,7 +16,7 @@ from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.shard_summary import has_passed
 from kcontroller_chaos.search import LocalExecutor, RunSpec, RunSummary
 from kcontroller_chaos.search.executor import reproduce_hint
-from kcontroller_chaos.search.spec import environment
+from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.infra.supervision.directories import new_directory, session_directory
 from pytest_kcontroller.infra.supervision.supervisor import remove

@@ -246,3 +246,10 @@ def test_engine_does_not_recreate_a_removed_bind_mount(
         with pytest.raises(APIError):
             container.start()
     assert not shared.exists()
+
+
+@pytest.mark.parametrize(("reported", "status"), [(3, 3), (128, 128), (137, -9), (143, -15), (147, 147), (255, 255)])
+def test_only_a_fatal_signal_gives_a_negative_status(reported: int, status: int) -> None:
+    container = object.__new__(Container)
+    container.returncode = reported
+    assert SupervisedContainer(container).returncode == status

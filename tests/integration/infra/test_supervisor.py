@@ -334,3 +334,21 @@ def test_exiting_process_has_no_state_before_it_is_a_zombie() -> None:
         then = first.status()
         os.waitpid(other.pid, 0)
     assert (state, then != psutil.STATUS_ZOMBIE) == (None, True)
+
+
+@pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1])
+def test_child_does_not_inherit_ignored_or_blocked_signals(number: signal.Signals, tmp_path: Path) -> None:
+    async def status() -> int:
+        command = ["sh", "-c", f"ulimit -c 0; kill -{number.value} $$"]
+        child = await Supervised.start("child", command, log=tmp_path / "log")
+        try:
+            return await child.wait()
+        finally:
+            await child.stop(0)
+
+    handler, mask = signal.signal(number, signal.SIG_IGN), signal.pthread_sigmask(signal.SIG_BLOCK, [number])
+    try:
+        assert asyncio.run(status()) == -number
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        signal.signal(number, handler)

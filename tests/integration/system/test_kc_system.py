@@ -441,3 +441,14 @@ def test_error_messages_for_missing_output_and_invalid_calls(kc_system: KSystems
     assert any("JSON line; node 0: 2 printed lines were not JSON objects" in str(warning.message) for warning in idle)
     with pytest.raises(UsageError, match=r"'/x' is not an invariant"):
         system.check("/x")  # type: ignore[arg-type]
+
+
+@pytest.mark.slow
+def test_restarted_node_is_not_the_owner_through_its_old_session(kc_system: KSystems) -> None:
+    system = kc_system(COMMAND, nodes=1, session_timeout_ms=3000)
+    assert system.wait_for_owner(LEADER) == 0
+    old = system.zk.exists(LEADER).ephemeralOwner
+    system.kill(0)
+    system.restart(0)
+    assert system.wait_for_owner(LEADER) == 0
+    assert system.zk.exists(LEADER).ephemeralOwner != old

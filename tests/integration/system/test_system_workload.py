@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shlex
 import sys
@@ -66,3 +67,26 @@ def test_clients_that_misbehave(kc_system: KSystems, tmp_path: Path) -> None:
     assert (unknown["type"], unknown["value"], len(final["value"])) == ("info", 1, 100_000)
     child = int(pid.read_text())
     assert not psutil.pid_exists(child) or psutil.Process(child).status() == psutil.STATUS_ZOMBIE
+
+
+def test_simultaneous_clients_are_independent(kc_system: KSystems, tmp_path: Path) -> None:
+    system, go = kc_system(COMMAND, nodes=1), tmp_path / "go"
+    ok, fail = echo(type="ok", f="ping"), echo(type="fail", f="ping")
+    invoke, complete = (echo(type=step, f="slow", process=1) for step in ("invoke", "ok"))
+    healthy = f"{invoke}; until [ -e {go} ]; do {ok}; sleep 0.02; done; {complete}; while :; do {ok}; sleep 0.02; done"
+
+    async def test() -> None:
+        async with system.aio.workload(shell(healthy)) as first:
+            await first.wait_for_ok()
+            async with system.aio.workload(shell(f"while :; do {fail}; sleep 0.02; done")) as second:
+                await first.wait_for_ok(5)
+                with pytest.raises(TimeoutError, match="0 succeeded"):
+                    await second.wait_for_ok(timeout_s=0.5)
+            with pytest.raises(UsageError, match="the workload has stopped"):
+                await second.wait_for_ok()
+            go.touch()
+            await first.wait_for_ok(5)
+
+    asyncio.run(test())
+    steps = map(json.loads, (system.directory / "operations.jsonl").read_text().splitlines())
+    assert [step["type"] for step in steps if step["f"] == "slow"] == ["invoke", "ok"]

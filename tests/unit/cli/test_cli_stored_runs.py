@@ -13,7 +13,7 @@ import pytest
 
 from kcontroller_chaos.search import RunSpec, StoredRun
 from kcontroller_chaos.search.describe import run_command
-from kcontroller_chaos.search.spec import environment
+from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.image import BASE, base

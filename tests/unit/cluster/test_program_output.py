@@ -234,3 +234,18 @@ def test_search_finds_split_text_and_reads_only_new_data(tmp_path: Path, monkeyp
         assert other.finds(), "across a chunk boundary"
     (tmp_path / "log").unlink()
     assert search.finds()
+
+
+def test_delayed_output_may_be_older_than_the_last_poll(tmp_path: Path) -> None:
+    """A container's line passes through the Docker engine, so polls can miss a line that was already printed."""
+    reader, out = Output(tmp_path, START, pytest.fail, delay_s=3600), tmp_path / "out"
+    try:
+        reader.begin(0, "node-0", out, tmp_path / "err")
+        printed_us, history = reader.now_us(), tmp_path / "node-0.jsonl"
+        for _ in range(2):
+            with out.open("ab") as file:
+                file.write(b"{}\n")
+            asyncio.run(reader.catch_up(60))
+    finally:
+        reader.stop()
+    assert 0 <= json.loads(history.read_text().splitlines()[1])["since_us"] <= printed_us

@@ -34,9 +34,7 @@ def install(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path / "system" / "bin"))
     monkeypatch.delenv("JAVA_HOME", raising=False)
     monkeypatch.delenv(java.JAVA_VARIABLE, raising=False)
-    java.find_java.cache_clear()
-    yield install
-    java.find_java.cache_clear()
+    return install
 
 
 def probe(name):

@@ -30,6 +30,8 @@ from pytest_kcontroller.runtime.real import SocketStream, SocketTransport
 
 RESPAWN_S = 0.5
 """The delay before a respawn, so that a program that always crashes does not use all the CPU."""
+CONTAINER_OUTPUT_S = 0.1
+"""The assumed maximum time for which the Docker engine and the supervisor delay a line of a container."""
 DRAIN_S = 30.0
 """Timeout for reading the output that programs have printed so far, before KC_TIMEOUT_SCALE."""
 
@@ -82,7 +84,8 @@ class ProgramNodes(NodeKind[ProgramNode]):
             with contextlib.suppress(RuntimeError):  # the loop may be closed
                 loop.call_soon_threadsafe(self._context.monitor.fail, message, self._directory / "logs")
 
-        self._output = Output(self._directory / "history", self._context.run_start, on_overflow)
+        delay_s = scaled(CONTAINER_OUTPUT_S) if self._host.containers else 0
+        self._output = Output(self._directory / "history", self._context.run_start, on_overflow, delay_s)
 
     async def start_helpers(self) -> None:
         if self.relayed:

@@ -47,10 +47,11 @@ class Output:
     """Reads the output of all programs of a cluster.
 
     If a program exceeds a limit, the reader thread calls `failed` once with a message and ignores that program's later
-    output.
+    output. `delay_s` is how long a printed line may take to reach its file.
     """
 
-    def __init__(self, history: Path, start: RunStart, failed: Callable[[str], None]) -> None:
+    def __init__(self, history: Path, start: RunStart, failed: Callable[[str], None], delay_s: float = 0) -> None:
+        self.delay_us = round(delay_s * 1e6)
         self._history, self._start, self._failed = history, start, failed
         self._clock = RealClock(start)
         self._streams: dict[str, _Stream] = {}
@@ -193,7 +194,7 @@ class _Stream:
         self._offset = self._read_to = 0
         """`_offset` is how far the file was read, and `_read_to` how far it was recorded."""
         now_us = output.now_us()
-        self._polled_us = now_us
+        self._began_us = self._polled_us = now_us
         self._marks = deque([_Mark(0, now_us, now_us)])
         """The recorded file sizes, starting with the last one before the next unread line."""
         self.ended = self.size_final = self.closed = False
@@ -275,7 +276,8 @@ class _Stream:
                 self._output.count_non_json(self._node, line)
             return ""
         self._forget(end)
-        since_us, until_us = self._marks[0].last_us, self._marks[1].first_us
+        since_us = max(self._began_us, self._marks[0].last_us - self._output.delay_us)
+        until_us = self._marks[1].first_us
         at_us = self._output.run_time_us(fields.get("at_ns"), until_us)
         event = ProgramSaid(node=self._node, said=fields, since_us=since_us, at_us=at_us)
         try:
