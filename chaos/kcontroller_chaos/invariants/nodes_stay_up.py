@@ -121,9 +121,8 @@ def _not_ready(history: History, event: Event) -> str:
 
 def _reason(history: History, exited: Event) -> str:
     """Returns a suffix with the reason for an exit: a built-in node's error, a logged error, or a program's output."""
-    before = [
-        e for e in history.of(NodeStarted, NodeStopping) if e["node"] == exited["node"] and e["t_us"] <= exited["t_us"]
-    ]
+    steps = history.of(NodeStarted, NodeStopping)
+    before = [step for step in steps if step["node"] == exited["node"] and step["t_us"] <= exited["t_us"]]
     if before and (error := before[-1].get("error")):
         return f": {printable(error)}"
     if logged := exited.get("logged"):
