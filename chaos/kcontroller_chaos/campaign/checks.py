@@ -12,7 +12,7 @@ from functools import partial
 from kcontroller_chaos.admin.reassign import replicas_hint
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.layout import SAME_COUNT
-from kcontroller_chaos.campaign.specs import ClusterSpec, FaultSpec, GeneratorSpec
+from kcontroller_chaos.campaign.specs import FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
 from kcontroller_chaos.campaign.targets import check_rack, check_target_syntax, check_znode_trigger, is_group
 from kcontroller_chaos.catalogue import Catalogue
@@ -34,6 +34,7 @@ from kcontroller_chaos.catalogue.placement import (
 )
 from kcontroller_chaos.injection import KeyProblem, Placement, format_ids
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.kafka_config import find_invalid
 from pytest_kcontroller.model.suggestions import nearest
@@ -54,7 +55,7 @@ def check_name(section: str, index: int, key: str, name: str) -> None:
         raise InvalidEntryError(section, index, key, what, f"use at most {MAX_NAME_LENGTH}")
 
 
-def check_cluster(cluster: ClusterSpec, catalogue: Catalogue) -> None:
+def check_cluster(cluster: ClusterSettings, catalogue: Catalogue) -> None:
     """Checks the Kafka settings, and that plugins provide the strategy, selectors and mutants that `[cluster]` names."""
     if (invalid := find_invalid(cluster.config)) is not None:
         raise InvalidEntryError("cluster", 0, "config", invalid.what, invalid.hint, inner=invalid.name)

@@ -18,7 +18,6 @@ from kcontroller_chaos.campaign.expansion import expand_layout
 from kcontroller_chaos.campaign.seeds import parse_seeds
 from kcontroller_chaos.campaign.specs import (
     AdminSpec,
-    ClusterSpec,
     Expected,
     FaultSpec,
     GeneratorSpec,
@@ -35,11 +34,13 @@ from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.compat.names import with_current_expected
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.injection import Placement
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from kcontroller_chaos.znode_invariants.client_writes import NoLostWrites
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program
 from pytest_kcontroller.errors import UsageError
@@ -61,7 +62,7 @@ class Campaign:
     duration_s: float
     overtime_s: float
     seeds: Sequence[int]
-    cluster: ClusterSpec
+    cluster: ClusterSettings
     program: Program | None = None
     """The user's program from `[system]`, or None for built-in nodes."""
     topics: tuple[TopicSpec, ...] = ()
@@ -247,7 +248,7 @@ def _build(
 def _check_new_input(campaign: Campaign, rows: Mapping[str, list[Row]]) -> None:
     """Rejects a campaign that is too large, or that could never give a valid run. A new check belongs here."""
     cluster, duration_s, programs = campaign.cluster, campaign.duration_s, bool(rows["system"])
-    at = cluster.placement(added=sum(spec.does.nodes_added for spec in campaign.workload))
+    at = _placement(cluster, added=sum(spec.does.nodes_added for spec in campaign.workload))
     checks.check_replicas(rows, cluster.ids, at)
     checks.check_topic_names(rows["topics"], rows["workload"])
     checks.check_thresholds(rows)
@@ -298,7 +299,7 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
     )
 
 
-def _cluster(row: Row) -> ClusterSpec:
+def _cluster(row: Row) -> ClusterSettings:
     if row.pop("layout") is not None:
         hint = "load the campaign with RunSpec.from_file(), or list the replicas in [[topics]]"
         raise InvalidEntryError("cluster", 0, "layout", "a campaign that is given as text cannot read a layout", hint)
@@ -308,7 +309,20 @@ def _cluster(row: Row) -> ClusterSpec:
         raise InvalidEntryError(
             "cluster", 0, error.key, error.what.removeprefix(f"{error.key}: "), error.hint
         ) from None
-    return ClusterSpec(**row | {"nodes": len(topology.ids), "ids": topology.ids, "racks": topology.racks})
+    row |= {"nodes": len(topology.ids), "racks": topology.racks, "kafka_compat": tuple(row["kafka_compat"])}
+    return ClusterSettings(ids=topology.ids, **row)
+
+
+def _placement(cluster: ClusterSettings, *, added: int) -> Placement:
+    """Returns the Placement for validating faults, with `added` more nodes. They get the ids after the highest."""
+    ids = (*cluster.ids, *range(max(cluster.ids) + 1, max(cluster.ids) + 1 + added))
+    return Placement(
+        nodes=len(ids),
+        session_timeout_ms=cluster.session_timeout_ms,
+        log_dirs=cluster.log_dirs,
+        ids=ids,
+        racks=cluster.racks,
+    )
 
 
 def _own_invariants(rows: list[Row]) -> tuple[ZnodeInvariant, ...]:
@@ -376,7 +390,7 @@ def _check_partition_targets(campaign: Campaign) -> None:
             raise InvalidEntryError("faults", index, "target", why, hint)
 
 
-def _program(row: Row, cluster: ClusterSpec, directory: str) -> Program:
+def _program(row: Row, cluster: ClusterSettings, directory: str) -> Program:
     row = {**row, "root": Path(directory)} if row["image"] else {**row, "directory": directory or row["directory"]}
     try:
         return parse_program(**row, nodes=cluster.ids)

@@ -2,47 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.admin import AdminAction
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.injection import Placement
 from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads.workload import recorded_keys
 from pytest_kcontroller.model.cluster import TopicPartition
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterSpec:
-    nodes: int
-    """The number of initial nodes."""
-    log_dirs: int
-    zookeeper: int
-    session_timeout_ms: int
-    assignment: Any
-    selectors: Mapping[str, Any]
-    plugin_limit_s: float
-    """The timeout for a plugin call. It is real time, even on the simulator."""
-    config: Mapping[str, Any]
-    kafka_compat: Sequence[str]
-    ids: tuple[int, ...] = ()
-    """The ids of the initial nodes, sorted."""
-    racks: Mapping[int, str] = field(default_factory=dict)
-    """The rack of each node that has one."""
-    timed_invariants: bool | None = None
-
-    def placement(self, *, added: int) -> Placement:
-        """Returns the Placement for validating faults, with `added` more nodes. They get the ids after the highest."""
-        ids = (*self.ids, *range(max(self.ids) + 1, max(self.ids) + 1 + added))
-        return Placement(
-            nodes=len(ids),
-            session_timeout_ms=self.session_timeout_ms,
-            log_dirs=self.log_dirs,
-            ids=ids,
-            racks=self.racks,
-        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

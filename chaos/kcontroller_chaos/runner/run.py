@@ -115,23 +115,14 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
 
 def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
     """Returns the settings of a campaign and options that `check` has accepted."""
-    return ClusterSettings(
-        nodes=campaign.cluster.nodes,
-        ids=campaign.cluster.ids,
-        racks=campaign.cluster.racks,
-        log_dirs=campaign.cluster.log_dirs,
-        session_timeout_ms=campaign.cluster.session_timeout_ms,
+    return replace(
+        campaign.cluster,
         selectors={**campaign.cluster.selectors, **options.selectors},
         assignment=options.assignment or campaign.cluster.assignment,
-        config=campaign.cluster.config,
         plugins=options.plugins,
-        plugin_limit_s=campaign.cluster.plugin_limit_s,
         mutant=options.mutant,
-        kafka_compat=tuple(campaign.cluster.kafka_compat),
         program=campaign.program,
-        zookeeper=campaign.cluster.zookeeper,
         zookeeper_image=options.zookeeper_image,
-        timed_invariants=campaign.cluster.timed_invariants,
     )
 
 
