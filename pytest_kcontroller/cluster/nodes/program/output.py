@@ -43,10 +43,11 @@ class Output:
     """Reads the output of all programs of a cluster.
 
     If a program exceeds a limit, the reader thread calls `failed` once with a message and ignores that program's later
-    output.
+    output. `delay_s` is how long a printed line may take to reach its file.
     """
 
-    def __init__(self, history: Path, start: RunStart, failed: Callable[[str], None]) -> None:
+    def __init__(self, history: Path, start: RunStart, failed: Callable[[str], None], delay_s: float = 0) -> None:
+        self.delay_us = round(delay_s * 1e6)
         self._history, self._start, self._failed = history, start, failed
         self._clock = RealClock(start)
         self._streams: dict[str, _Stream] = {}
@@ -184,7 +185,7 @@ class _Stream:
         self._event_count, self._abandoned, self._oversized = 0, False, False
         self._read_to = 0
         """How far the file was recorded."""
-        self._polled_us = output.now_us()
+        self._began_us = self._polled_us = output.now_us()
         self._reader = LineReader(self._file, output.now_us, started_us=self._polled_us, max_bytes=MAX_LINE_BYTES)
         self.alive_us: int | None = None
         self.ended = self.size_final = self.closed = False
@@ -248,7 +249,8 @@ class _Stream:
         try:
             fields = line.parse()
             at_us = self._output.run_time_us(fields.get("at_ns"), line.latest_us)
-            event = ProgramSaid(node=self._node, said=fields, since_us=line.earliest_us, at_us=at_us)
+            since_us = max(self._began_us, line.earliest_us - self._output.delay_us)
+            event = ProgramSaid(node=self._node, said=fields, since_us=since_us, at_us=at_us)
             text = encoded(line_of(event, self._name, self._event_count, line.latest_us))
         except (ValueError, RecursionError):  # an object can be nested shallowly enough to parse, but not to encode
             self._output.count_non_json(self._node, line)
