@@ -74,5 +74,9 @@ class Service:
         return build_history(events, operations=list(self._steps))
 
     def verdicts(self, invariants: Any = (), **thresholds: float) -> Verdicts:
-        run = {"system": {"command": ["true"], "respawn": True}, "invariants": invariants, "thresholds": thresholds}
+        run = {
+            "system": {"command": ["true", "{peers}"], "respawn": True},
+            "invariants": invariants,
+            "thresholds": thresholds,
+        }
         return evaluate_history(self.history(), invariants=(), run=run)
