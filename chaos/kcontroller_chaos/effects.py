@@ -34,7 +34,7 @@ ALL_PEERS = -1
 _CHOICES = {
     "link": LINKS,
     "connections": ("both", "outbound", "inbound", "any"),
-    "scope": ("all", "unflushed", "directory"),
+    "scope": ("all", "unflushed"),
     "servers": ("follower", "leader", "all"),
 }
 
@@ -156,10 +156,13 @@ class LogDirOffline(Effect):
 
 @dataclass(frozen=True, kw_only=True)
 class DataLoss(Effect):
-    """The broker may lose `all` its records, its `unflushed` ones, or those in one `directory`."""
+    """The broker may lose `all` its records, or only its `unflushed` ones.
+
+    If the fault's evidence has a list `partitions`, with names such as `orders-0`, the others lose nothing.
+    """
 
     name = "data-loss"
-    scope: Literal["all", "unflushed", "directory"] = "all"
+    scope: Literal["all", "unflushed"] = "all"
 
 
 @dataclass(frozen=True, kw_only=True)

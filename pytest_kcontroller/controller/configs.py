@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
+from pytest_kcontroller.seams import seam
 from pytest_kcontroller.zookeeper.config_znodes import (
     BROKER_CONFIGS,
     CONFIG_CHANGES,
@@ -52,6 +53,7 @@ class Configs:
 
     # --- topics
 
+    @seam("controller.unclean-allowed")
     async def unclean(self, topics: Iterable[str]) -> dict[str, bool]:
         """Returns whether each topic allows unclean elections. Topics with an unreadable config are omitted."""
         paths = {name: config_path(TOPIC_CONFIGS, name) for name in topics}

@@ -28,7 +28,8 @@ A figure is null if the run cannot measure it:
 - `recovery_ms` is null if no fault had anything to recover, or if any `recovered` is `no`. It is always null on the
   `kafka` backend, whose brokers record no events.
 - The record figures are null without a data workload. `records_lost` and `offsets_rewritten` are also null if no record
-  was acknowledged, or if a final read is missing or incomplete.
+  was acknowledged, or if a final read is missing or incomplete. `offsets_rewritten` is null if no consumer read a
+  record. `client_unavailable_s` is null instead of 0 if no producer sent a record during a fault of over 0.5 s.
 - The other figures are null if the run had no partition.
 - All these figures are null in a `[system]` run without `write` operations, if the cluster did not start, or if
   ZooKeeper's log is unreadable.

@@ -56,7 +56,7 @@ def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[Invaria
 def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     value = measured.figures[limit.figure]
     causes = _causes(limit, measured.records)
-    if value is None and causes is not None:
+    if value is None and causes is not None and measured.figures["records_lost"] is None:
         return Verdict.unknown("no record was acknowledged, or a final read is missing or incomplete")
     if value is None and limit.figure == "writes_lost" and measured.figures["writes_acknowledged"] is not None:
         return Verdict.unknown("; ".join(write_analysis(measured.history).doubts) or _NO_FINAL_READ)

@@ -204,6 +204,7 @@ def evaluate_history(
         notes=[
             *respawn_notes(respawned),
             *_clock_notes(history),
+            *(() if records is None else analyse(history).notes),
             *_suspension_notes(history, invariants),
             *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
             *(note for note in idle if note not in parts["invariants"]["detail"]),

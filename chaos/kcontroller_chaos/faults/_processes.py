@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.feed import Event
+from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import (
     NO_SESSION,
@@ -23,12 +23,14 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.process_choice import ALL, CHOICES, main_processes
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.history import ProcessExited
+from pytest_kcontroller.model.history import ControllerFailover, ProcessExited
 from pytest_kcontroller.runtime.timeouts import within
 
 SIGKILLED = -9
 START_TIMEOUT_S = 15.0
 """Maximum time from starting a process to its first session, before KC_TIMEOUT_SCALE."""
+KAFKA_START_S = 2.0
+"""About the least time from the start of Apache Kafka's broker to its registration."""
 STOP_MARGIN_S = 1.0
 """Added to the observation timeout, so that the specific "did not stop" error is raised before the generic timeout."""
 POLL_US = 10_000
@@ -130,6 +132,25 @@ async def restart_node(on: Injection) -> None:
         return
     await on.cluster.launch(on.node)
     await wait_ready(on)
+
+
+async def wait_for_failover(on: Injection) -> None:
+    """If a built-in node was the controller, waits up to `KAFKA_START_S` for another node to take over.
+
+    A broker that lost data and registers before the failover keeps its leaderships. A built-in node starts fast enough
+    for that, but Apache Kafka's broker does so only if the failover is slow.
+    """
+
+    def is_failover(event: Event) -> bool:
+        return bool(event["kind"] == ControllerFailover.kind)
+
+    on.feed.poll()
+    last = next(filter(is_failover, reversed(on.feed.events)), None)
+    running = on.cluster.running
+    if last is not None and writer_is(last["writer"], on.node) and running and on.node not in running:
+        with suppress(TimeoutError):
+            async with within(KAFKA_START_S):
+                await on.feed.wait(is_failover, since=on.since)
 
 
 async def wait_ready(on: Injection) -> None:

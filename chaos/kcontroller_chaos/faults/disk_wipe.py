@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kcontroller_chaos import effects
-from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_for_failover, wait_killed
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import DISKS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -42,3 +42,7 @@ duration_s = 1.5
         if files := on.cluster.capability(DISKS).files(on.node):
             raise EnvironmentFailure(f"the disk of node {on.node} is not empty: it has {', '.join(files)}")
         return {"files": 0, **await wait_killed(on)}
+
+    async def heal(self, on: Injection) -> None:
+        await wait_for_failover(on)
+        await ProcessDownFault.heal(self, on)

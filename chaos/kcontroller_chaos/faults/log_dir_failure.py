@@ -75,7 +75,7 @@ at_s = 2
     )
 
     def declared_effects(self) -> Sequence[effects.Effect]:
-        return effects.LogDirOffline(), effects.Halt(), effects.DataLoss(scope="directory")
+        return effects.LogDirOffline(), effects.Halt()
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.directory >= at.log_dirs:

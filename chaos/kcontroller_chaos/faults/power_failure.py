@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from kcontroller_chaos import effects
-from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_for_failover, wait_killed
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.broker.log.layout import SEGMENT
 from pytest_kcontroller.cluster.capabilities import DISKS, SIMULATOR_FAULTS
@@ -34,8 +34,8 @@ duration_s = 1.5
         return effects.Exit(), effects.DataLoss(scope="unflushed")
 
     async def inject(self, on: Injection) -> None:
-        on.kept.append(dict(on.cluster.capability(DISKS).files(on.node)))
         await on.cluster.kill(on.node)
+        on.kept.append(dict(on.cluster.capability(DISKS).files(on.node)))
         damaged = on.cluster.capability(SIMULATOR_FAULTS).revert_last_write(on.node, torn=self.torn)
         if damaged is None and not _has_logs(dict(*on.kept)):
             raise EnvironmentFailure(f"node {on.node} has written nothing since its last disk failure")
@@ -48,22 +48,25 @@ duration_s = 1.5
         files, before = on.cluster.capability(DISKS).files(on.node), dict(*on.kept)
         changed = [name for name, size in before.items() if files.get(name) != size]
         if not changed and _has_logs(before):
-            return {"file": None, **await wait_killed(on)}
+            return {"file": None, "partitions": [], **await wait_killed(on)}
         if not changed:
             raise EnvironmentFailure(f"the disk of node {on.node} has lost no data")
         evidence = {"file": changed[0], "had_bytes": before[changed[0]], "has_bytes": files.get(changed[0])}
-        return evidence | await wait_killed(on)
+        partitions = [name.split("/")[-2] for name in changed if name.endswith(SEGMENT)]
+        return {**evidence, "partitions": partitions, **await wait_killed(on)}
 
     async def heal(self, on: Injection) -> None:
-        """Wipes the disk if the node cannot start with the damaged data."""
+        """Wipes the disk if the node cannot start with the damaged data, unless that would destroy flushed records."""
         if on.node in on.cluster.running:
             return
+        await wait_for_failover(on)
         try:
             await on.cluster.restart(on.node)
         except StartError:
             if on.node in on.cluster.running:
                 raise
-            on.cluster.capability(DISKS).wipe(on.node)
+            if not _has_logs((disks := on.cluster.capability(DISKS)).files(on.node)):
+                disks.wipe(on.node)
             await on.cluster.restart(on.node)
 
 
@@ -82,7 +85,7 @@ class Lost(PowerFailure):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Torn(PowerFailure):
-    """Only the first bytes of the data survive. If the node then fails to start, it gets an empty disk."""
+    """Only the first bytes of the data survive. A node without records that then fails to start gets an empty disk."""
 
     mode = "torn"
     torn = True

@@ -54,8 +54,8 @@ class Produce(RecordWorkload):
 
 def _complete(operation: Invocation, sent: Sent) -> None:
     if sent.type == FAIL:
-        operation.fail(str(sent.error))
+        operation.fail(str(sent.error), resends=sent.resends)
     elif sent.type != OK:
-        operation.info(str(sent.error))
+        operation.info(str(sent.error), resends=sent.resends)
     else:
-        operation.ok(offset=sent.offset, node=sent.node, leader_epoch=sent.leader_epoch)
+        operation.ok(offset=sent.offset, node=sent.node, leader_epoch=sent.leader_epoch, resends=sent.resends)

@@ -14,6 +14,7 @@ from pytest_kcontroller.broker.log.segment import Segment, continues
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.kafka_config import MAX_LONG
+from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.records import (
     BatchHeader,
@@ -102,6 +103,7 @@ class Log:
 
     # --- writing
 
+    @seam("broker.append-as-leader")
     def append_as_leader(self, records: bytes, leader_epoch: int) -> Appended:
         """Assigns offsets to one batch that has passed `validate_produced`, and appends it unless it is a duplicate."""
         batch = with_offset_and_epoch(records, self.end_offset, leader_epoch)

@@ -9,6 +9,7 @@ from typing import TypeVar
 
 from pytest_kcontroller.broker.log.errors import LogError
 from pytest_kcontroller.runtime.ports import Disk
+from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.records import HEADER_SIZE, BatchHeader, InvalidBatchError, read_header, validate_batch
 
@@ -40,6 +41,7 @@ class Segment:
     def size(self) -> int:
         return self._positions[-1]
 
+    @seam("broker.recover-log")
     def recover(self) -> None:
         """Indexes the file, and cuts it before the first batch that is incomplete, corrupt or out of sequence."""
         data, at = b"", 0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from pytest_kcontroller.cluster.records.client import Client
@@ -70,6 +70,8 @@ class Sent:
     """For fail, the name of the last error. For info, that of the first error that left the outcome unknown."""
     message: str = ""
     """`error` with its details."""
+    resends: int = 0
+    """How often the batch was sent again after an attempt that may have appended it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +96,7 @@ class _Batch:
     """None: the next attempt needs a new producer id."""
     doubt: ClientError | None = None
     """The error of the first attempt that may have appended the batch."""
+    resends: int = 0
 
 
 class Producer:
@@ -132,12 +135,13 @@ class Producer:
         if self._idempotent and sent.type != "info" and (used := batch.sequence) is not None:
             following = (used.next + (len(values) if sent.type == "ok" else 0)) % _SEQUENCES
             self._sequences[partition] = _Sequence(used.producer_id, used.epoch, following)
-        return sent
+        return replace(sent, resends=batch.resends)
 
     async def _attempt(self, batch: _Batch) -> Sent:
         max_age_s = ACKS_0_METADATA_AGE_S if self._acks == 0 else math.inf
         async with self._client.leader(batch.partition, max_age_s=max_age_s) as (leader, epoch):
             batch.sequence = batch.sequence or await self._new_sequence(leader)
+            batch.resends += batch.doubt is not None
             try:
                 offset = await self._produce(leader, batch, batch.sequence)
             except ClientError as error:

@@ -40,6 +40,16 @@ class RunStarted(EngineEvent):
 
 
 @event
+class RunConfig(EngineEvent):
+    """The nodes have static Kafka settings. With timed invariants, `run.timing` has them instead."""
+
+    kind = "run.config"
+    rank = Rank.HIDDEN
+    text = "the nodes have the settings {config}"
+    config: Annotated[Mapping[str, Any], About("the nodes' static Kafka settings")]
+
+
+@event
 class RunEnded(EngineEvent):
     """The schedule is complete, all faults are healed, and the final state is recorded."""
 

@@ -4,26 +4,33 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import lru_cache
-from itertools import zip_longest
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
-from kcontroller_chaos.analysis.clients.causes import UNEXPLAINED, Causes, Leadership, Sighting
+from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.ledger import (
+    ACKS_ALL,
     RECORD_OPERATIONS,
     Ledger,
     PartitionLedger,
-    Produced,
     Read,
     Record,
+    Sighting,
     Tally,
+    abridge,
+    describe_record,
 )
+from kcontroller_chaos.analysis.clients.replicas import Replicas
+from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED, Leadership
 from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
 
-ACKS_ALL = -1
+_DELETED = "the topic's deletion had begun"
+_UNACKNOWLEDGED = "no record was acknowledged"
+_UNRECORDED = "its records come from a client that is not recorded"
+_RESENDING = "a producer is not idempotent and does not record `resends`"
 
 
 class RecordCounts(TypedDict):
@@ -39,7 +46,8 @@ class RecordCounts(TypedDict):
     lost_by_cause: dict[str, int]
     rewritten: int | None
     rewritten_by_cause: dict[str, int]
-    duplicates: int
+    diverged_by_cause: NotRequired[dict[str, int]]
+    duplicates: int | None
     isr_shrinks: int
     client_unavailable_s: float | None
 
@@ -59,63 +67,84 @@ class Analysis:
 
     def __init__(self, history: History) -> None:
         ledger = Ledger(history.operations())
-        causes = Causes(history, frozenset(tp.topic for tp in ledger.partitions))
+        causes = Causes(history, ledger.partitions)
         self._idle = not ledger.partitions
-        self.order, self.high_watermark = ledger.order, ledger.high_watermark
-        self.survival, self.duplicates, self.values, self.origin, self.replicas = (Tally() for _ in range(5))
+        self._replicas = Replicas(history, causes)
+        self.order, self.high_watermark, self.replicas = ledger.order, ledger.high_watermark, self._replicas.tally
+        self.survival, self.duplicates, self.values, self.origin = (Tally() for _ in range(4))
+        self._of_final_logs = self.survival, self.duplicates, self.values, self.origin, self.replicas
         self._lost, self._rewritten, self._duplicated = Counter[str](), Counter[str](), 0
         kept = {tp: ledger.partitions[tp] for tp in sorted(ledger.partitions) if tp.topic not in causes.deleted_topics}
         written = {tp.topic for tp, partition in kept.items() if partition.produced}
-        replicas = _live_replicas(history)
+        for tp in sorted(ledger.partitions.keys() - kept.keys()):
+            for tally in self._of_final_logs:
+                tally.skip(tp, _DELETED)
         for tp, partition in kept.items():
-            self._check(tp, partition, causes.of(tp), replicas.get(tp, []))
-            if tp.topic in written:  # otherwise the records come from a client that we do not record
-                self._check_origin(tp, partition)
+            if partition.produced or partition.reads or partition.final.complete:  # otherwise it has no known record
+                self._check(tp, partition, causes.of(tp), recorded=tp.topic in written)
         produced = [one for partition in kept.values() for one in partition.produced.values()]
-        outcomes, faults = (
-            Counter(one.outcome for one in produced),
-            [(one.applied_us, one.end_us) for one in applied_faults(history)],
-        )
+        outcomes, faults = Counter(one.outcome for one in produced), applied_faults(history)
         measured = outcomes[OK] > 0 and not self.survival.undecided
         self.clients = ledger.availability.spans()
+        self._unobserved = [str(one.fault) for one in faults if ledger.availability.missed(one.applied_us, one.to_us)]
+        unavailable_s = ledger.availability.unavailable_s()
         self.counts = RecordCounts(
             produced=len(produced),
             acknowledged=outcomes[OK],
             failed=outcomes[FAIL],
             unknown=len(produced) - outcomes[OK] - outcomes[FAIL],
             acknowledged_during_faults=sum(
-                one.outcome == OK and any(start <= one.t_us < end for start, end in faults) for one in produced
+                one.outcome == OK and any(fault.applied_us <= one.t_us < fault.end_us for fault in faults)
+                for one in produced
             ),
             consumed=ledger.consumed,
             lost=self._lost.total() if measured else None,
             lost_by_cause=dict(sorted(self._lost.items())),
-            rewritten=self._rewritten.total() if measured else None,
+            rewritten=self._rewritten.total() if measured and any(one.reads for one in kept.values()) else None,
             rewritten_by_cause=dict(sorted(self._rewritten.items())),
-            duplicates=self._duplicated,
+            diverged_by_cause=dict(self._replicas.diverged),
+            duplicates=self._duplicated if produced and not self.duplicates.undecided else None,
             isr_shrinks=causes.isr_shrinks,
-            client_unavailable_s=ledger.availability.unavailable_s(),
+            client_unavailable_s=None if self._unobserved and not unavailable_s else unavailable_s,
         )
+
+    @property
+    def notes(self) -> list[str]:
+        """Names what the record invariants and figures do not cover."""
+        skipped = {why: partitions for tally in self._of_final_logs for why, partitions in tally.skipped.items()}
+        notes = [f"the records of {abridge(tps)} were not fully checked: {why}" for why, tps in skipped.items()]
+        if excused := self.replicas.excused:
+            notes.append(f"replicas differ after an allowed loss of data: {abridge(excused, '; ')}")
+        if self._unobserved:
+            notes.append(f"no producer sent a record during {abridge(list(dict.fromkeys(self._unobserved)))}")
+        return notes
 
     def verdict(self, tally: Tally, idle: str = "") -> Verdict:
         """Returns the verdict for one of the tallies. Without an acknowledgement, only a violation is conclusive."""
         if self._idle:
             return Verdict.of(0, "the run has no data workload")
         if tally.first is None and not self.counts["acknowledged"]:
-            return Verdict.unknown("no record was acknowledged")
+            kept = " in a topic that was not deleted" if _DELETED in self.survival.skipped else ""
+            return Verdict.unknown(f"{_UNACKNOWLEDGED}{kept}")
         return tally.verdict(idle)
 
-    def _check(self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, replicas: list[int]) -> None:
-        log = _final_log(partition)
+    def _check(self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, *, recorded: bool) -> None:
+        log = partition.final_log()
         self._check_reads(tp, partition, leaders, log)
         self._check_resets(tp, partition, leaders)
+        self._replicas.check(tp, partition)
+        if recorded:
+            self._check_origin(tp, partition)
+        else:
+            self.origin.skip(tp, _UNRECORDED)
         if log is None:
-            for tally in (self.survival, self.duplicates, self.values, self.origin, self.replicas):
+            for tally in self._of_final_logs:
                 tally.undecided = tally.undecided or f"the final read of {tp} is missing or incomplete"
             return
+        if next(partition.acknowledgements(), None) is None:
+            self.survival.skip(tp, _UNACKNOWLEDGED)
         self._check_acknowledged(tp, partition, leaders, log)
-        self._check_duplicates(tp, partition, log)
-        if not leaders.diverged:
-            self._check_replicas(tp, partition, log, replicas)
+        self._check_duplicates(tp, partition, leaders, log)
 
     def _check_acknowledged(
         self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, log: list[Record]
@@ -129,7 +158,7 @@ class Analysis:
             offset, found = produced.offset, _at(log, produced.offset)
             if value in offsets and (offset < 0 or (found is not None and found.value == value)):
                 continue
-            seen = _acknowledgement(produced)
+            seen = produced.acknowledgement
             cause = leaders.explain(seen, None if found is None else found.leader_epoch)
             if value not in offsets:
                 self._lost[cause] += 1
@@ -141,7 +170,8 @@ class Analysis:
             if value in offsets:
                 self.values.violate(tp, offset, f"{what} has it at offset {offsets[value]}", **witness)
             else:
-                self.survival.violate(tp, offset, f"{what} {_describe(found)}", acks=produced.acks, **witness)
+                what += f" {describe_record(found)}{_forbidden(leaders, seen)}"
+                self.survival.violate(tp, offset, what, acks=produced.acks, **witness)
 
     def _check_reads(
         self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, log: list[Record] | None
@@ -149,7 +179,7 @@ class Analysis:
         """Compares each read with the final log or, without one, with the read from the latest leader."""
         latest: dict[int, Record] = {}
         if log is None:
-            reads = sorted(partition.reads.values(), key=lambda read: leaders.epoch_at(_sighting(read, partition)))
+            reads = sorted(partition.reads.values(), key=lambda read: leaders.epoch_at(partition.sighting(read)))
             latest = {read.record.offset: read.record for read in reads}
         for read in partition.reads.values():
             self.values.checks += 1
@@ -157,11 +187,11 @@ class Analysis:
             found = latest[offset] if log is None else _at(log, offset)
             if found is not None and found.value == value:
                 continue
-            cause = leaders.explain(_sighting(read, partition), None if found is None else found.leader_epoch)
+            cause = leaders.explain(partition.sighting(read), None if found is None else found.leader_epoch)
             self._rewritten[cause] += 1
             if cause == UNEXPLAINED:
                 other = "another read" if log is None else "the final log"
-                seen = f"broker {read.node} returned {value!r} at offset {offset}, but {other} {_describe(found)}"
+                seen = f"broker {read.node} returned {value!r} at offset {offset}, but {other} {describe_record(found)}"
                 self.values.violate(tp, offset, seen, value=value, found=found and found.value, **_where(read))
 
     def _check_resets(self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership) -> None:
@@ -169,24 +199,39 @@ class Analysis:
             self.order.checks += 1
             offset, reset_to = last.record.offset, step["reset_to"]
             first = partition.reads[offset, last.record.value]
-            if reset_to <= offset and leaders.explain(_sighting(first, partition)) == UNEXPLAINED:
+            if reset_to <= offset and leaders.explain(partition.sighting(first)) == UNEXPLAINED:
                 seen = f"a consumer had read offset {offset}, and then found the log truncated to {reset_to}"
                 witness = {"t_us": step["t_us"], "node": step.get("node"), "operation": step["id"]}
                 self.order.violate(tp, offset, seen, reset_to=reset_to, **witness)
 
-    def _check_duplicates(self, tp: TopicPartition, partition: PartitionLedger, log: list[Record]) -> None:
+    def _check_duplicates(
+        self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, log: list[Record]
+    ) -> None:
         """Uses the final log alone: after a truncation, a retry may rightly give a record a second offset."""
-        offsets: dict[str, int] = {}
-        for offset, _, value in log:
-            if value is None or (produced := partition.produced.get(value)) is None:
+        copies: dict[str, list[Record]] = {}
+        for record in log:
+            if record.value is not None and record.value in partition.produced:
+                copies.setdefault(record.value, []).append(record)
+        is_skipped = False
+        for value, records in copies.items():
+            produced, first, last = partition.produced[value], records[0], records[-1]
+            self._duplicated += len(records) - 1
+            if not produced.idempotent and produced.resends is None:
+                is_skipped = is_skipped or produced.outcome == OK or len(records) > 1
                 continue
-            self.duplicates.checks += produced.idempotent
-            if (first := offsets.setdefault(value, offset)) == offset:
-                continue
-            self._duplicated += 1
-            if produced.idempotent:
-                seen = f"{value!r} from an idempotent producer is at the offsets {first} and {offset}"
-                self.duplicates.violate(tp, offset, seen, value=value, first_offset=first, t_us=produced.t_us)
+            self.duplicates.checks += 1
+            # A follower that diverged keeps a copy that its leader has lost, and so cannot recognise.
+            deduplicated = produced.idempotent and not leaders.may_differ(first, first)
+            if len(records) > (1 if deduplicated else produced.max_copies):
+                times = "once" if produced.max_copies == 1 else f"{produced.max_copies} times"
+                source = "from an idempotent producer" if produced.idempotent else f"was sent {times}, but"
+                offsets = f"{', '.join(str(one.offset) for one in records[:-1])} and {last.offset}"
+                seen = f"{value!r} {source} is at the offsets {offsets}"
+                self.duplicates.violate(
+                    tp, last.offset, seen, value=value, first_offset=first.offset, t_us=produced.t_us
+                )
+        if is_skipped:
+            self.duplicates.skip(tp, _RESENDING)
 
     def _check_origin(self, tp: TopicPartition, partition: PartitionLedger) -> None:
         final = partition.final
@@ -199,60 +244,13 @@ class Analysis:
                 seen = f"offset {offset} has {value!r}, which {why}"
                 self.origin.violate(tp, offset, seen, value=value, **_where(read))
 
-    def _check_replicas(
-        self, tp: TopicPartition, partition: PartitionLedger, log: list[Record], replicas: list[int]
-    ) -> None:
-        for node in replicas:
-            replica = partition.replicas.get(node)
-            if replica is None or not replica.complete:
-                self.replicas.undecided = f"the read of {tp} from broker {node} is missing or incomplete"
-                continue
-            self.replicas.checks += 1
-            for offset, (expected, found) in enumerate(zip_longest(log, replica.records)):
-                if expected != found:
-                    seen = f"at offset {offset}, broker {node} {_describe(found)}, but the leader {_describe(expected)}"
-                    self.replicas.violate(tp, offset, seen, node=node, leader=partition.final.node, t_us=replica.t_us)
-                    break
 
-
-def _final_log(partition: PartitionLedger) -> list[Record] | None:
-    """Returns the leader's log after healing, or None if it was not read to its end.
-
-    A consumer's read stops at the high watermark. Records above it are not lost, so the leader's replica supplies them.
-    """
-    final = partition.final
-    if not final.complete:
-        return None
-    log, replica = final.records, partition.replicas.get(-1 if final.node is None else final.node)
-    if replica is not None and replica.complete and replica.records[: len(log)] == log:
-        log = replica.records
-    return log if len(log) >= final.log_end else None
-
-
-def _live_replicas(history: History) -> dict[TopicPartition, list[int]]:
-    """Returns each partition's assigned replicas whose brokers are registered at the end."""
-    if (tree := history.tree) is None:
-        return {}
-    return {
-        TopicPartition(one["topic"], one["partition"]): [node for node in one["replicas"] if node in tree["brokers"]]
-        for one in tree["partitions"]
-    }
-
-
-def _acknowledgement(produced: Produced) -> Sighting:
-    return Sighting(
-        t_us=produced.t_us,
-        node=produced.node,
-        leader_epoch=produced.leader_epoch,
-        sent_us=produced.sent_us,
-        committed=produced.acks == ACKS_ALL,
-    )
-
-
-def _sighting(read: Read, partition: PartitionLedger) -> Sighting:
-    produced = partition.produced.get(read.record.value or "")
-    sent_us = 0 if produced is None else produced.sent_us
-    return Sighting(t_us=read.t_us, node=read.node, leader_epoch=read.record.leader_epoch, sent_us=sent_us)
+def _forbidden(leaders: Leadership, seen: Sighting) -> str:
+    """Names the likely reason for an unexplained loss, if there is one."""
+    if (term := leaders.forbidden_election(seen)) is None:
+        return ""
+    election = f"the unclean election of broker {term.leader} in leader epoch {term.leader_epoch}"
+    return f"; neither the config nor a request allowed {election}"
 
 
 def _at(log: list[Record], offset: int) -> Record | None:
@@ -261,7 +259,3 @@ def _at(log: list[Record], offset: int) -> Record | None:
 
 def _where(read: Read) -> dict[str, int | None]:
     return {"t_us": read.t_us, "node": read.node, "leader_epoch": read.record.leader_epoch}
-
-
-def _describe(record: Record | None) -> str:
-    return "has no record there" if record is None else f"has {record.value!r} of leader epoch {record.leader_epoch}"

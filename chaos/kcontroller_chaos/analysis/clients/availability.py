@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from statistics import median_low
 from typing import TypedDict
 
+from kcontroller_chaos.analysis.intervals import Span
 from kcontroller_chaos.history.operations import INVOKE, OK, Operation
 
 SLOW_US = 500_000
@@ -49,11 +50,15 @@ class Availability:
         self._latencies: list[tuple[int, int]] = []
         """The completion time and the latency of each acknowledged operation."""
         self._errors_us: list[int] = []
+        self._observed: list[Span] = []
+        """When each completed operation was in progress."""
 
     def add(self, step: Operation, invoked_us: int) -> None:
         key, t_us = (step["workload"], step["process"], step["topic"], step["partition"]), step["t_us"]
         wait = self._waits.setdefault(key, _Wait(invoked_us, t_us))
         wait.to_us = t_us
+        if step["type"] != INVOKE:
+            self._observed.append((invoked_us, t_us))
         if step["type"] == OK:
             self._latencies.append((t_us, t_us - invoked_us))
             if self._waits.pop(key).is_outage:
@@ -72,6 +77,12 @@ class Availability:
             total_us += max(0, outage.to_us - max(outage.from_us, covered_us))
             covered_us = max(covered_us, outage.to_us)
         return total_us / 1e6
+
+    def missed(self, from_us: int, to_us: int) -> bool:
+        """Whether an outage in this period would have gone unnoticed, although producers report outages."""
+        if not self._observed or to_us - from_us <= SLOW_US:
+            return False
+        return not any(start <= to_us and from_us <= end for start, end in self._observed)
 
     def spans(self) -> list[ClientSpan]:
         return client_spans(self._latencies, self._errors_us)

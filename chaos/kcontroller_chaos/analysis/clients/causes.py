@@ -1,236 +1,245 @@
 """Finds the leader changes at which Kafka's protocol may lose records, and decides which records each can explain.
 
-Only ZooKeeper's log and the injected faults are used, so the same rules apply to Apache Kafka's brokers.
+Only ZooKeeper's log, the settings, the clients' operations and the faults' declared effects are used, so the same rules
+apply to Apache Kafka's brokers.
 
 If another record took the offset, an event after that record's leader epoch explains nothing. A record with several
-causes counts under the earliest of `unclean-election` and `last-replica-lost-data`, or else under `acks-below-all`. Any
-other loss is `unexplained` and violates an invariant, even in a run that also has an unclean election.
+causes counts under the earliest, and under `acks-below-all` only if it has no other. Any other loss is `unexplained`
+and violates an invariant, even in a run that also has an allowed loss.
 
+- A config change, a request or a failover counts as complete after 2 s without a fault that could delay it. Until then,
+  the former value of a setting still applies.
+- A user's client, or a fault that declares no effects, may have requested an unclean election.
+- A broker that lost data explains nothing once it has caught up: it has rejoined the ISR, or a later record was
+  committed while it was in the ISR.
 - If a leader loses its data during a controller failover, it may keep its leader epoch, and its followers diverge
-  unnoticed. Once another broker leads, `last-replica-lost-data` explains any record up to that epoch.
-- If no record was acknowledged, as with `acks = 0`, the record invariants are "unknown" unless one is violated.
-- If a final read is missing or incomplete, the invariants that need it are "unknown", and that partition's records do
-  not count as lost.
+  unnoticed. `restart-during-failover` then explains different records at the offsets that were written before.
+- A record with `acks = 1` has reached a follower that then stayed in the ISR for 1.5 times `replica.lag.time.max.ms`
+  plus 2 s, without a fault.
 - The final log includes the leader's records above the high watermark.
-- The records of a topic that is deleted during the run are neither counted nor compared with a final log.
-- A `power_failure` counts as a cause even with `flush.messages = 1`. To fail a run on such a loss, set
-  `max_records_lost = 0`.
-- A plugin's fault that destroys data is not a known cause. Accept its loss with an `[[expected]]` entry.
+- A plugin's fault that destroys records must declare the effect `DataLoss`.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from math import inf
 from typing import Any
 
-from kcontroller_chaos.analysis.faults import applied_faults
-from kcontroller_chaos.checking import WRITES, accepted, assigned_replicas, is_topic, partition_state, terms
-from kcontroller_chaos.effects import DataLoss
+from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
+from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, STEP_US, Delays
+from kcontroller_chaos.analysis.clients.ledger import PartitionLedger
+from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.clients.terms import (
+    DELAYED_ISR_REQUEST,
+    LAST_REPLICA_LOST_DATA,
+    RESTART_DURING_FAILOVER,
+    UNCLEAN_ELECTION,
+    Leadership,
+    Term,
+)
+from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.checking import WRITES, accepted, assigned_replicas, is_topic, partition_state, writes
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
-from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, DELETE_TOPICS, broker_of, parse_state_path
-
-ACKS_BELOW_ALL = "acks-below-all"
-UNCLEAN_ELECTION = "unclean-election"
-LAST_REPLICA_LOST_DATA = "last-replica-lost-data"
-UNEXPLAINED = "unexplained"
-
-CLOCK_SLACK_US = 50_000
-"""How far the time of a transaction may be off, compared with the time of a client operation."""
+from pytest_kcontroller.model.kafka_config import DELETE_TOPIC, REPLICA_LAG_TIME_MAX_MS
+from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER_EPOCH, DELETE_TOPICS, broker_of, parse_state_path
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Sighting:
-    """A broker's statement that a record is in the log: an acknowledgement, or a response to a consumer."""
+class _Run:
+    """What the partitions of a run share."""
 
-    t_us: int
-    node: int | None
-    leader_epoch: int
-    """At most the epoch in which the broker made the statement; -1 if it is not known."""
-    sent_us: int
-    """When the record was produced."""
-    committed: bool = True
-    """False for an acknowledgement with acks=1, which promises nothing about the followers."""
+    def __init__(self, history: History) -> None:
+        self.faults = attempts(history)
+        self.settings, self.delays = Settings(history), Delays(self.faults)
+        self.max_lag_us = self.settings.static(REPLICA_LAG_TIME_MAX_MS) * 1500 + STEP_US
+        """How far a member of the ISR can be behind. The leader checks at intervals of half the limit."""
+        elections = {one.zxid for one in writes(history) if one.path == CONTROLLER_EPOCH and one.epoch > 1}
+        self._failovers_us = [txn["t_us"] for txn in history.txns if txn["zxid"] in elections]
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Term:
-    """One leader epoch of a partition, or the part of it that followed a restart of the leader with lost data."""
-
-    t_us: int
-    leader: int
-    leader_epoch: int
-    unclean: bool = False
-    in_sync_until_us: float = -inf
-    """When the leader of an unclean election had left the ISR. It has every record that was committed before."""
-    lost_data_us: int | None = None
-    """When the leader came back from a fault that loses data, if it has not caught up with another leader since."""
-
-    def cause(self, seen: Sighting) -> str | None:
-        """Returns why this leader may lack even a committed record, or None if it must have the record."""
-        if self.unclean:
-            missed = seen.t_us > self.in_sync_until_us - CLOCK_SLACK_US
-            return UNCLEAN_ELECTION if missed and self.leader_epoch > seen.leader_epoch else None
-        if self.lost_data_us is None or self.leader_epoch < seen.leader_epoch:
-            return None
-        return LAST_REPLICA_LOST_DATA if seen.sent_us <= self.lost_data_us else None
+    def is_failing_over(self, t_us: int) -> bool:
+        """Whether a new controller may have read the brokers first, before any controller handled a change at `t_us`."""
+        done_by = self.delays.done_by
+        return any(elected_us <= done_by(t_us) and t_us <= done_by(elected_us) for elected_us in self._failovers_us)
 
 
 @dataclass(slots=True)
-class Leadership:
-    """The leaders of one partition, in order."""
+class _Replica:
+    """What is known about one replica's log."""
 
-    terms: list[Term] = field(default_factory=list)
-    diverged: list[Term] = field(default_factory=list)
-    """The terms in which a leader had lost data and kept its epoch. Followers cannot detect that: they keep their old
-    records, and never fetch the new ones at those offsets.
-    """
-
-    def epoch_at(self, seen: Sighting) -> int:
-        """Returns the latest epoch in which the broker can have made the statement."""
-        led = (term for term in self.terms if seen.node in (None, term.leader))
-        epochs = (term.leader_epoch for term in led if term.t_us <= seen.t_us + CLOCK_SLACK_US)
-        return max(seen.leader_epoch, max(epochs, default=-1))
-
-    def explain(self, seen: Sighting, replaced_in: int | None = None) -> str:
-        """Returns why the record may be gone, or `UNEXPLAINED`.
-
-        `replaced_in` is the leader epoch of the record that took its offset. The leader of that epoch already lacked the
-        record, so later terms explain nothing. That does not follow if the other record is the older one.
-        """
-        bound = inf if replaced_in is None or replaced_in < self.epoch_at(seen) else replaced_in
-        candidates = [term for term in self.terms if term.leader_epoch <= bound]
-        if cause := next(filter(None, (term.cause(seen) for term in candidates)), None):
-            return cause
-        if any(seen.leader_epoch <= term.leader_epoch and self._moved_after(term) for term in self.diverged):
-            return LAST_REPLICA_LOST_DATA
-        moved = any(term.leader_epoch > seen.leader_epoch and term.leader != seen.node for term in candidates)
-        return ACKS_BELOW_ALL if moved and not seen.committed else UNEXPLAINED
-
-    def _moved_after(self, earlier: Term) -> bool:
-        return any(term.leader_epoch > earlier.leader_epoch and term.leader != earlier.leader for term in self.terms)
+    joined_us: int = -FOREVER
+    left_us: int = -FOREVER
+    copied_until_us: int = -FOREVER
+    damages: list[Damage] = field(default_factory=list)
+    """Its losses of data since it last caught up or led."""
+    returned_us: int = -FOREVER
+    """When it last registered after such a loss."""
+    in_isr_by: str | None = None
+    """The cause that lets it be in the ISR with these losses, other than being the last member."""
 
 
-@dataclass(slots=True)
-class _Replicas:
-    """What is known about the logs of one partition's replicas."""
+class _Partition:
+    """Follows the states of one partition, and the losses of its replicas."""
 
-    leadership: Leadership = field(default_factory=Leadership)
-    assigned: list[int] = field(default_factory=list)
-    state: dict[str, Any] | None = None
-    left_isr_us: dict[int, int] = field(default_factory=dict)
-    damaged_us: dict[int, int] = field(default_factory=dict)
-    """Broker -> when it came back from a fault that loses data. It stays here until it joins the ISR or leads."""
-    restarted: tuple[Term, int] | None = None
-    """A leader that came back damaged before the controller replaced it, and the controller epoch of its fault."""
+    def __init__(self, tp: TopicPartition, ledger: PartitionLedger, run: _Run) -> None:
+        self.leadership = Leadership()
+        self._tp, self._ledger, self._run = tp, ledger, run
+        self._replicas = defaultdict[int, _Replica](_Replica)
+        self._assigned: list[int] = []
+        self._state: dict[str, Any] = {"leader": NO_LEADER, "leader_epoch": -1, "isr": []}
+        self.written_us = self._epoch_us = -FOREVER
 
     def assign(self, replicas: list[int]) -> None:
         for broker in replicas:
-            if broker not in self.assigned:
-                self.left_isr_us.pop(broker, None)  # its former log was deleted
-        self.assigned = replicas
+            if broker not in self._assigned and broker not in self._state["isr"]:
+                self._replicas.pop(broker, None)  # its former log was deleted
+        self._assigned = replicas
 
-    def damage(self, broker: int, t_us: int, controller_epoch: int) -> None:
-        self.damaged_us[broker] = t_us
-        if self.state is not None and self.state["leader"] == broker:
-            term = Term(t_us=t_us, leader=broker, leader_epoch=self.state["leader_epoch"], lost_data_us=t_us)
-            self.restarted = term, controller_epoch
-
-    def resolve_restart(self, controller_epoch: int | None) -> None:
-        """A controller always notices a restart and replaces the leader. A successor that took over meanwhile may not."""
-        if self.restarted is not None and self.restarted[1] != controller_epoch:
-            self.leadership.terms.append(self.restarted[0])
-            self.leadership.diverged.append(self.restarted[0])
-        self.restarted = None
+    def damage(self, loss: DiskLoss, t_us: int) -> None:
+        """Applies a loss when its broker registers. A controller removes that broker from the ISR, but a new one cannot
+        know that it has restarted.
+        """
+        state, broker, replica = self._state, loss.node, self._replicas[loss.node]
+        had_until_us = min(loss.fault.asked_us, FOREVER if broker in state["isr"] else replica.left_us) - CLOCK_SLACK_US
+        had = (one for one in self._ledger.acknowledgements() if one.committed or one.node == broker)
+        damage = Damage(
+            loss=loss,
+            topic=self._tp.topic,
+            settings=self._run.settings,
+            joined_us=replica.joined_us,
+            newest=max((one for one in had if one.t_us < had_until_us), key=lambda one: one.sent_us, default=None),
+            written=sum(one.max_copies for one in self._ledger.produced.values() if one.sent_us <= loss.until_us),
+        )
+        if not loss.affects(self._tp) or damage.is_harmless:
+            return
+        replica.damages.append(damage)
+        replica.returned_us = t_us
+        unnoticed = broker in state["isr"] and self._run.is_failing_over(t_us)
+        if unnoticed:
+            replica.in_isr_by = RESTART_DURING_FAILOVER
+        if unnoticed and state["leader"] == broker:
+            cause = self._cause(broker, state["isr"])
+            term = Term(t_us=t_us, leader=broker, leader_epoch=state["leader_epoch"], cause=cause, damages=(damage,))
+            self.leadership.terms.append(term)
+            self.leadership.diverged.append(term)
 
     def write(self, state: dict[str, Any], t_us: int) -> bool:
         """Applies a partition state. Returns whether the leader shrank the ISR, which keeps the leader epoch."""
-        self.resolve_restart(state["controller_epoch"])
-        before, self.state = self.state or {**state, "leader_epoch": -1}, state
-        leader, new_epoch = state["leader"], state["leader_epoch"] != before["leader_epoch"]
-        if new_epoch and leader != NO_LEADER:
-            lost_data_us = self.damaged_us.pop(leader, None)
-            term = Term(
-                t_us=t_us,
-                leader=leader,
-                leader_epoch=state["leader_epoch"],
-                unclean=leader not in before["isr"],
-                in_sync_until_us=self.left_isr_us.get(leader, -inf) if lost_data_us is None else -inf,
-                lost_data_us=lost_data_us,
-            )
-            self.leadership.terms.append(term)
+        self._replicate(t_us)
+        before, new_epoch = self._state, state["leader_epoch"] != self._state["leader_epoch"]
+        isr = before["isr"] if before["leader_epoch"] >= 0 else state["isr"]
+        if new_epoch and state["leader"] != NO_LEADER:
+            self._elect(state, isr, t_us)
         for broker in state["isr"]:
-            if broker not in before["isr"]:
-                self.damaged_us.pop(broker, None)
-        left = [broker for broker in before["isr"] if broker not in state["isr"]]
-        self.left_isr_us |= dict.fromkeys(left, t_us)
+            if broker not in isr:
+                self._join(self._replicas[broker], t_us)
+        left = [broker for broker in isr if broker not in state["isr"]]
+        for broker in left:
+            self._replicas[broker].left_us, self._replicas[broker].in_isr_by = t_us, None
+        self._state, self.written_us, self._epoch_us = state, t_us, t_us if new_epoch else self._epoch_us
         return bool(left) and not new_epoch
 
+    def _replicate(self, until_us: int) -> None:
+        """Notes what the followers in the ISR must have copied since the last state was written."""
+        if (leader := self._state["leader"]) == NO_LEADER:
+            return
+        copied_us = self._run.delays.begun_by(self.written_us, until_us, self._run.max_lag_us)
+        for replica in (self._replicas[broker] for broker in self._state["isr"] if broker != leader):
+            if copied_us is not None:
+                replica.copied_until_us = copied_us
+            since_us = max(self.written_us, replica.returned_us) + CLOCK_SLACK_US
+            if replica.damages and any(
+                one.committed and one.node == leader and since_us < one.sent_us and one.t_us < until_us - CLOCK_SLACK_US
+                for one in self._ledger.acknowledgements()
+            ):
+                replica.damages, replica.in_isr_by, replica.joined_us = [], None, until_us
 
-@dataclass(slots=True)
-class _DataLoss:
-    """A fault that may have taken data from a broker."""
+    def _elect(self, state: dict[str, Any], isr: list[int], t_us: int) -> None:
+        leader, replica = state["leader"], self._replicas[state["leader"]]
+        unclean = leader not in isr
+        forbidden = unclean and not self._run.settings.allows_unclean_election(self._tp.topic, t_us)
+        cause = None if forbidden else UNCLEAN_ELECTION if unclean else self._cause(leader, isr)
+        term = Term(
+            t_us=t_us,
+            leader=leader,
+            leader_epoch=state["leader_epoch"],
+            known_us=self._run.delays.done_by(t_us),
+            cause=cause,
+            forbidden=forbidden,
+            in_sync_until_us=replica.left_us,
+            copied_until_us=replica.copied_until_us,
+            damages=tuple(replica.damages),
+        )
+        self.leadership.terms.append(term)
+        if cause is not None:  # its log is now the reference
+            replica.damages, replica.in_isr_by = [], None
 
-    node: int
-    after_zxid: int
-    healed_us: float
-    controller_epoch: int = 0
-    returned: bool = False
+    def _cause(self, broker: int, isr: list[int]) -> str | None:
+        """Returns why a member of the ISR may lead although it has lost data."""
+        replica = self._replicas[broker]
+        if not replica.damages:
+            return None
+        return LAST_REPLICA_LOST_DATA if isr == [broker] else replica.in_isr_by
+
+    def _join(self, replica: _Replica, t_us: int) -> None:
+        """A replica that joins has caught up, unless the leader's request is older than its loss of data (KIP-903)."""
+        replica.joined_us = t_us
+        replica.damages = [one for one in replica.damages if self._may_predate(one.loss, t_us)]
+        replica.in_isr_by = DELAYED_ISR_REQUEST if replica.damages else None
+
+    def _may_predate(self, loss: DiskLoss, t_us: int) -> bool:
+        """Whether an ISR change at `t_us` can rest on a fetch from before the loss. A new leader epoch fences both."""
+        delays = Delays(fault for fault in self._run.faults if fault is not loss.fault)
+        return self._epoch_us <= loss.until_us + CLOCK_SLACK_US and t_us <= delays.done_by(loss.until_us)
 
 
 class Causes:
-    """The leadership of every partition of `topics`."""
+    """The leadership of each partition that clients used."""
 
-    def __init__(self, history: History, topics: frozenset[str]) -> None:
+    def __init__(self, history: History, ledgers: Mapping[TopicPartition, PartitionLedger]) -> None:
         self.isr_shrinks = 0
         self.deleted_topics: set[str] = set()
-        """The topics whose deletion was requested. Their records are meant to disappear."""
-        self._topics = topics
-        self._partitions = defaultdict[TopicPartition, _Replicas](_Replicas)
-        self._faults = _data_losses(history)
-        for txn, controller_epoch, _ in terms(history):
-            for fault in self._faults:
-                if txn["zxid"] <= fault.after_zxid:
-                    fault.controller_epoch = controller_epoch
+        """The topics whose deletion has begun. Their records are meant to disappear."""
+        run = _Run(history)
+        self._deletes = run.settings.static(DELETE_TOPIC)
+        self._topics = {tp.topic for tp in ledgers}
+        self._partitions = {tp: _Partition(tp, ledger, run) for tp, ledger in ledgers.items()}
+        self._losses = disk_losses(history)
+        self._returned: set[DiskLoss] = set()
+        for txn in history.txns:
             for op in accepted(txn):
                 self._apply(op, txn)
-        for replicas in self._partitions.values():
-            replicas.resolve_restart(None)
 
     def of(self, tp: TopicPartition) -> Leadership:
         return self._partitions[tp].leadership
+
+    def last_change_us(self, tp: TopicPartition) -> int:
+        """Returns when the partition's leader or ISR last changed."""
+        return self._partitions[tp].written_us
 
     def _apply(self, op: Event, txn: Event) -> None:
         path, written = op["path"], op["type"] in WRITES
         parent, _, name = path.rpartition("/")
         if parent == BROKER_IDS and written and op["type"] != "set":
             self._register(broker_of(name), txn)
-        elif (parent == DELETE_TOPICS and written) or (is_topic(path) and not written):
+        elif (parent == DELETE_TOPICS and written and self._deletes) or (is_topic(path) and not written):
             self.deleted_topics.add(name)
         elif is_topic(path) and name in self._topics:
             for number, replicas in assigned_replicas(op["data"]).items():
-                self._partitions[TopicPartition(name, number)].assign(replicas)
-        elif written and (tp := parse_state_path(path)) is not None and tp.topic in self._topics:
+                if (partition := self._partitions.get(TopicPartition(name, number))) is not None:
+                    partition.assign(replicas)
+        elif written and (tp := parse_state_path(path)) is not None and tp in self._partitions:
             state = partition_state(op["data"])
             self.isr_shrinks += state is not None and self._partitions[tp].write(state, txn["t_us"])
 
     def _register(self, broker: int | None, txn: Event) -> None:
         """A broker is damaged at its first registration after the fault began, and at each one until it is healed."""
-        for fault in self._faults:
-            if fault.node != broker or txn["zxid"] <= fault.after_zxid:
+        for loss in self._losses:
+            if loss.node != broker or txn["zxid"] <= loss.fault.request["zxid"]:
                 continue
-            if not fault.returned or txn["t_us"] <= fault.healed_us + CLOCK_SLACK_US:
-                fault.returned = True
-                for replicas in self._partitions.values():
-                    replicas.damage(fault.node, txn["t_us"], fault.controller_epoch)
-
-
-def _data_losses(history: History) -> list[_DataLoss]:
-    return [
-        _DataLoss(node, fault.request["zxid"], fault.end_us)
-        for fault in applied_faults(history)
-        if fault.has(DataLoss)
-        for node in fault.nodes
-    ]
+            if loss not in self._returned or txn["t_us"] <= loss.fault.end_us + CLOCK_SLACK_US:
+                self._returned.add(loss)
+                for partition in self._partitions.values():
+                    partition.damage(loss, txn["t_us"])

@@ -6,22 +6,43 @@ It keeps one entry per record, however many consumers and replicas returned that
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.clients.availability import Availability
-from kcontroller_chaos.checking import Verdict
-from kcontroller_chaos.history.operations import CONSUME, FINAL_READ, INVOKE, OK, PRODUCE, READ_REPLICA, Operation
+from kcontroller_chaos.checking import Outcome, Verdict
+from kcontroller_chaos.history.operations import CONSUME, FAIL, FINAL_READ, INVOKE, OK, PRODUCE, READ_REPLICA, Operation
 from pytest_kcontroller.model.cluster import TopicPartition
 
 RECORD_OPERATIONS = (PRODUCE, CONSUME, FINAL_READ, READ_REPLICA)
+ACKS_ALL = -1
+MAX_LISTED = 4
 
 
 class Record(NamedTuple):
     offset: int
     leader_epoch: int
     value: str | None
+
+
+def describe_record(record: Record | None) -> str:
+    return "has no record there" if record is None else f"has {record.value!r} of leader epoch {record.leader_epoch}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sighting:
+    """A broker's statement that a record is in the log: an acknowledgement, or a response to a consumer."""
+
+    t_us: int
+    node: int | None
+    offset: int
+    leader_epoch: int
+    """At most the epoch in which the broker made the statement; -1 if it is not known."""
+    sent_us: int
+    """When the record was produced."""
+    committed: bool = True
+    """False for an acknowledgement with acks=1, which promises nothing about the followers."""
 
 
 class Read(NamedTuple):
@@ -44,6 +65,25 @@ class Produced:
     offset: int = -1
     node: int | None = None
     leader_epoch: int = -1
+    invocations: int = 0
+    resends: int | None = None
+    """How often it was sent again after an attempt that may have appended it. None if the producer does not record it."""
+
+    @property
+    def max_copies(self) -> int:
+        """How many requests may have appended it, as far as that is recorded."""
+        return max(self.invocations, 1) + (self.resends or 0)
+
+    @property
+    def acknowledgement(self) -> Sighting:
+        return Sighting(
+            t_us=self.t_us,
+            node=self.node,
+            offset=self.offset,
+            leader_epoch=self.leader_epoch,
+            sent_us=self.sent_us,
+            committed=self.acks == ACKS_ALL,
+        )
 
 
 @dataclass(slots=True)
@@ -55,6 +95,8 @@ class LogRead:
     node: int | None = None
     log_end: int = 0
     t_us: int = 0
+    error: str | None = None
+    """Why the read failed."""
 
 
 @dataclass(slots=True)
@@ -66,6 +108,13 @@ class Tally:
     first: tuple[str, str, dict[str, Any]] | None = None
     undecided: str = ""
     """Why some of the checks could not be made."""
+    skipped: dict[str, list[TopicPartition]] = field(default_factory=dict)
+    """The partitions to which the invariant does not apply, by reason."""
+    excused: list[str] = field(default_factory=list)
+    """The observations that contradict the invariant, but that the protocol allows."""
+
+    def skip(self, tp: TopicPartition, why: str) -> None:
+        self.skipped.setdefault(why, []).append(tp)
 
     def violate(self, tp: TopicPartition, offset: int, seen: str, **witness: Any) -> None:
         self.violations += 1
@@ -76,10 +125,25 @@ class Tally:
     def verdict(self, idle: str) -> Verdict:
         """A violation stands even if other checks could not be made. `idle` is the reason for having no checks."""
         if self.first is None:
-            return Verdict.unknown(self.undecided) if self.undecided else Verdict.of(self.checks, idle)
+            return Verdict.unknown(self.undecided) if self.undecided else self._without_violation(idle)
         seen, where, witness = self.first
         seen += f" (and {self.violations - 1} more)" if self.violations > 1 else ""
         return Verdict.violated(self.checks, seen=seen, where=where, witness=witness | {"count": self.violations})
+
+    def _without_violation(self, idle: str) -> Verdict:
+        """An allowed difference must neither fail a correct system nor count as held."""
+        if self.excused:
+            seen = f"an allowed loss of data prevents the check: {abridge(self.excused, '; ')}"
+            return Verdict(verdict=Outcome.NEVER_EXERCISED, seen=seen)
+        skipped = "; ".join(f"{abridge(partitions)} ({why})" for why, partitions in self.skipped.items())
+        if not self.checks:
+            return Verdict.of(0, skipped or idle)
+        return replace(Verdict.of(self.checks), seen=skipped and f"not checked: {skipped}")
+
+
+def abridge(items: Sequence[object], separator: str = ", ") -> str:
+    more = f" and {len(items) - MAX_LISTED} more" if len(items) > MAX_LISTED else ""
+    return separator.join(map(str, items[:MAX_LISTED])) + more
 
 
 @dataclass(slots=True)
@@ -93,6 +157,27 @@ class PartitionLedger:
     """Each step in which a consumer found its position truncated, with the last record that it had received."""
     final: LogRead = field(default_factory=LogRead)
     replicas: dict[int, LogRead] = field(default_factory=dict)
+
+    def acknowledgements(self) -> Iterator[Sighting]:
+        return (one.acknowledgement for one in self.produced.values() if one.outcome == OK)
+
+    def sighting(self, read: Read) -> Sighting:
+        offset, leader_epoch, value = read.record
+        sent_us = 0 if (produced := self.produced.get(value or "")) is None else produced.sent_us
+        return Sighting(t_us=read.t_us, node=read.node, offset=offset, leader_epoch=leader_epoch, sent_us=sent_us)
+
+    def final_log(self) -> list[Record] | None:
+        """Returns the leader's log after healing, or None if it was not read to its end.
+
+        A consumer's read stops at the high watermark. The leader's replica supplies the records above it.
+        """
+        final = self.final
+        if not final.complete:
+            return None
+        log, replica = final.records, self.replicas.get(-1 if final.node is None else final.node)
+        if replica is not None and replica.complete and replica.records[: len(log)] == log:
+            log = replica.records
+        return log if len(log) >= final.log_end else None
 
 
 class Ledger:
@@ -113,12 +198,19 @@ class Ledger:
                 self._produce(partition, step)
             elif step["type"] == OK:
                 self._read(tp, partition, step)
+            elif step["type"] == FAIL and step["f"] != CONSUME:
+                is_final = step["f"] == FINAL_READ
+                log = partition.final if is_final else partition.replicas.setdefault(step["node"], LogRead())
+                log.complete, log.error, log.t_us = False, step.get("error"), step["t_us"]
 
     def _produce(self, partition: PartitionLedger, step: Operation) -> None:
         produced = partition.produced.setdefault(
             step["value"], Produced(step["t_us"], step["acks"], step["idempotent"])
         )
         produced.outcome, produced.t_us = step["type"], step["t_us"]
+        produced.invocations += step["type"] == INVOKE
+        if type(resends := step.get("resends")) is int:
+            produced.resends = (produced.resends or 0) + resends
         if step["type"] == OK:
             produced.offset, produced.node = step["offset"], step.get("node")
             produced.leader_epoch = -1 if step.get("leader_epoch") is None else step["leader_epoch"]

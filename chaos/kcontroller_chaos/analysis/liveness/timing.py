@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.infra.timing import scale_timeout
-from pytest_kcontroller.model.history import Record, RunTiming
+from pytest_kcontroller.model.history import Record, RunConfig, RunTiming
 
 SIMULATED_BOUND_S = 0.5
 """One reconnection to ZooKeeper (0.2 s) and one retry of a request (0.1 s), with a margin for the work itself."""
@@ -31,8 +31,10 @@ REAL_BOUND_S = 2.0
 
 
 def record_timing(settings: ClusterSettings, record: Record, *, simulated: bool) -> None:
-    """Records `run.timing` if the timed invariants are on."""
+    """Records `run.timing` if the timed invariants are on, or else `run.config`. Both have the static settings."""
     if not settings.timed_invariants or settings.program is not None:
+        if settings.config:
+            record(RunConfig(config=dict(settings.config)))
         return
     scale = 1.0 if simulated else scale_timeout(1.0)
     bound_s = SIMULATED_BOUND_S if simulated else REAL_BOUND_S + settings.session_timeout_ms / 1000

@@ -1,0 +1,120 @@
+"""Which records a fault with the effect `DataLoss` can have destroyed on one replica.
+
+The fault destroys only records that were sent before it ended the broker's process, or else before it was healed. If its
+evidence has a list `partitions`, it destroyed nothing in any other partition.
+
+With the scope `unflushed`, a record is safe once the broker must have flushed it:
+
+- The broker had `flush.messages` records, counting from this one.
+- The broker had run for `flush.ms` with the record, or had shut down cleanly with healthy log directories.
+- The broker had had the record for 30 s, after which the operating system writes it back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US
+from kcontroller_chaos.analysis.clients.ledger import Sighting
+from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.effects import DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.history import ProcessExited
+from pytest_kcontroller.model.kafka_config import LOG_FLUSH_INTERVAL_MESSAGES, LOG_FLUSH_INTERVAL_MS
+
+WRITE_BACK_US = 30_000_000
+"""Linux's default of vm.dirty_expire_centisecs."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class DiskLoss:
+    """A fault that may have taken records from one broker."""
+
+    fault: FaultPeriod
+    node: int
+    until_us: int
+    """The broker cannot have had a record that was sent later."""
+    flushed_us: int
+    """When the broker had last shut down cleanly."""
+    stopped: Sequence[Span]
+    """When other faults may have kept the broker from flushing on time."""
+
+    def affects(self, tp: TopicPartition) -> bool:
+        partitions = (self.fault.evidence or {}).get("partitions")
+        return not isinstance(partitions, list) or str(tp) in partitions
+
+    @property
+    def spares_flushed(self) -> bool:
+        return all(effect.scope == "unflushed" for effect in self.fault.effects_of(DataLoss))
+
+
+def disk_losses(history: History) -> list[DiskLoss]:
+    """Includes a fault whose injection failed, which may have had a part of its effect."""
+    faults = [fault for fault in attempts(history) if fault.has(DataLoss)]
+    return [_disk_loss(history, fault, node) for fault in faults for node in fault.nodes]
+
+
+def _disk_loss(history: History, fault: FaultPeriod, node: int) -> DiskLoss:
+    exits = [event for event in history.of(ProcessExited) if event["node"] == node]
+    others = [one for one in attempts(history) if one is not fault and node in one.nodes]
+    broken = [one.possible for one in others if one.has(Halt, LogDirOffline) or not one.declared]
+    caused = (event["t_us"] for event in exits if fault.has(Exit) and fault.asked_us <= event["t_us"] <= fault.end_us)
+    clean = (event["t_us"] for event in exits if event["status"] == 0 and event["t_us"] < fault.asked_us)
+    return DiskLoss(
+        fault=fault,
+        node=node,
+        until_us=max(fault.applied_us, min(caused, default=fault.end_us)),
+        flushed_us=max((t_us for t_us in clean if not _overlaps(broken, t_us, t_us)), default=-FOREVER),
+        stopped=[*broken, *(one.possible for one in others if one.has(Exit, Pause, Starvation))],
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Damage:
+    """A `DiskLoss`, as it concerns one partition."""
+
+    loss: DiskLoss
+    topic: str
+    settings: Settings
+    joined_us: int
+    """When the replica had last joined the ISR. It may have copied any record just before that."""
+    newest: Sighting | None
+    """The latest acknowledged record that the replica certainly had."""
+    written: int
+    """The number of records that had been sent, and so the greatest length of any replica's log."""
+
+    @property
+    def is_harmless(self) -> bool:
+        """Whether the broker had flushed every append."""
+        messages, wait_us = self._flush_limits(-FOREVER)
+        return self.loss.spares_flushed and (messages == 1 or wait_us == 0)
+
+    def can_have_destroyed(self, seen: Sighting) -> bool:
+        """`seen` must prove that the replica had the record, if it was in the ISR."""
+        return seen.sent_us <= self.loss.until_us and not (self.loss.spares_flushed and self._was_flushed(seen))
+
+    def _was_flushed(self, seen: Sighting) -> bool:
+        messages, wait_us = self._flush_limits(seen.sent_us)
+        newest, loss = self.newest, self.loss
+        if messages == 1 or wait_us == 0:
+            return True
+        if newest is not None and newest.sent_us >= seen.t_us and newest.offset - seen.offset + 1 >= messages:
+            return True
+        appended_us = max(seen.t_us, self.joined_us) + CLOCK_SLACK_US
+        if _overlaps(loss.stopped, seen.sent_us, appended_us + wait_us):
+            wait_us = WRITE_BACK_US
+        return appended_us < loss.flushed_us or appended_us + min(wait_us, WRITE_BACK_US) < loss.fault.asked_us
+
+    def _flush_limits(self, since_us: int) -> tuple[int, int]:
+        """Returns the greatest `flush.messages`, and `flush.ms` in microseconds, from `since_us` to the fault."""
+        period = self.topic, min(since_us, self.loss.until_us), self.loss.until_us
+        messages = max(self.settings.possible(LOG_FLUSH_INTERVAL_MESSAGES, *period))
+        return messages, max(self.settings.possible(LOG_FLUSH_INTERVAL_MS, *period)) * 1000
+
+
+def _overlaps(spans: Sequence[Span], from_us: int, to_us: int) -> bool:
+    return any(start <= to_us and from_us <= end for start, end in spans)

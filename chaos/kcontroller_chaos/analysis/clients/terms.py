@@ -1,0 +1,105 @@
+"""The leaders of a partition, and which missing records each of them explains."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from math import inf
+
+from kcontroller_chaos.analysis.clients.damage import Damage
+from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US
+from kcontroller_chaos.analysis.clients.ledger import Record, Sighting
+from kcontroller_chaos.analysis.intervals import FOREVER
+
+ACKS_BELOW_ALL = "acks-below-all"
+UNCLEAN_ELECTION = "unclean-election"
+LAST_REPLICA_LOST_DATA = "last-replica-lost-data"
+RESTART_DURING_FAILOVER = "restart-during-failover"
+DELAYED_ISR_REQUEST = "delayed-isr-request"
+UNEXPLAINED = "unexplained"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Term:
+    """One leader epoch of a partition, or the part of it that followed a restart of the leader with lost data."""
+
+    t_us: int
+    leader: int
+    leader_epoch: int
+    known_us: int = FOREVER
+    """By when the leader must have learnt of this term."""
+    cause: str | None = None
+    """Why the protocol allows this leader to lack committed records."""
+    forbidden: bool = False
+    """True for an unclean election that nothing allowed."""
+    in_sync_until_us: int = FOREVER
+    """When the leader of an unclean election had left the ISR. It had every record that was committed before."""
+    copied_until_us: int = -FOREVER
+    """The leader had even the uncommitted records from before this time, or it would have left the ISR."""
+    damages: tuple[Damage, ...] = ()
+    """The leader's losses of data since it last caught up with another leader."""
+
+    def may_lack(self, seen: Sighting) -> bool:
+        """Whether `cause` explains that this leader lacks the record."""
+        if self.cause is None or self.leader_epoch < seen.leader_epoch:
+            return False
+        if self.cause == UNCLEAN_ELECTION:
+            if self.leader_epoch == seen.leader_epoch:
+                return False
+            if seen.t_us > self.in_sync_until_us - CLOCK_SLACK_US:
+                return True
+        had = seen.committed or seen.node == self.leader or self.cause == UNCLEAN_ELECTION
+        return had and any(damage.can_have_destroyed(seen) for damage in self.damages)
+
+    def may_not_have_copied(self, seen: Sighting) -> bool:
+        """Whether the record was acknowledged with acks=1 by an earlier leader, and may never have reached this one."""
+        if seen.committed or self.leader == seen.node or self.leader_epoch <= seen.leader_epoch:
+            return False
+        return seen.t_us >= self.copied_until_us or any(one.can_have_destroyed(seen) for one in self.damages)
+
+    def reused(self, offset: int, leader_epoch: int) -> bool:
+        """Whether this leader, which kept its epoch, can have written an offset that its followers already had."""
+        return leader_epoch <= self.leader_epoch and any(offset < damage.written for damage in self.damages)
+
+
+@dataclass(slots=True)
+class Leadership:
+    """The leaders of one partition, in order."""
+
+    terms: list[Term] = field(default_factory=list)
+    diverged: list[Term] = field(default_factory=list)
+    """The terms in which a leader had lost data and kept its epoch. Followers cannot detect that: they keep their old
+    records, and never fetch the new ones at those offsets.
+    """
+
+    def epoch_at(self, seen: Sighting) -> int:
+        """Returns the latest epoch in which the broker can have made the statement."""
+        led = (term for term in self.terms if seen.node in (None, term.leader))
+        epochs = (term.leader_epoch for term in led if term.t_us <= seen.t_us + CLOCK_SLACK_US)
+        return max(seen.leader_epoch, max(epochs, default=-1))
+
+    def explain(self, seen: Sighting, replaced_in: int | None = None) -> str:
+        """Returns why the record may be gone, or `UNEXPLAINED`.
+
+        `replaced_in` is the leader epoch of the record that took its offset. The leader of that epoch already lacked the
+        record, so later terms explain nothing. That does not follow if the other record is the older one.
+        """
+        bound = inf if replaced_in is None or replaced_in < self.epoch_at(seen) else replaced_in
+        known = (term.leader_epoch for term in self.terms if term.leader == seen.node and term.known_us < seen.sent_us)
+        seen = replace(seen, leader_epoch=max(seen.leader_epoch, max(known, default=-1)))  # metadata can be old
+        candidates = [term for term in self.terms if term.leader_epoch <= bound]
+        if cause := next((term.cause for term in candidates if term.may_lack(seen)), None):
+            return cause
+        if any(term.reused(seen.offset, seen.leader_epoch) and self._moved_after(term) for term in self.diverged):
+            return RESTART_DURING_FAILOVER
+        return ACKS_BELOW_ALL if any(term.may_not_have_copied(seen) for term in candidates) else UNEXPLAINED
+
+    def may_differ(self, one: Record, other: Record) -> bool:
+        """Whether the protocol allows two replicas to have these records at one offset."""
+        return any(term.reused(one.offset, max(one.leader_epoch, other.leader_epoch)) for term in self.diverged)
+
+    def forbidden_election(self, seen: Sighting) -> Term | None:
+        """Returns the first unclean election after the statement that nothing allowed."""
+        return next((term for term in self.terms if term.forbidden and term.leader_epoch > seen.leader_epoch), None)
+
+    def _moved_after(self, earlier: Term) -> bool:
+        return any(term.leader_epoch > earlier.leader_epoch and term.leader != earlier.leader for term in self.terms)
