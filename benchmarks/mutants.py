@@ -34,6 +34,10 @@ from kcontroller_chaos.mutants import kcontroller_mutants
 
 CAMPAIGN = Path(kcontroller_chaos.__file__).parents[1] / "campaigns" / "explore.toml"
 WITH_RECORDS = dict.fromkeys(("KAFKA-6361", "KAFKA-6880", "KAFKA-7128"), CAMPAIGN.with_name("replication.toml"))
+WITH_RECORDS |= {
+    name: CAMPAIGN.parent / "mutants" / f"{name}.toml"
+    for name in ("DOUBLE-APPEND", "EMPTIED-LOGS", "IGNORED-UNCLEAN-SETTING", "STUCK-FOLLOWERS")
+}
 """The campaigns for mutants that need records, which explore.toml does not produce."""
 RANGE_STEP = 1000
 """The distance between the first seeds of two ranges. No hunt runs that many seeds within its limit."""

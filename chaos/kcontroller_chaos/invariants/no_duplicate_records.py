@@ -1,6 +1,7 @@
-"""A record from an idempotent producer is in the final log at most once, however often it was retried.
+"""A record is in the final log no more often than it was sent, and only once if its producer is idempotent.
 
-The witness has both offsets. Duplicates from other producers are only counted, as `duplicates` in `records`.
+The built-in producer without idempotence resends only what was certainly not written, so a second copy is the broker's
+fault. A plugin's producer may record `resends`; otherwise its duplicates are only counted, as `duplicates` in `records`.
 """
 
 from __future__ import annotations
@@ -14,10 +15,10 @@ from kcontroller_chaos.invariants import Invariant
 class NoDuplicateRecords(Invariant):
     name = "no-duplicate-records"
     kind = SAFETY
-    expected = "a record from an idempotent producer is in the final log at most once"
+    expected = "a record is in the final log at most once, unless a producer without idempotence resent it"
     source = "KIP-98 (idempotent producer)"
     needs_records = True
 
     def check(self, history: History) -> Verdict:
         analysis = analyse(history)
-        return analysis.verdict(analysis.duplicates, "no producer is idempotent")
+        return analysis.verdict(analysis.duplicates, "no record is in a final log")

@@ -1,8 +1,11 @@
 """After healing, every live replica has the leader's log: the same values with the same leader epochs.
 
 Reads each live replica's whole log, after the replicas have had time to catch up. The witness is the first offset that
-differs. A partition is skipped if its leader lost data and kept its leader epoch, which can happen during a controller
-failover. Kafka's followers cannot detect that.
+differs. If all replicas are live, it is also a violation if a broker rejects the read, or if the high watermark stays
+below the end of the log with a full ISR.
+
+A leader that loses data during a controller failover may keep its leader epoch. Kafka's followers cannot detect that, and
+keep their old records. The run counts such differences in `diverged_by_cause`, and the verdict is "never exercised".
 """
 
 from __future__ import annotations

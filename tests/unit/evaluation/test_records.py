@@ -11,87 +11,20 @@ from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.analysis.clients.availability import MAX_BUCKETS
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history
-from kcontroller_chaos.history.read import History, build_history
-from kcontroller_chaos.invariants import kcontroller_invariants
-from tests.tools.histories import GOOD, LED, STATE, TREE, elect, engine, made, register, write
-
-INVARIANTS = [cls() for cls in kcontroller_invariants() if cls.needs_records]
-SURVIVE, VALUES, ORDER = "acknowledged-records-survive", "one-value-per-offset", "monotonic-reads"
-DUPLICATES, REPLICAS, ORIGIN = "no-duplicate-records", "replicas-equal-after-healing", "only-produced-records"
-HIGH_WATERMARK = "reads-below-high-watermark"
-Entry = tuple[int, str]
-"""A record's leader epoch and value."""
-
-
-class Run:
-    """Builds a history in which each call takes one second. Broker 1 leads in epoch 0, and `a` is at offset 0."""
-
-    def __init__(self) -> None:
-        self.events: list[dict[str, Any]] = [engine("run.started", t_us=0)]
-        self.steps: list[dict[str, Any]] = []
-        self.now, self.leader, self.epoch, self.controller_epoch = 0, 1, 0, 1
-        self.txn(elect, "0xa", 1)
-        self.txn(made, "0xa", "/brokers/topics/t", partitions={"0": [1, 2, 3]})
-        self.state(1, [1, 2, 3], bump=0)
-        self.produce("a", 0)
-
-    def tick(self) -> int:
-        self.now += 1
-        return self.now * 1_000_000
-
-    def txn(self, build: Any, *args: Any, **kwargs: Any) -> None:
-        t_us = self.tick()
-        self.events.append(build(self.now, *args, **kwargs) | {"t_us": t_us})
-
-    def state(self, leader: int, isr: list[int], bump: int = 1) -> None:
-        self.leader, self.epoch = leader, self.epoch + bump
-        value = {"controller_epoch": self.controller_epoch, "leader": leader, "isr": isr, "leader_epoch": self.epoch}
-        self.txn(write, "0xa", ops={STATE: value})
-
-    def fault(self, kind: str, node: int, *steps: str) -> None:
-        fields = {"fault": f"{kind}-{node}", "fault_kind": kind, "node": node, "zxid": self.now, "sessions": []}
-        self.events += [engine(f"fault.{step}", t_us=self.tick(), **fields) for step in steps or ("asked", "applied")]
-
-    def restart(self, kind: str, node: int) -> None:
-        self.txn(register, f"0x{self.now}", node)
-        self.fault(kind, node, "healed")
-
-    def operation(self, f: str, outcome: str, fields: dict[str, Any], took_us: int = 1000, **result: Any) -> None:
-        step = {"id": self.now, "workload": f, "process": 0, "f": f, "topic": "t", "partition": 0, **fields}
-        t_us = self.tick()
-        self.steps.append(step | {"type": "invoke", "t_us": t_us})
-        self.steps.append(step | {"type": outcome, "t_us": t_us + took_us, "node": self.leader, **fields, **result})
-
-    def produce(self, value: str, offset: int, acks: int = -1, outcome: str = "ok", **result: Any) -> None:
-        fields = {"value": value, "acks": acks, "idempotent": acks == -1}
-        self.operation("produce", outcome, fields, **{"offset": offset, "leader_epoch": self.epoch, **result})
-
-    def read(self, offset: int, *log: Entry, f: str = "consume", **result: Any) -> None:
-        records = [[offset + index, *entry] for index, entry in enumerate(log)]
-        result = {"records": records, "high_watermark": offset + len(log), **result}
-        self.operation(f, "ok", {"offset": offset}, **result)
-
-    def end(self, *log: Entry) -> Run:
-        self.read(0, *log, f="final-read", last=True, log_end=len(log))
-        for node in (1, 2, 3):
-            self.read(0, *log, f="read-replica", node=node, last=True)
-        return self
-
-    def history(self) -> History:
-        tree = TREE | {"t_us": self.tick(), "brokers": [1, 2, 3], "partitions": [LED | {"replicas": [1, 2, 3]}]}
-        return build_history([*self.events, tree, engine("run.ended", t_us=self.tick())], operations=self.steps)
-
-    def verdicts(self, **thresholds: float) -> Any:
-        return evaluate_history(self.history(), None, INVARIANTS, run={"thresholds": thresholds})
-
-    def having(self, verdict: str, **thresholds: float) -> dict[str, Any]:
-        return {one["name"]: one for one in self.verdicts(**thresholds)["invariants"] if one["verdict"] == verdict}
-
-    def lost(self) -> dict[str, int]:
-        """Also checks that exactly the unexplained losses are violations."""
-        lost = self.verdicts()["records"]["lost_by_cause"]
-        assert (SURVIVE in self.having("violated")) == ("unexplained" in lost)
-        return lost
+from kcontroller_chaos.history.read import History
+from tests.tools.histories import engine, GOOD, made
+from tests.tools.record_histories import (
+    DUPLICATES,
+    HIGH_WATERMARK,
+    INVARIANTS,
+    ORDER,
+    ORIGIN,
+    REPLICAS,
+    SURVIVE,
+    VALUES,
+    Entry,
+    Run,
+)
 
 
 @pytest.fixture
@@ -111,8 +44,8 @@ def test_a_clean_run_exercises_every_invariant(run: Run):
     assert len(run.end((0, "a"), (0, "b"), (1, "c")).having("held")) == 7
     assert run.verdicts()["records"] == {
         "produced": 4, "acknowledged": 2, "failed": 1, "unknown": 1, "acknowledged_during_faults": 1, "consumed": 2,
-        "lost": 0, "lost_by_cause": {}, "rewritten": 0, "rewritten_by_cause": {}, "duplicates": 0, "isr_shrinks": 1,
-        "client_unavailable_s": 1.001,
+        "lost": 0, "lost_by_cause": {}, "rewritten": 0, "rewritten_by_cause": {}, "diverged_by_cause": {},
+        "duplicates": 0, "isr_shrinks": 1, "client_unavailable_s": 1.001,
     }  # fmt: skip
 
 
@@ -219,7 +152,7 @@ def test_a_second_unclean_election_may_bring_an_older_record_back(run: Run):
     [
         ("power_failure", "last-replica-lost-data"),
         ("disk_wipe", "last-replica-lost-data"),
-        ("log_dir_failure", "last-replica-lost-data"),
+        ("log_dir_failure", "unexplained"),
         ("kill", "unexplained"),
     ],
 )
@@ -236,6 +169,7 @@ def test_the_last_replica_loses_only_what_it_had_before_the_fault(run: Run, kind
 
 def test_a_wiped_replica_that_rejoined_the_isr_excuses_nothing(run: Run):
     run.fault("disk_wipe", 1)
+    run.events.append(engine("process.exited", t_us=run.tick(), node=1, status=-9))
     run.state(2, [2, 3])
     run.restart("disk_wipe", 1)
     run.state(2, [2, 3, 1], bump=0)
@@ -255,29 +189,20 @@ def test_a_wiped_replica_that_is_elected_uncleanly_may_lack_everything(run: Run)
 def test_a_wiped_leader_keeps_its_epoch_only_across_a_controller_failover(run: Run, failover: bool):
     run.fault("disk_wipe", 1)
     if failover:
-        run.controller_epoch = 2
-        run.txn(elect, "0xb", 2)
+        run.fail_over()
     run.restart("disk_wipe", 1)
     run.state(2, [2, 3])
-    assert run.end().lost() == {"last-replica-lost-data" if failover else "unexplained": 1}
+    assert run.end().lost() == {"restart-during-failover" if failover else "unexplained": 1}
 
 
 def test_a_follower_that_diverged_unnoticed_lacks_only_records_of_that_epoch(run: Run):
     run.fault("disk_wipe", 1)
-    run.controller_epoch = 2
-    run.txn(elect, "0xb", 2)
+    run.fail_over()
     run.restart("disk_wipe", 1)
     run.produce("b", 0)
     run.state(2, [2, 3])
     run.produce("c", 1)
-    assert run.end((0, "a")).lost() == {"last-replica-lost-data": 1, "unexplained": 1}
-
-
-@pytest.mark.parametrize(("acks", "violated"), [(-1, {DUPLICATES}), (1, set())])
-def test_duplicates_are_violations_only_if_idempotent(run: Run, acks: int, violated: set[str]):
-    run.produce("b", 2, acks=acks)
-    assert set(run.end((0, "a"), (0, "b"), (0, "b")).having("violated")) == violated
-    assert run.verdicts()["records"]["duplicates"] == 1
+    assert run.end((0, "a")).lost() == {"restart-during-failover": 1, "unexplained": 1}
 
 
 def test_an_acknowledgement_with_the_wrong_offset(run: Run):

@@ -3,9 +3,9 @@
 Only ZooKeeper's log, the settings, the clients' operations and the faults' declared effects are used, so the same rules
 apply to Apache Kafka's brokers.
 
-If another record took the offset, an event after that record's leader epoch explains nothing. A record with several
-causes counts under the earliest, and under `acks-below-all` only if it has no other. Any other loss is `unexplained`
-and violates an invariant, even in a run that also has an allowed loss.
+If another record took the offset, even one that was lost in turn, an event after its leader epoch explains nothing. A
+record with several causes counts under the earliest, and under `acks-below-all` only if it has no other. Any other loss
+is `unexplained` and violates an invariant, even in a run that also has an allowed loss.
 
 - A config change, a request or a failover counts as complete after 2 s without a fault that could delay it. Until then,
   the former value of a setting still applies.
@@ -25,6 +25,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
@@ -84,7 +85,9 @@ class _Partition:
     """Follows the states of one partition, and the losses of its replicas."""
 
     def __init__(self, tp: TopicPartition, ledger: PartitionLedger, run: _Run) -> None:
-        self.leadership = Leadership()
+        pairs = pairwise(sorted(ledger.acknowledgements(), key=lambda one: one.t_us))
+        rewinds = [one for before, one in pairs if 0 <= one.offset <= before.offset and before.t_us < one.sent_us]
+        self.leadership = Leadership(rewinds=rewinds)
         self._tp, self._ledger, self._run = tp, ledger, run
         self._replicas = defaultdict[int, _Replica](_Replica)
         self._assigned: list[int] = []

@@ -44,7 +44,9 @@ class DiskLoss:
     """When other faults may have kept the broker from flushing on time."""
 
     def affects(self, tp: TopicPartition) -> bool:
-        partitions = (self.fault.evidence or {}).get("partitions")
+        """A fault on several nodes has the evidence of only one."""
+        evidence = self.fault.evidence or {}
+        partitions = evidence.get("partitions") if evidence.get("node", self.node) == self.node else None
         return not isinstance(partitions, list) or str(tp) in partitions
 
     @property

@@ -70,6 +70,8 @@ class Leadership:
     """The terms in which a leader had lost data and kept its epoch. Followers cannot detect that: they keep their old
     records, and never fetch the new ones at those offsets.
     """
+    rewinds: list[Sighting] = field(default_factory=list)
+    """The acknowledgements whose offset is not above that of the one before."""
 
     def epoch_at(self, seen: Sighting) -> int:
         """Returns the latest epoch in which the broker can have made the statement."""
@@ -83,7 +85,12 @@ class Leadership:
         `replaced_in` is the leader epoch of the record that took its offset. The leader of that epoch already lacked the
         record, so later terms explain nothing. That does not follow if the other record is the older one.
         """
-        bound = inf if replaced_in is None or replaced_in < self.epoch_at(seen) else replaced_in
+        latest = self.epoch_at(seen)
+        bound = inf if replaced_in is None or replaced_in < latest else replaced_in
+        for other in self.rewinds:  # the log was too short for the record, even if a later loss hides that
+            is_later = other.sent_us > seen.t_us and (other.node == seen.node or other.leader_epoch >= latest)
+            if is_later and other.offset <= seen.offset:
+                bound = min(bound, self.epoch_at(other))
         known = (term.leader_epoch for term in self.terms if term.leader == seen.node and term.known_us < seen.sent_us)
         seen = replace(seen, leader_epoch=max(seen.leader_epoch, max(known, default=-1)))  # metadata can be old
         candidates = [term for term in self.terms if term.leader_epoch <= bound]

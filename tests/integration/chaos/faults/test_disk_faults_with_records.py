@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.cli import main
 
 pytestmark = pytest.mark.simulated
@@ -79,3 +80,68 @@ def test_a_single_replica_loses_unflushed_records_in_a_power_failure(fault: str,
 )
 def test_a_single_replica_keeps_its_records(fault: str, config: str, tmp_path: Path) -> None:
     assert run(tmp_path, fault, replicas=1, config=config)["lost"] == 0
+
+
+CONTROLLER = """
+[campaign]
+name = "controller"
+duration_s = 6
+
+[cluster]
+session_timeout_ms = 1000
+config = {{ "min.insync.replicas" = 2 }}
+
+[[topics]]
+name = "orders"
+replicas = [[0, 1, 2], [1, 2, 0], [2, 0, 1]]
+
+[[workload]]
+kind = "produce"
+idempotent = true
+
+[[faults]]
+{fault}
+target = "controller"
+at_s = 2
+"""
+
+
+@pytest.mark.parametrize("fault", ['kind = "disk_wipe"', LOST])
+def test_a_controller_that_loses_its_data_restarts_after_the_failover(fault: str) -> None:
+    campaign = CONTROLLER.format(fault=fault)
+    for summary in InProcessExecutor().run([RunSpec(campaign=campaign, backend="sim", seed=n) for n in range(1, 7)]):
+        assert summary.details is not None
+        assert (summary.verdict, summary.details["records"]["lost"]) == ("held", 0)
+
+
+DELAYED_REQUEST = """
+[campaign]
+name = "delayed"
+duration_s = 14
+
+[cluster]
+session_timeout_ms = 1000
+config = { "replica.lag.time.max.ms" = 1000, "replica.fetch.backoff.ms" = 100 }
+
+[[topics]]
+name = "orders"
+replicas = [[1, 2]]
+
+[[workload]]
+kind = "produce"
+"""
+KIP_903 = (
+    'kind = "partition", mode = "data", target = "node:2", at_s = 1, duration_s = 4',
+    'kind = "hold_request", request = "AlterPartition", target = "node:0", at_s = 4, duration_s = 7',
+    'kind = "partition", mode = "data", target = "node:1", at_s = 6.5, duration_s = 7',
+    'kind = "disk_wipe", target = "node:2", at_s = 7, duration_s = 1.5',
+    'kind = "kill", target = "node:1", at_s = 10.6, duration_s = 4',
+)
+"""Node 2 catches up, and is wiped while the request that adds it to the ISR waits. Then the leader dies."""
+
+
+def test_a_delayed_isr_request_is_a_named_cause() -> None:
+    campaign = f"faults = [{', '.join(f'{{ {fault} }}' for fault in KIP_903)}]\n{DELAYED_REQUEST}"
+    (summary,) = InProcessExecutor().run([RunSpec(campaign=campaign, backend="sim")])
+    assert summary.details is not None, summary.error
+    assert (summary.verdict, list(summary.details["records"]["lost_by_cause"])) == ("held", ["delayed-isr-request"])
