@@ -300,7 +300,10 @@ def diverge(run: Run, *, failover: bool = True) -> Run:
 def test_replicas_that_may_differ_are_counted_and_neither_held_nor_a_failure():
     diverge(run := Run()).read(0, (0, "a"), (0, "c"), f="read-replica", node=3, last=True)
     verdicts = run.verdicts()
-    assert (verdicts["parts"]["invariants"]["verdict"], verdicts["records"]["diverged_by_cause"]) == ("held", {FAILOVER: 1})
+    assert (verdicts["parts"]["invariants"]["verdict"], verdicts["records"]["diverged_by_cause"]) == (
+        "held",
+        {FAILOVER: 1},
+    )
     difference = "t-0: 1 record of broker 3 differs from the leader's (restart-during-failover)"
     assert difference in run.having("never exercised")[REPLICAS]["seen"]
     assert any(difference in note for note in verdicts["notes"])

@@ -12,7 +12,7 @@ from kcontroller_chaos.analysis.clients.availability import MAX_BUCKETS
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History
-from tests.tools.histories import engine, GOOD, made
+from tests.tools.histories import GOOD, engine, made
 from tests.tools.record_histories import (
     DUPLICATES,
     HIGH_WATERMARK,

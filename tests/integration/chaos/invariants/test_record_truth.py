@@ -135,7 +135,9 @@ def compare(spec: RunSpec, destroyed: set[Stored]) -> Counter[tuple[str, str, bo
     return counts
 
 
-@pytest.mark.parametrize("seeds", [range(1, 9), pytest.param(range(9, 49), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.parametrize(
+    "seeds", [range(1, 9), pytest.param(range(9, 49), marks=pytest.mark.slow)], ids=["few", "many"]
+)
 def test_every_excused_loss_was_destroyed_by_a_fault(tmp_path: Path, destroyed: set[Stored], seeds: range) -> None:
     counts = Counter[tuple[str, str, bool]]()
     for seed in seeds:
@@ -149,6 +151,8 @@ def test_power_failures_hide_no_bug_that_loses_flushed_records(tmp_path: Path, d
     """Only with `flush.messages` = 1 can the checker know exactly which records a power failure destroys."""
     counts, campaign = Counter[tuple[str, str, bool]](), CAMPAIGN.replace('"disk_wipe", ', "")
     for seed in range(1, 6):
-        counts += compare(RunSpec(campaign=campaign, backend="sim", seed=seed, out=tmp_path, mutant="EMPTIED-LOGS"), destroyed)
+        counts += compare(
+            RunSpec(campaign=campaign, backend="sim", seed=seed, out=tmp_path, mutant="EMPTIED-LOGS"), destroyed
+        )
     assert {cause for topic, cause, _ in counts if topic == "flushed"} == {UNEXPLAINED}
     assert {topic for topic, cause, _ in counts if cause == UNEXPLAINED} == TOPICS
