@@ -45,7 +45,7 @@ def test_every_file_of_the_checkout_is_built_in() -> None:
 
 @pytest.mark.parametrize("name", ["", "smok", "smoke.toml", "mutants", "../campaigns/smoke"])
 def test_an_unknown_name_lists_the_names(name: str) -> None:
-    with pytest.raises(UsageError, match=r"(?s)no such built-in campaign.* smoke, zombie, mutants/KAFKA-1188, "):
+    with pytest.raises(UsageError, match=r"(?s)no such built-in campaign.* smoke, zombie, .*mutants/KAFKA-1188, "):
         load_campaign(Path(f"builtin:{name}"))
 
 

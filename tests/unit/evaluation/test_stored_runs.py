@@ -118,6 +118,8 @@ def test_a_run_of_a_release_opens_whole_and_keeps_its_verdicts(released_run):
     again = evaluate_run(released_run)
     assert again["overall"] == original["overall"] == RELEASED_VERDICTS[released_run.parent.name]
     assert by_name(again) == by_name(original)
+    if not original.get("records", {}).get("consumed"):
+        original["figures"]["offsets_rewritten"] = None  # 0.3.0 reported 0 without a consumer
     assert original["figures"].items() <= again["figures"].items()
 
 
