@@ -115,23 +115,14 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
 
 def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
     """Returns the settings of a campaign and options that `check` has accepted."""
-    return ClusterSettings(
-        nodes=campaign.cluster.nodes,
-        ids=campaign.cluster.ids,
-        racks=campaign.cluster.racks,
-        log_dirs=campaign.cluster.log_dirs,
-        session_timeout_ms=campaign.cluster.session_timeout_ms,
+    return replace(
+        campaign.cluster,
         selectors={**campaign.cluster.selectors, **options.selectors},
         assignment=options.assignment or campaign.cluster.assignment,
-        config=campaign.cluster.config,
         plugins=options.plugins,
-        plugin_limit_s=campaign.cluster.plugin_limit_s,
         mutant=options.mutant,
-        kafka_compat=tuple(campaign.cluster.kafka_compat),
         program=campaign.program,
-        zookeeper=campaign.cluster.zookeeper,
         zookeeper_image=options.zookeeper_image,
-        timed_invariants=campaign.cluster.timed_invariants,
     )
 
 
@@ -252,11 +243,20 @@ async def run_schedule(
     await engine.run(schedule)
 
 
-@cache
 def current_commit() -> str | None:
     """Returns the git commit of the working directory, or None outside a checkout."""
     try:
-        result = subprocess.run(["git", "rev-parse", "HEAD"], capture_output=True, text=True, timeout=5, check=False)
+        return _commit_in(Path.cwd())
+    except FileNotFoundError:  # the working directory was removed
+        return None
+
+
+@cache
+def _commit_in(directory: Path) -> str | None:
+    try:
+        result = subprocess.run(
+            ["git", "rev-parse", "HEAD"], cwd=directory, capture_output=True, text=True, timeout=5, check=False
+        )
     except (OSError, subprocess.TimeoutExpired):
         return None
     return result.stdout.strip() or None if result.returncode == 0 else None
