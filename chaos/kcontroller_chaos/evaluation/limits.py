@@ -98,7 +98,7 @@ def _doubt(figure: str, history: History) -> tuple[float, str]:
 def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     value = measured.figures[limit.figure]
     causes = _causes(limit, measured.records)
-    if value is None and causes is not None:
+    if value is None and causes is not None and measured.figures["records_lost"] is None:
         return Verdict.unknown("no record was acknowledged, or a final read is missing or incomplete")
     if value is None and limit.figure in _CLIENT_FIGURES and measured.figures["writes_acknowledged"] is not None:
         value, doubt = _doubt(limit.figure, measured.history)

@@ -207,6 +207,7 @@ def evaluate_history(
             *respawn_notes(respawned),
             *write_notes(history, measured),
             *_clock_notes(history),
+            *(() if records is None else analyse(history).notes),
             *_suspension_notes(history, invariants),
             *unchecked_notes(entries),
             *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
