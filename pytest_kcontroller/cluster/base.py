@@ -283,8 +283,10 @@ class BaseCluster(Cluster):
 
     # --- links
 
-    async def cut(self, source: str, target: str, plane: str, *, direction: Direction = "both") -> None:
-        for toxic in cut_toxics(direction):
+    async def cut(
+        self, source: str, target: str, plane: str, *, direction: Direction = "both", reset: bool = True
+    ) -> None:
+        for toxic in cut_toxics(direction, reset=reset):
             await self.impair(source, target, plane, toxic)
 
     async def slow(

@@ -200,8 +200,10 @@ class Links(Protocol):
         """Removes a toxic from the link, if it is present."""
         ...
 
-    async def cut(self, source: str, target: str, plane: str, *, direction: Direction = "both") -> None:
-        """Drops all data on the link, but leaves its connections open."""
+    async def cut(
+        self, source: str, target: str, plane: str, *, direction: Direction = "both", reset: bool = True
+    ) -> None:
+        """Lets no data pass the link, but leaves its connections open. For `reset`, see `model.toxics.cut_toxics`."""
         ...
 
     async def slow(

@@ -9,6 +9,7 @@
 | `reset_peer` | `timeout` ms | Resets the connection `timeout` after data is sent |
 | `slicer` | `average_size` B, `size_variation` B, `delay` us | Splits chunks into slices, sent `delay` apart |
 | `limit_data` | `bytes` | Closes the connection after this many bytes |
+| `cut` | | Delays data, closes and new connections until it is removed. Shopify's server lacks this type |
 """
 
 from __future__ import annotations
@@ -46,6 +47,7 @@ STREAMS: Final[tuple[Stream, ...]] = ("upstream", "downstream")
 
 LATENCY, BANDWIDTH, SLOW_CLOSE, TIMEOUT = "latency", "bandwidth", "slow_close", "timeout"
 RESET_PEER, SLICER, LIMIT_DATA = "reset_peer", "slicer", "limit_data"
+CUT = "cut"
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,8 +65,8 @@ class Toxic:
 
     @property
     def is_cut(self) -> bool:
-        """True if the toxic silently drops all data and leaves connections open."""
-        return self.type == TIMEOUT and not self.attributes.get("timeout", 0)
+        """True if the toxic lets no data pass and leaves connections open."""
+        return self.type == CUT or (self.type == TIMEOUT and not self.attributes.get("timeout", 0))
 
     def __str__(self) -> str:
         """Describes a link that has this toxic, to complete "the link was ..."."""
@@ -82,9 +84,15 @@ def streams_of(direction: Direction) -> tuple[Stream, ...]:
     return STREAMS if direction == "both" else (direction,)
 
 
-def cut_toxics(direction: Direction = "both") -> tuple[Toxic, ...]:
-    """Returns toxics that drop all data and leave connections open, like total packet loss."""
-    return tuple(Toxic(TIMEOUT, stream, {"timeout": 0}) for stream in streams_of(direction))
+def cut_toxics(direction: Direction = "both", *, reset: bool = True) -> tuple[Toxic, ...]:
+    """Returns toxics that let no data pass and leave connections open.
+
+    With `reset`, a proxy drops the data, passes on a close, and closes the connections when the toxics are removed.
+    Without it, data and closes arrive after the toxics are removed, as after total packet loss.
+    """
+    return tuple(
+        Toxic(TIMEOUT, stream, {"timeout": 0}) if reset else Toxic(CUT, stream) for stream in streams_of(direction)
+    )
 
 
 def slow_toxics(delay_ms: int, jitter_ms: int = 0, direction: Direction = "both") -> tuple[Toxic, ...]:

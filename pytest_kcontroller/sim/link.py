@@ -15,7 +15,7 @@ from functools import cached_property
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Protocol
 
-from pytest_kcontroller.model.toxics import LATENCY, RESET_PEER, TIMEOUT, Direction, Toxic
+from pytest_kcontroller.model.toxics import CUT, LATENCY, RESET_PEER, TIMEOUT, Direction, Toxic
 from pytest_kcontroller.runtime.ports import Rng
 from pytest_kcontroller.runtime.scheduler import SimHandle, SimLoop
 from pytest_kcontroller.sim.toxics import Shaping
@@ -74,8 +74,8 @@ class LinkDirection:
             )
         elif kind == RESET_PEER:
             self.resets = toxic is not None
-        elif kind == TIMEOUT:
-            if toxic is not None and toxic.is_cut:
+        elif kind in (TIMEOUT, CUT):
+            if any(each.is_cut for each in self.toxics.values()):
                 self.is_cut = True
             elif self.is_cut:
                 self.end_cut()
@@ -252,7 +252,7 @@ class Link:
     def impair(self, toxic: Toxic) -> None:
         """Adds a toxic, replacing one of the same type and direction. `reset_peer` ignores its timeout.
 
-        A cut also stops packets in flight. Removing it delivers them, like TCP retransmission; toxiproxy closes instead.
+        A cut also stops packets in flight. Removing it delivers them, even if its type is `timeout`.
         """
         side = self._sides(toxic.stream)[0]
         side.impair(toxic)

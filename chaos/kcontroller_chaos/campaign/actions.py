@@ -13,6 +13,7 @@ from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import action_of
 from kcontroller_chaos.catalogue.placement import EVENTS, POINTS, STEPS, TRIGGERS, is_znode_trigger
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._links import default_to_reset
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
@@ -111,7 +112,8 @@ class Action:
             raise UsageError(f"`what` is {json.dumps(entry['what'])}", hint=f"expected {FAULT} or {ADMIN}")
         if entry["what"] == ADMIN:
             return cls(does=action_of(entry["kind"], entry["parameters"]), **rest)
-        return cls(does=catalogue.kind(entry["kind"]).fault(entry["mode"], entry["parameters"]), **rest)
+        fault = catalogue.kind(entry["kind"]).fault(entry["mode"], entry["parameters"])
+        return cls(does=default_to_reset(fault, entry["parameters"]), **rest)
 
 
 def _is_trigger(text: str, points: tuple[str, ...]) -> bool:

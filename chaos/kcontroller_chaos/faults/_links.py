@@ -7,10 +7,10 @@ node at the far end responds or, for a user's program, the relay in front of it 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement, format_ids
 from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import REPORTS
@@ -108,9 +108,23 @@ def zookeeper_streams(on: Injection, direction: str = BOTH) -> list[LinkStream]:
     return [LinkStream(str(on.node), ZOOKEEPER, "zk", stream) for stream in STREAMS_OF[direction]]
 
 
-def cut(stream: Stream) -> Toxic:
-    """Returns a toxic that drops all data but keeps connections open."""
-    return cut_toxics(stream)[0]
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CutFault(Fault):
+    """A fault that cuts links. Nothing crosses a cut, and healing delivers the delayed data and closes in order."""
+
+    reset: bool = parameter(False, "discard the data, let a close pass the cut, and close the connections when it ends")
+
+    def cut(self, stream: Stream) -> Toxic:
+        """Returns the toxic that cuts this direction of a link."""
+        return cut_toxics(stream, reset=self.reset)[0]
+
+
+def default_to_reset(fault: Fault, given: Mapping[str, Any]) -> Fault:
+    """Sets `reset` on a fault that cuts links, unless it is among the `given` parameters.
+
+    Tests and the schedules of earlier releases may rely on the reconnect after a cut.
+    """
+    return replace(fault, reset=True) if isinstance(fault, CutFault) and "reset" not in given else fault
 
 
 async def impair(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:

@@ -6,13 +6,13 @@ from abc import abstractmethod
 from dataclasses import dataclass
 from typing import ClassVar
 
-from kcontroller_chaos.faults import Fault, _background, parameter
+from kcontroller_chaos.faults import _background, parameter
 from kcontroller_chaos.faults._links import (
     RETRY_US,
     WAKEUPS_PER_PROBE,
+    CutFault,
     LinkStream,
     check_peer,
-    cut,
     direction_parameter,
     impair,
     inbound,
@@ -38,7 +38,7 @@ FAILED_PROBES = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Flap(Fault):
+class Flap(CutFault):
     """Cuts and restores a node's links repeatedly until the fault is healed."""
 
     kind = "flap"
@@ -70,9 +70,9 @@ duration_s = 5
 
     async def _cycle(self, on: Injection, link_streams: list[LinkStream]) -> None:
         while True:
-            await impair(on, link_streams, cut)
+            await impair(on, link_streams, self.cut)
             await on.clock.sleep_us(self.down_ms * 1000)
-            await restore(on, link_streams, cut)
+            await restore(on, link_streams, self.cut)
             await on.clock.sleep_us(self.up_ms * 1000)
 
     async def observe(self, on: Injection) -> Evidence:
@@ -104,7 +104,7 @@ duration_s = 5
     async def heal(self, on: Injection) -> None:
         await _background.stop(on)
         if on.kept:
-            await restore(on, self.link_streams(on), cut)
+            await restore(on, self.link_streams(on), self.cut)
 
     def within_s(self, on: Injection) -> float:
         return 3 * (self.down_ms + self.up_ms) / 1000 + 3

@@ -6,12 +6,12 @@ from abc import abstractmethod
 from dataclasses import dataclass
 from typing import ClassVar
 
-from kcontroller_chaos.faults import Fault, _shapes
+from kcontroller_chaos.faults import _shapes
 from kcontroller_chaos.faults._links import (
+    CutFault,
     LinkStream,
     Pair,
     check_peer,
-    cut,
     direction_parameter,
     impair,
     inbound,
@@ -35,7 +35,7 @@ from pytest_kcontroller.model.history import ProcessExited, ZkState
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Partition(Fault):
+class Partition(CutFault):
     """Silently drops all traffic between a node and others, in both directions or one. Connections stay open.
 
     The claims stop other faults from healing a link that this fault has cut.
@@ -79,7 +79,7 @@ duration_s = 3
 
     async def inject(self, on: Injection) -> None:
         on.kept += self.link_streams(on)
-        await impair(on, on.kept, cut)
+        await impair(on, on.kept, self.cut)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until probes over the links get no response.
@@ -105,10 +105,10 @@ duration_s = 3
         }
 
     async def verify_active(self, on: Injection) -> None:
-        await verify_toxic(on, self.link_streams(on), cut)
+        await verify_toxic(on, self.link_streams(on), self.cut)
 
     async def heal(self, on: Injection) -> None:
-        await restore(on, on.kept, cut)
+        await restore(on, on.kept, self.cut)
 
     def within_s(self, on: Injection) -> float:
         return 2 * on.cluster.session_timeout_ms / 1000 + 3

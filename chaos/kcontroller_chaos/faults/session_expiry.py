@@ -5,7 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._links import cut, impair, restore, verify_toxic, wait_zookeeper_silent, zookeeper_streams
+from kcontroller_chaos.faults._links import (
+    CutFault,
+    impair,
+    restore,
+    verify_toxic,
+    wait_zookeeper_silent,
+    zookeeper_streams,
+)
 from kcontroller_chaos.injection import SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE
 
@@ -28,13 +35,13 @@ duration_s = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Natural(SessionExpiry):
+class Natural(SessionExpiry, CutFault):
     """Drops all traffic on the node's ZooKeeper link until ZooKeeper expires the session."""
 
     mode = "natural"
 
     async def inject(self, on: Injection) -> None:
-        await impair(on, zookeeper_streams(on), cut)
+        await impair(on, zookeeper_streams(on), self.cut)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the expiry. If a client closes the session first, a probe must show that the link is cut."""
@@ -42,10 +49,10 @@ class Natural(SessionExpiry):
         return {**await wait_zookeeper_silent(on), **closed} if closed["cxid"] else closed
 
     async def verify_active(self, on: Injection) -> None:
-        await verify_toxic(on, zookeeper_streams(on), cut)
+        await verify_toxic(on, zookeeper_streams(on), self.cut)
 
     async def heal(self, on: Injection) -> None:
-        await restore(on, zookeeper_streams(on), cut)
+        await restore(on, zookeeper_streams(on), self.cut)
 
     def within_s(self, on: Injection) -> float:
         return 2 * on.cluster.session_timeout_ms / 1000 + 2

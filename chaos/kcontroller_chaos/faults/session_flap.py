@@ -5,9 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault, _background, parameter
-from kcontroller_chaos.faults._links import RETRY_US, cut, impair, restore, zookeeper_streams
+from kcontroller_chaos.faults._links import RETRY_US, impair, restore, zookeeper_streams
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
+from pytest_kcontroller.model.toxics import Stream, Toxic, cut_toxics
 
 RECONNECTS = 2
 """The number of reconnects needed to observe the fault."""
@@ -43,10 +44,10 @@ duration_s = 6
         """Cuts and restores the link repeatedly. Resets connections after each cut, as if the node lost its address."""
         link_streams, timeout_us = zookeeper_streams(on), on.cluster.session_timeout_ms * 1000
         while True:
-            await impair(on, link_streams, cut)
+            await impair(on, link_streams, _cut)
             await on.clock.sleep_us(round(self.down_share * timeout_us))
             await on.cluster.reset(str(on.node), ZOOKEEPER, "zk")
-            await restore(on, link_streams, cut)
+            await restore(on, link_streams, _cut)
             await on.clock.sleep_us(round(self.up_share * timeout_us))
 
     async def observe(self, on: Injection) -> Evidence:
@@ -69,7 +70,11 @@ duration_s = 6
     async def heal(self, on: Injection) -> None:
         await _background.stop(on)
         if on.kept:
-            await restore(on, zookeeper_streams(on), cut)
+            await restore(on, zookeeper_streams(on), _cut)
 
     def within_s(self, on: Injection) -> float:
         return (RECONNECTS + 1) * (self.down_share + self.up_share + 1) * on.cluster.session_timeout_ms / 1000 + 3
+
+
+def _cut(stream: Stream) -> Toxic:
+    return cut_toxics(stream, reset=True)[0]

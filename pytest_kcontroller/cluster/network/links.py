@@ -20,15 +20,16 @@ from typing import Any, Self
 
 from pytest_kcontroller.cluster.contract import CLIENT, CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.cluster.network.child import describe_exit
+from pytest_kcontroller.cluster.network.watch import current_watch
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
-from pytest_kcontroller.infra.proxy.operations import ProxyOperations
+from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT, ProxyOperations
 from pytest_kcontroller.infra.proxy.server import ServerProcess, find_server
 from pytest_kcontroller.infra.proxy.shared import prefix
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.toxics import Direction, Toxic, contains_toxic, cut_toxics
+from pytest_kcontroller.model.toxics import CUT, Direction, Toxic, contains_toxic, cut_toxics
 from pytest_kcontroller.runtime.nursery import shielded
 
 PLANES = {"zk": 1, "control": 2, "data": 3, "client": 4}
@@ -243,6 +244,9 @@ class Links:
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         for sublink in self.sublinks(source, target, plane):
             await self._proxies.impair(self._name(sublink), toxic)
+        watch = current_watch.get()
+        if toxic.type == CUT and self._proxies.imitates_cuts and watch is not None and IMITATED_CUT not in watch.notes:
+            watch.notes.append(IMITATED_CUT)
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         """Removes a toxic. When a `timeout` toxic is removed, Toxiproxy closes the affected connections."""
@@ -275,7 +279,7 @@ class Links:
             await self.enable(source, target, plane)
 
     async def heal(self, source: str, target: str, plane: str) -> None:
-        """Removes all toxics and enables the proxy. Toxiproxy closes the connections that were cut."""
+        """Removes all toxics and enables the proxy. See `restore`."""
         for sublink in self.sublinks(source, target, plane):
             await self._proxies.heal(self._name(sublink))
 

@@ -11,7 +11,7 @@ class LinkWatch:
     """Covers the links that are impaired or reset within `covering()`, also by tasks started there, until `close`.
 
     The cluster finds the watch through `current_watch`, so a plugin's fault is covered without doing anything. Only a
-    cluster of a user's program reports to it: other nodes know no addresses but those of their proxies.
+    cluster of a user's program reports bypasses: other nodes know no addresses but those of their proxies.
     """
 
     def __init__(self, on_bypass: Callable[[], None] = lambda: None) -> None:

@@ -1,12 +1,13 @@
 """An embedded toxiproxy: an asyncio server with the HTTP API of Shopify's toxiproxy 2.12, for machines without one.
 
-    pipes       bounded queues for chunks of bytes
-    toxics      what each toxic does to one direction of a connection
-    connection  two sockets, with a pipeline of toxics for each direction
-    proxy       a listener, its connections and its toxics
-    addresses   parses, binds and dials addresses as Go does
-    bodies      decodes JSON as Go does
-    api         the HTTP API; `python -m pytest_kcontroller.infra.toxiproxy --port 0`
+    pipes            bounded queues for chunks of bytes
+    toxics           what each toxic does to one direction of a connection
+    connection       two sockets, with a pipeline of toxics for each direction
+    cut_connections  connections that are opened during a cut
+    proxy            a listener, its connections and its toxics
+    addresses        parses, binds and dials addresses as Go does
+    bodies           decodes JSON as Go does
+    api              the HTTP API; `python -m pytest_kcontroller.infra.toxiproxy --port 0`
 
 The toxics:
 
@@ -19,6 +20,8 @@ The toxics:
   pauses after each slice.
 - `limit_data`. Attributes: `bytes`. Effect: closes after that many bytes.
 - `noop`. Effect: none.
+- `cut`, which the real server lacks. Effect: delays data, closes and new connections until it is removed. The attribute
+  `connections` counts the new connections.
 
 `stream` is `downstream` (service to client, the default) or `upstream`. `toxicity` is the fraction of connections
 affected. Disabling a proxy closes its connections and rejects new ones. Connections are never half-closed: when one

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import contextlib
 import json
+import resource
 import signal
 import sys
 
@@ -34,6 +36,9 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--strict", action="store_true", help="also reproduce the real server's quirks")
     args = parser.parse_args()
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with contextlib.suppress(ValueError, OSError):  # macOS rejects an unlimited number
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # a cut keeps closed connections until it is removed
     try:
         asyncio.run(serve(args.host, args.port, args.seed, strict=args.strict))
     except OSError as error:

@@ -18,7 +18,8 @@ from pytest_kcontroller.infra.toxiproxy.addresses import (
     resolve,
 )
 from pytest_kcontroller.infra.toxiproxy.connection import Connection, Endpoint, ToxicEntry
-from pytest_kcontroller.infra.toxiproxy.toxics import Toxic
+from pytest_kcontroller.infra.toxiproxy.cut_connections import read_until_healed
+from pytest_kcontroller.infra.toxiproxy.toxics import Cut, Toxic
 from pytest_kcontroller.model.toxics import STREAMS
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -44,6 +45,9 @@ class Proxy:
         self._listening: socket.socket | None = None
         self._dialling: dict[socket.socket, asyncio.Task[None]] = {}
         self._connections: dict[Connection, None] = {}
+        self._healed = asyncio.Event()
+        """Set unless a `cut` toxic applies to every connection."""
+        self._healed.set()
         # Concurrent changes would start a pipeline's stages, or a listener, twice.
         self._toxic_changes, self._changes = asyncio.Lock(), asyncio.Lock()
 
@@ -131,27 +135,54 @@ class Proxy:
             accepted.close()
 
     async def _connect(self, accepted: socket.socket) -> None:
+        for cut in self._cuts():
+            cut.connections += 1
+        early = b"" if self._healed.is_set() else await read_until_healed(accepted, self._healed)
+        if early is None:
+            accepted.close()
+            return
         _, client = await asyncio.get_running_loop().connect_accepted_socket(Endpoint, accepted)
         try:
-            async with within(DIAL_TIMEOUT_S):
-                upstream = cast(Endpoint, await dial(self.upstream, Endpoint))
-        except (OSError, AddressError):  # includes TimeoutError
-            client.transport.close()
+            upstream = await self._dial()
         except asyncio.CancelledError:
             client.transport.abort()
             raise
+        if upstream is None:
+            client.transport.close()
+            return
+        connection = Connection(client, upstream, self.toxics, self._rng, self._connections.pop, reroll=self.strict)
+        self._connections[connection] = None
+        if early:
+            client.data_received(early)
+
+    async def _dial(self) -> Endpoint | None:
+        """Connects to the upstream, or returns None. A cut that began meanwhile delays the failure."""
+        try:
+            async with within(DIAL_TIMEOUT_S):
+                return cast(Endpoint, await dial(self.upstream, Endpoint))
+        except (OSError, AddressError):  # includes TimeoutError
+            await self._healed.wait()
+            return None
+
+    def _cuts(self) -> list[Cut]:
+        return [entry.toxic for entry in self.toxics if isinstance(entry.toxic, Cut) and entry.toxicity >= 1]
+
+    def _update_healed(self) -> None:
+        if self._cuts():
+            self._healed.clear()
         else:
-            connection = Connection(client, upstream, self.toxics, self._rng, self._connections.pop, reroll=self.strict)
-            self._connections[connection] = None
+            self._healed.set()
 
     async def add(self, entry: ToxicEntry) -> None:
         self.toxics.append(entry)
+        self._update_healed()
         async with self._toxic_changes:
             for connection in list(self._connections):
                 await connection.pipeline(entry).add(entry)
 
     async def update(self, entry: ToxicEntry, toxic: Toxic, toxicity: float) -> None:
         entry.toxic, entry.toxicity = toxic, toxicity
+        self._update_healed()
         async with self._toxic_changes:
             for connection in list(self._connections):
                 await connection.pipeline(entry).update(entry)
@@ -161,6 +192,7 @@ class Proxy:
         async with self._toxic_changes:
             for connection in list(self._connections):
                 await connection.pipeline(entry).remove(entry)
+        self._update_healed()  # last, so that older connections deliver first
 
     def ordered_toxics(self) -> list[ToxicEntry]:
         """Returns the toxics with upstream ones first, each group in the order added."""

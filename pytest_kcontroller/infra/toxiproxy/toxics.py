@@ -108,6 +108,22 @@ class Timeout(Toxic):
 
 
 @dataclass(slots=True)
+class Cut(Toxic):
+    """Keeps data and the end of the stream queued until it is removed. The real server has no such toxic.
+
+    The proxy also delays new connections (cut_connections.py), and counts them in `connections`.
+    """
+
+    kind = "cut"
+    go_name = "CutToxic"
+    buffer = 1024
+    connections: int = 0
+
+    async def run(self, stub: Stub) -> None:
+        await asyncio.Event().wait()
+
+
+@dataclass(slots=True)
 class ResetPeer(Toxic):
     """Closes a connection `timeout` ms after its first data in this direction; with RST if it was opened under the toxic."""
 
@@ -265,5 +281,5 @@ def _requeue(stub: Stub, rest: Chunk) -> None:
 
 
 KINDS: Mapping[str, type[Toxic]] = {
-    kind.kind: kind for kind in (Toxic, Latency, Timeout, ResetPeer, Bandwidth, SlowClose, LimitData, Slicer)
+    kind.kind: kind for kind in (Toxic, Latency, Timeout, Cut, ResetPeer, Bandwidth, SlowClose, LimitData, Slicer)
 }

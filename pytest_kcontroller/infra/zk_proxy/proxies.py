@@ -8,7 +8,7 @@ from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.proxy.operations import ProxyOperations
 from pytest_kcontroller.infra.proxy.shared import prefix
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.toxics import Toxic
+from pytest_kcontroller.model.toxics import CUT, Toxic
 
 _numbers = itertools.count(1_000_000)
 """Numbers the sets of proxies in this process, well above the numbers that clusters use."""
@@ -32,6 +32,11 @@ class Proxies:
         for name in self._names:
             for toxic in toxics:
                 await self._operations.impair(name, toxic)
+
+    async def delayed_connections(self) -> int:
+        """Returns a number that grows with each connection that a `cut` toxic keeps from the relays."""
+        toxics = [toxic for name in self._names for toxic in await self._operations.toxics(name)]
+        return sum(toxic["attributes"].get("connections", 0) for toxic in toxics if toxic["type"] == CUT)
 
     async def clear(self) -> None:
         """Removes all toxics and enables the proxies."""

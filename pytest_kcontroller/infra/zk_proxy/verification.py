@@ -106,12 +106,17 @@ class Route:
         direct = [await self.direct_round_trip_s() for _ in range(MANY_SAMPLES)]  # a lower bound for proxied ones
         return LatencyBaseline(min(*proxied, *direct), statistics.median(proxied))
 
-    async def verify_cut(self, old: Probe, cut: Collection[str], *, normal_s: float, delay_s: float) -> None:
-        """Verifies that `cut` is blocked on a new connection and on `old`. `normal_s` is the round trip before the cut."""
+    async def verify_cut(
+        self, old: Probe, cut: Collection[str], *, normal_s: float, delay_s: float, connects: bool = True
+    ) -> None:
+        """Verifies that `cut` is blocked on a new connection and on `old`. `normal_s` is the round trip before the cut.
+
+        `connects` is False if the cut keeps new connections from ZooKeeper in either direction.
+        """
         async with self.connect_probe() as new:
             sending = [asyncio.create_task(probe.send()) for probe in (old, new)]
             try:
-                if "upstream" not in cut:
+                if connects and "upstream" not in cut:
                     await self._wait_responded([old, new], scaled(RESPONSE_TIMEOUT_S) + delay_s)
                 await self._wait_silence(SILENCE_S + 3 * normal_s)
             finally:

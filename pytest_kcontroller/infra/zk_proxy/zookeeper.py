@@ -50,6 +50,8 @@ class ProxiedZooKeeper:
         self._relays: list[Relay] = []
         self._routes: list[Route] = []
         self._cut_streams: set[str] = set()
+        self._delays_connections = False
+        """Whether a cut without `reset` is active."""
         self._connections_when_cut: int | None = None
         """The connection count after the last cut was verified. Further connections before the next call are a program's."""
         self._connected_during_cut = False
@@ -91,15 +93,17 @@ class ProxiedZooKeeper:
         """The proxies' listen addresses, in the order of the servers."""
         return tuple(route.proxy for route in self._routes)
 
-    @property
-    def was_used(self) -> bool:
+    async def was_used(self) -> bool:
         """Whether a program had a session through the proxies, or tried to connect during a cut."""
-        self._note_connections_during_cut()
+        await self._note_connections_during_cut()
         return self._connected_during_cut or bool(self.traffic.sessions)
 
-    def _note_connections_during_cut(self) -> None:
+    async def _note_connections_during_cut(self) -> None:
         before, self._connections_when_cut = self._connections_when_cut, None
-        self._connected_during_cut |= before is not None and self.traffic.connections > before
+        self._connected_during_cut |= before is not None and await self._connections() > before
+
+    async def _connections(self) -> int:
+        return self.traffic.connections + (await self._proxies.delayed_connections() if self._delays_connections else 0)
 
     @property
     def _max_delay_s(self) -> float:
@@ -122,19 +126,26 @@ class ProxiedZooKeeper:
             raise EnvironmentFailure("ZooKeeper does not respond, even without the proxy", where=where)
         return list(live.values())
 
-    async def cut(self, direction: Direction) -> None:
+    async def cut(self, direction: Direction, *, reset: bool = True) -> None:
         self._begin_fault()
-        self._note_connections_during_cut()
+        await self._note_connections_during_cut()
         routes = await self._live_routes()
         normal_s = 0.0 if self._cut_streams else max([await route.round_trip_s(self._max_delay_s) for route in routes])
         async with contextlib.AsyncExitStack() as stack:
             probes = [await stack.enter_async_context(route.connect_probe()) for route in routes]
             self._cut_streams |= set(streams_of(direction))
-            await self._proxies.set(*cut_toxics(direction))
+            self._delays_connections |= not reset
+            await self._proxies.set(*cut_toxics(direction, reset=reset))
             for route, probe in zip(routes, probes, strict=True):
-                await route.verify_cut(probe, self._cut_streams, normal_s=normal_s, delay_s=self._max_delay_s)
+                await route.verify_cut(
+                    probe,
+                    self._cut_streams,
+                    normal_s=normal_s,
+                    delay_s=self._max_delay_s,
+                    connects=not self._delays_connections,
+                )
         await self._bypass.check(f"the proxy is cut ({direction})")
-        self._connections_when_cut = self.traffic.connections
+        self._connections_when_cut = await self._connections()
 
     async def slow(self, ms: int, jitter_ms: int, direction: Direction) -> None:
         self._begin_fault_unless_cut("slow")
@@ -220,7 +231,7 @@ class ProxiedZooKeeper:
 
     async def heal(self) -> None:
         """Reverts all faults. Also raises any error from flapping in the background."""
-        self._note_connections_during_cut()
+        await self._note_connections_during_cut()
         try:
             await self._stop_flapping()
             await self._bypass.check("the proxy had a fault")
@@ -228,6 +239,7 @@ class ProxiedZooKeeper:
             await self._proxies.clear()
             former_delay_s, self._min_delay_s = self._min_delay_s, 0.0
             self._cut_streams.clear()
+            self._delays_connections = False
             self._max_delay_by_stream.clear()
         for route in await self._live_routes():
             await route.verify_healed(former_delay_s)

@@ -284,7 +284,7 @@ class ZkLink:
         return tuple(self._toxics.values())
 
     def impair(self, toxic: Toxic) -> None:
-        """Adds a toxic. Only `latency`, `timeout` 0 and `reset_peer` 0 apply, because this link carries no bytes.
+        """Adds a toxic. Only `latency`, cuts and `reset_peer` 0 apply, because this link carries no bytes.
 
         A cut takes effect at the next call of `hold`.
         """
