@@ -105,10 +105,13 @@ class Upstream:
         host, _, port = listen.rpartition(":")
         near = socket.create_connection((host.strip("[]"), int(port)), scaled(LIMIT_S))
         self._open.append(near)
+        return near, self.accept()
+
+    def accept(self) -> socket.socket:
         far = self._listener.accept()[0]
         far.settimeout(scaled(LIMIT_S))
         self._open.append(far)
-        return near, far
+        return far
 
     def close(self) -> None:
         for end in [*self._open, self._listener]:

@@ -43,12 +43,12 @@ TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
         ("latency", 2, {"peer": 0, "delay_ms": 800, "jitter_ms": 100}),
     ),
     (
-        ("partition", 0, {"peer": 1, "direction": "to-node"}),
-        ("flap", 1, {"peer": 2, "direction": "from-node"}),
+        ("partition", 0, {"peer": 1, "direction": "to-node", "reset": False}),
+        ("flap", 1, {"peer": 2, "direction": "from-node", "reset": False}),
         ("reset", 2, {"mode": "control", "peer": 0}),
     ),
     (("partition", 0, {"mode": "majority"}),),
-    (("partition", 1, {"mode": "all"}),),
+    (("partition", 1, {"mode": "all", "reset": False}),),
 )
 """The faults in each group use different node pairs, so they can run together."""
 

@@ -36,8 +36,8 @@ TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
     ),
     (
         ("partition", 0, {"peer": 1, "direction": "to-node"}),
-        ("flap", 1, {"peer": 2, "direction": "from-node"}),
-        ("partition", 0, {"mode": "zookeeper", "direction": "to-node"}),
+        ("flap", 1, {"peer": 2, "direction": "from-node", "reset": False}),
+        ("partition", 0, {"mode": "zookeeper", "direction": "to-node", "reset": False}),
         ("flap", 1, {"mode": "zookeeper"}),
         ("session_expiry", 2, {"mode": "client"}),
     ),
