@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import (
     CutFault,
@@ -40,6 +42,9 @@ class Natural(SessionExpiry, CutFault):
 
     mode = "natural"
 
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return effects.LinkCut(link=effects.ZOOKEEPER), effects.SessionEnd()
+
     async def inject(self, on: Injection) -> None:
         await impair(on, zookeeper_streams(on), self.cut)
 
@@ -64,6 +69,9 @@ class Server(SessionExpiry):
 
     mode = "server"
 
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.SessionEnd(at_once=True),)
+
     async def inject(self, on: Injection) -> None:
         await on.cluster.expire_session_server(on.node, on.session)
 
@@ -77,6 +85,9 @@ class Client(SessionExpiry):
 
     mode = "client"
     needs = (SESSION_CLOSE,)
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.SessionEnd(),)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(SESSION_CLOSE).close_session(on.node)
