@@ -83,26 +83,30 @@ duration_s = 5
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until probes on the links fail, then succeed, then fail again."""
-        down_us = await self._until(on, passes=False)
-        up_us = await self._until(on, passes=True)
-        return {"down_us": down_us, "up_us": up_us, "again_us": await self._until(on, passes=False)}
+        evidence: Evidence = {}
+        busy = False
+        for key, passes in (("down_us", False), ("up_us", True), ("again_us", False)):
+            busy = await self._until(on, passes=passes, busy=busy)
+            evidence[key] = on.clock.now_us()
+        return evidence
 
-    async def _until(self, on: Injection, *, passes: bool) -> int:
-        """Waits until all links are up (`passes`) or down, and returns the time.
+    async def _until(self, on: Injection, *, passes: bool, busy: bool) -> bool:
+        """Waits until all links are up (`passes`) or down. Returns whether this process has been starved of CPU.
 
-        If this process was starved of CPU, a failed probe does not count and the next one gets the long timeout.
+        A failed probe during which that first happens does not count. All later probes get the long timeout: after
+        short ones, it would outlast the cut, and the delayed response would arrive.
         """
-        streak, busy = 0, False
+        streak = 0
         while streak < (1 if passes else FAILED_PROBES):
             was_busy, before_s = busy, cpu_wait_s()
             responses = await self.probe_links(on, BUSY_PROBE_TIMEOUT_US if was_busy else PROBE_TIMEOUT_US)
-            busy = WAKEUPS_PER_PROBE * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
+            busy |= WAKEUPS_PER_PROBE * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
             if responses and (all(responses) if passes else not any(responses)):
                 streak += FAILED_PROBES if was_busy else 0 if busy and not passes else 1
                 continue
             streak = 0
             await on.clock.sleep_us(RETRY_US)  # yield even if there was no link to probe
-        return on.clock.now_us()
+        return busy
 
     async def verify_active(self, on: Injection) -> None:
         _background.verify_running(on)
