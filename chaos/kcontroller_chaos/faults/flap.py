@@ -31,7 +31,7 @@ from kcontroller_chaos.faults._links import (
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS
 from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
-from pytest_kcontroller.infra.timing import cpu_wait_s
+from pytest_kcontroller.infra.timing import cpu_wait_s, scaled
 
 PROBE_TIMEOUT_US = 100_000
 BUSY_PROBE_TIMEOUT_US = 400_000
@@ -156,7 +156,8 @@ class FlapZooKeeper(Flap):
         return zookeeper_streams(on, self.direction)
 
     async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
-        return [await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_us / 1e6) is not None]
+        limit_s = limit_us / 1e6 / scaled(1)  # the cluster scales the timeout, but a probe must expire within `down_ms`
+        return [await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_s) is not None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
