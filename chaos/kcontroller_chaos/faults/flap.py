@@ -14,6 +14,7 @@ from kcontroller_chaos.faults._links import (
     WAKEUPS_PER_PROBE,
     CutFault,
     LinkStream,
+    Pair,
     check_peer,
     direction_parameter,
     impair,
@@ -30,7 +31,7 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS
-from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.infra.timing import cpu_wait_s, scaled
 
 PROBE_TIMEOUT_US = 100_000
@@ -67,7 +68,7 @@ duration_s = 5
         """Returns the link directions to cut. Raises EnvironmentFailure if there are none."""
 
     @abstractmethod
-    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
+    async def probe_links(self, on: Injection, limit_us: int) -> dict[Pair, bool]:
         """Probes each usable link, and returns for each whether a response arrived in time."""
 
     async def inject(self, on: Injection) -> None:
@@ -94,15 +95,20 @@ duration_s = 5
         """Waits until all links are up (`passes`) or down. Returns whether this process has been starved of CPU.
 
         A failed probe during which that first happens does not count. All later probes get the long timeout: after
-        short ones, it would outlast the cut, and the delayed response would arrive.
+        short ones, it would outlast the cut, and the delayed response would arrive. Each link then needs one
+        failed probe, at any time, because a busy host cuts the links one after another.
         """
-        streak = 0
+        streak, silent = 0, set[Pair]()
         while streak < (1 if passes else FAILED_PROBES):
             was_busy, before_s = busy, cpu_wait_s()
             responses = await self.probe_links(on, BUSY_PROBE_TIMEOUT_US if was_busy else PROBE_TIMEOUT_US)
             busy |= WAKEUPS_PER_PROBE * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
-            if responses and (all(responses) if passes else not any(responses)):
-                streak += FAILED_PROBES if was_busy else 0 if busy and not passes else 1
+            if was_busy and not passes:
+                silent.update(pair for pair, responded in responses.items() if not responded)
+                if responses and silent.issuperset(responses):
+                    break
+            elif responses and all(responded == passes for responded in responses.values()):
+                streak += 0 if busy and not passes else 1
                 continue
             streak = 0
             await on.clock.sleep_us(RETRY_US)  # yield even if there was no link to probe
@@ -139,9 +145,10 @@ class FlapControl(Flap):
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))
         return peer_streams(opened, accepted, self.direction, self.plane)
 
-    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
+    async def probe_links(self, on: Injection, limit_us: int) -> dict[Pair, bool]:
         pairs = await responsive_links(on, with_peer(on, outbound(on) + inbound(on), self.peer))
-        return [trip is not None for trip in await round_trips(on, pairs, (self.plane,), limit_us)]
+        trips = await round_trips(on, pairs, (self.plane,), limit_us)
+        return {pair: trip is not None for pair, trip in zip(pairs, trips, strict=True)}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -155,9 +162,10 @@ class FlapZooKeeper(Flap):
     def link_streams(self, on: Injection) -> list[LinkStream]:
         return zookeeper_streams(on, self.direction)
 
-    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
+    async def probe_links(self, on: Injection, limit_us: int) -> dict[Pair, bool]:
         limit_s = limit_us / 1e6 / scaled(1)  # the cluster scales the timeout, but a probe must expire within `down_ms`
-        return [await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_s) is not None]
+        trip = await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_s)
+        return {(str(on.node), ZOOKEEPER): trip is not None}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
