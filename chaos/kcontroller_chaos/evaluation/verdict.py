@@ -205,6 +205,7 @@ def evaluate_history(
         notes=[
             *respawn_notes(respawned),
             *_clock_notes(history),
+            *(() if records is None else analyse(history).notes),
             *_suspension_notes(history, invariants),
             *unchecked_notes(entries),
             *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
