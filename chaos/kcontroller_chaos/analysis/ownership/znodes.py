@@ -49,11 +49,14 @@ class Pattern:
         return self.matches(znode.path) or (znode.sequence is not None and self.matches(znode.lock))
 
     def variable_names(self, path: str) -> list[frozenset[str]]:
-        """Returns, for each name of a matching path that has a wildcard, that name and the parts that `*` stands for."""
+        """Returns, for each name of a matching path that has a wildcard, that name and the text that `*` stands for.
+
+        The texts of several wildcards in one name are joined, because `orders` alone does not identify `orders-1`.
+        """
         parts, names = self.text.split("/"), path.split("/")
         parts += ["*"] * (len(names) - len(parts))
         found = (_compiled(part).fullmatch(name) for part, name in zip(parts, names, strict=True) if "*" in part)
-        return [frozenset((match[0], *match.groups())) for match in found if match is not None]
+        return [frozenset((match[0], "/".join(match.groups()))) for match in found if match is not None]
 
 
 @lru_cache(maxsize=64)
