@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.analysis.faults import fault_periods
-from kcontroller_chaos.analysis.intervals import end_us, seconds
+from kcontroller_chaos.analysis.intervals import Span, end_us, seconds
 from kcontroller_chaos.analysis.ownership.outages import Hindrances, hindrances
 from kcontroller_chaos.analysis.ownership.znodes import (
     DELETED,
@@ -20,6 +20,7 @@ from kcontroller_chaos.analysis.ownership.znodes import (
     values,
 )
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, nodes_of_sessions
+from kcontroller_chaos.effects import CLIENT, LinkEffect
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import (
     US_PER_S,
@@ -166,7 +167,8 @@ class EphemeralBackWithin(ZnodeInvariant):
             own = [one for one in renamed if node is not None and nodes.get(one.session) == node]
             new = next((one for one in matching if one.path == znode.path and _outlives(one, znode)), None)
             if new is None:
-                new = next((one for one in own if _outlives(one, znode) and _succeeds(one, znode, hindered)), None)
+                disruptions = _disruptions(history, node, hindered)
+                new = next((one for one in own if _outlives(one, znode) and _succeeds(one, znode, disruptions)), None)
                 if new is not None and znode.sequence is None:  # a retry can leave a session two sequential znodes
                     renamed.remove(new)
             back_us = None if new is None else max(new.from_us, lost_us)
@@ -189,9 +191,17 @@ def _outlives(new: Lifetime, old: Lifetime) -> bool:
     return new.session != old.session and (new.to_zxid is None or new.to_zxid > (old.to_zxid or 0))
 
 
-def _succeeds(new: Lifetime, old: Lifetime, hindered: Hindrances) -> bool:
+def _disruptions(history: History, node: int | None, hindered: Hindrances) -> list[Span]:
+    """Returns when the node may have abandoned a session: as it became blocked, or at any time on a faulty connection."""
+    own = (one for one in fault_periods(history) if node in one.nodes)
+    links = [one.possible for one in own if any(effect.link != CLIENT for effect in one.effects_of(LinkEffect))]
+    slow = [(from_us, to_us) for from_us, to_us, _ in hindered.slowdowns]
+    return [*((from_us, from_us) for from_us, _ in hindered.blocked), *links, *slow]
+
+
+def _succeeds(new: Lifetime, old: Lifetime, disruptions: Sequence[Span]) -> bool:
     """Whether the node created `new` after it had lost `old` or was disrupted, and not in a session that ran beside it."""
-    disrupted = any(old.from_us <= from_us <= new.from_us for from_us, _ in hindered.blocked)
+    disrupted = any(max(old.from_us, from_us) <= min(new.from_us, to_us) for from_us, to_us in disruptions)
     return disrupted or new.from_zxid > (old.to_zxid or 0)
 
 

@@ -150,6 +150,8 @@ SHARDS = [create(1, "0xa", "/owners/a"), create(3, "0xb", "/owners/b")]
 LOCKS = [directory("/locks"), directory("/locks/a", 0.3), create(1, "0xa", "/locks/a/lock-0000000000")]
 (PAIRED,), (DEEP,) = only_owner_writes("/owners/*", "/data/*"), only_owner_writes("/owners/*", "/data/**")
 (PREFIXED,) = only_owner_writes("/owners/*", "/data/shard-*")
+(TWO_PARTS,) = only_owner_writes("/owners/*-*", "/data/*.*")
+PARTITIONS = [create(1, "0xa", "/owners/orders-0"), create(3, "0xb", "/owners/orders-1")]
 (TWO_EXIST,) = exists_after_healing("/owners/*", count=2)
 (COUNTER,) = value_never_decreases("/my/epoch", field="n")
 ZNODES = {
@@ -157,6 +159,8 @@ ZNODES = {
     "other shard": (PAIRED, [*SHARDS, put(4, "0xa", "/data/b")], VIOLATED, "the owner of /owners/b was node 1"),
     "other shard, deep": (DEEP, [*SHARDS, put(4, "0xa", "/data/b/a")], VIOLATED, ""),
     "other shard, prefixed": (PREFIXED, [*SHARDS, put(4, "0xa", "/data/shard-b")], VIOLATED, ""),
+    "own shard, two wildcards": (TWO_PARTS, [*PARTITIONS, put(4, "0xa", "/data/orders.0")], HELD, ""),
+    "other shard, two wildcards": (TWO_PARTS, [*PARTITIONS, put(4, "0xa", "/data/orders.1")], VIOLATED, "orders-1"),
     "set-up of a shard": (PAIRED, [*SHARDS, put(2, "0xb", "/data/b"), put(4, "0xb", "/data/b")], HELD, ""),
     "shard without an owner": (PAIRED, [*SHARDS, put(2, "0xa", "/data/a"), put(4, "0xb", "/data/c")], HELD, "/data/c"),
     "unrelated names": (PAIRED, [*SHARDS, put(4, "0xa", "/data/x")], UNKNOWN, "for each lock"),
@@ -217,13 +221,28 @@ def test_only_what_hinders_the_node_extends_its_time_to_return(
     check(RECREATED, [*lost, *faults, granted(back_s, 0, "0xc"), create(back_s, "0xc", MEMBER)], verdict)
 
 
+def slow(from_s: float, to_s: float, node: int = 0) -> list[Event]:
+    return fault("latency:zookeeper", from_s, to_s, node, delay_ms=50, jitter_ms=0)
+
+
 OTHER, NEW = f"{MEMBER}-other", create(6, "0xc", f"{MEMBER}-new")
+EARLY = create(2, "0xc", OTHER)
 REPLACEMENTS = {
     "new name": ([NEW], HELD),
     "one new name for two znodes": ([create(2, "0xa", OTHER), NEW], VIOLATED),
     "only the other znode": ([create(2, "0xa", OTHER), create(6, "0xc", OTHER)], VIOLATED),
     "znode of a second session": ([create(2, "0xc", OTHER)], VIOLATED),
     "znode of the next process": ([exited(1.5, 0), create(2, "0xc", OTHER)], HELD),
+    "new session on a slow link": ([*slow(1.5, 3), EARLY], HELD),
+    "new session on a link that was slow before": ([*slow(0.5, 3), EARLY], HELD),
+    "new session on a flapping link": ([*fault("flap:zookeeper", 0.5, 3), EARLY], HELD),
+    "new session while a follower is down": (
+        [IN_ENSEMBLE, *fault("zookeeper_pause", 1.5, 3, None, server="follower"), EARLY],
+        HELD,
+    ),
+    "second session after a slow link": ([*slow(0.3, 0.8), EARLY], VIOLATED),
+    "second session before a slow link": ([*slow(2.5, 3), EARLY], VIOLATED),
+    "second session during a slow link of another node": ([*slow(1.5, 3, 1), EARLY], VIOLATED),
 }
 
 
