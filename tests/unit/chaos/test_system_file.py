@@ -277,7 +277,7 @@ def test_program_is_checked_only_by_nodes_stay_up() -> None:
     (entry,) = evaluate_history(build_history([asked, exited, again, healed, crashed, ended]), invariants=invariants)[
         "invariants"
     ]
-    assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 was restarted, then exited unexpectedly")
+    assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 exited with status 1"), "a stop explains one exit"
     (entry,) = evaluate_history(build_history([asked, exited, crashed, ended]), invariants=invariants)["invariants"]
     assert entry["verdict"] == "held", "the fault is still active"
     skipped = {**healed, "kind": "fault.skipped"}
