@@ -188,6 +188,8 @@ _EFFECTS: Mapping[str, type[Effect]] = {
 def encode_effect(effect: object) -> dict[str, Any]:
     """Returns an entry of `effects` in `fault.asked`. Raises TypeError for anything but an effect of this module."""
     if not isinstance(effect, Effect) or type(effect) not in _EFFECTS.values():
+        if isinstance(effect, type):
+            raise TypeError(f"{effect.__name__} is a class; an effect is an instance, such as Pause()")
         raise TypeError(f"a {type(effect).__name__} is not one of the effects in {__name__}")
     return {"effect": effect.name, **asdict(effect)}
 

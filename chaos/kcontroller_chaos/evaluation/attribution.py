@@ -8,6 +8,7 @@ but only while it lasts.
 Some violations show a defect directly (`same_as`), and are covered on any partition and at any time:
 
 - A dead broker that rejoins an ISR is covered by a known violation of `relieved-stay-out-of-isr`.
+- A forbidden unclean election is covered by a known violation of an invariant on lost or differing records.
 - The error that makes failovers fail is covered by a known violation of `failovers-end`.
 - The delays that `KAFKA-9478`, `KAFKA-13407`, `UNWATCHED-CONTROLLER` and `PREFERRED-ELECTION-LOOP` cause are covered if
   the run enables the bug and expects the invariant that it breaks, even if the cluster recovers before the end.

@@ -7,16 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span, Stretches
 from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
 from kcontroller_chaos.analysis.liveness.health import Health, health
 from kcontroller_chaos.analysis.liveness.partitions import Life, Phase, partition_lives
-from kcontroller_chaos.analysis.liveness.unclean import unclean_allowed
 from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
+from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 
 FOLLOWS_FROM = ("all-led-after-healing", "dead-leave-isr-in-time", STALLED_CONTROLLER, *WRONG_WRITES)
 
@@ -33,7 +34,7 @@ class LeadersInTime(TimedInvariant):
         # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.
         declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
         default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
-        unclean: dict[str, Stretches] = {}
+        settings, unclean = Settings(history), dict[str, Stretches]()
         for life in partition_lives(history):
             for since_us, until_us in _leaderless(model, life):
                 deadlines.checks += 1
@@ -41,7 +42,7 @@ class LeadersInTime(TimedInvariant):
                 if model.controller.overdue(since_us, until_us, model.bound_us) is None:
                     continue
                 if default_selector and life.tp.topic not in unclean:
-                    unclean[life.tp.topic] = unclean_allowed(history, life.tp.topic)
+                    unclean[life.tp.topic] = settings.certainly_enabled(UNCLEAN_LEADER_ELECTION, life.tp.topic)
                 offline = ALWAYS.within([(since_us, until_us)])
                 for node in life.brokers:
                     if node in model.nodes:

@@ -22,5 +22,5 @@ MUTANT = Mutant(
     description="The controller ignores unclean.leader.election.enable = false.",
     source="this project",
     replacements=((SEAM, always),),
-    breaks=("acknowledged-records-survive",),
+    breaks=("acknowledged-records-survive", "leader-in-isr"),
 )

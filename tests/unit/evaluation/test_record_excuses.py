@@ -241,7 +241,56 @@ def test_an_isr_request_from_before_a_wipe_needs_a_delay_and_the_same_epoch(dela
     assert run.end().lost() == {cause: 1}
 
 
+# --- min.insync.replicas
+
+
+@pytest.mark.parametrize(
+    ("minimum", "acks", "waited_s", "fault", "cause"),
+    [
+        (2, -1, 2, None, UNEXPLAINED),
+        (1, -1, 2, None, "unclean-election"),
+        (2, 1, 2, None, "unclean-election"),
+        (2, -1, 0, None, "unclean-election"),
+        (2, -1, 2, "kill", UNEXPLAINED),
+        (2, -1, 2, "pause", "unclean-election"),
+    ],
+)
+def test_nothing_excuses_a_record_that_the_leader_had_to_reject(
+    minimum: int, acks: int, waited_s: int, fault: str | None, cause: str
+):
+    run = Run({UNCLEAN: True, "min.insync.replicas": minimum})
+    if fault:
+        run.fault(fault, 3)
+    run.state(1, [1])
+    run.now += waited_s
+    run.produce("b", 1, acks=acks)
+    run.state(2, [2])
+    assert run.end((0, "a")).lost() == {cause: 1}
+    if cause == UNEXPLAINED:
+        assert "below min.insync.replicas" in run.having("violated")[SURVIVE]["seen"]
+
+
 # --- acks=1
+
+
+@pytest.mark.parametrize(
+    ("kind", "node", "controller", "cause"),
+    [
+        ("kill", 3, 1, UNEXPLAINED),
+        ("pause", 3, 1, UNEXPLAINED),
+        ("pause", 3, 3, "acks-below-all"),
+        ("pause", 2, 1, "acks-below-all"),
+    ],
+)
+def test_a_fault_on_an_uninvolved_broker_does_not_extend_acks_1(kind: str, node: int, controller: int, cause: str):
+    run = Run({"replica.lag.time.max.ms": 1000})
+    run.txn(made, "0xa", "/controller", brokerid=controller)
+    run.state(1, [1, 2], bump=0)
+    run.fault(kind, node)
+    run.produce("b", 1, acks=1)
+    run.now += 5
+    run.state(2, [2])
+    assert run.end((0, "a")).lost() == {cause: 1}
 
 
 @pytest.mark.parametrize(

@@ -159,7 +159,8 @@ class Analysis:
             if value in offsets and (offset < 0 or (found is not None and found.value == value)):
                 continue
             seen = produced.acknowledgement
-            cause = leaders.explain(seen, None if found is None else found.leader_epoch)
+            replaced_in = None if found is None else found.leader_epoch
+            cause = UNEXPLAINED if leaders.had_to_reject(seen) else leaders.explain(seen, replaced_in)
             if value not in offsets:
                 self._lost[cause] += 1
             if cause != UNEXPLAINED:
@@ -247,6 +248,8 @@ class Analysis:
 
 def _forbidden(leaders: Leadership, seen: Sighting) -> str:
     """Names the likely reason for an unexplained loss, if there is one."""
+    if leaders.had_to_reject(seen):
+        return "; the broker had to reject it, because the ISR was below min.insync.replicas"
     if (term := leaders.forbidden_election(seen)) is None:
         return ""
     election = f"the unclean election of broker {term.leader} in leader epoch {term.leader_epoch}"

@@ -15,13 +15,17 @@ is `unexplained` and violates an invariant, even in a run that also has an allow
 - If a leader loses its data during a controller failover, it may keep its leader epoch, and its followers diverge
   unnoticed. `restart-during-failover` then explains different records at the offsets that were written before.
 - A record with `acks = 1` has reached a follower that then stayed in the ISR for 1.5 times `replica.lag.time.max.ms`
-  plus 2 s, without a fault.
+  plus 2 s, without a fault. A crash, pause or disk fault of a broker outside the ISR does not count, unless that broker
+  has been the controller.
+- Nothing explains the loss of a record with `acks = "all"` that its leader accepted while it knew that the ISR was below
+  `min.insync.replicas`.
 - The final log includes the leader's records above the high watermark.
 - A plugin's fault that destroys records must declare the effect `DataLoss`.
 """
 
 from __future__ import annotations
 
+import sys
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -31,7 +35,7 @@ from typing import Any
 from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
 from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, STEP_US, Delays
 from kcontroller_chaos.analysis.clients.ledger import PartitionLedger
-from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
 from kcontroller_chaos.analysis.clients.terms import (
     DELAYED_ISR_REQUEST,
     LAST_REPLICA_LOST_DATA,
@@ -40,13 +44,29 @@ from kcontroller_chaos.analysis.clients.terms import (
     Leadership,
     Term,
 )
-from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.checking import WRITES, accepted, assigned_replicas, is_topic, partition_state, writes
+from kcontroller_chaos.checking import (
+    WRITES,
+    accepted,
+    assigned_replicas,
+    controller_id,
+    is_topic,
+    partition_state,
+    writes,
+)
+from kcontroller_chaos.effects import DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
-from pytest_kcontroller.model.kafka_config import DELETE_TOPIC, REPLICA_LAG_TIME_MAX_MS
-from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER_EPOCH, DELETE_TOPICS, broker_of, parse_state_path
+from pytest_kcontroller.model.kafka_config import DELETE_TOPIC, MIN_INSYNC_REPLICAS, REPLICA_LAG_TIME_MAX_MS
+from pytest_kcontroller.zookeeper.znodes import (
+    BROKER_IDS,
+    CONTROLLER,
+    CONTROLLER_EPOCH,
+    DELETE_TOPICS,
+    broker_of,
+    parse_state_path,
+)
 
 
 class _Run:
@@ -59,6 +79,27 @@ class _Run:
         """How far a member of the ISR can be behind. The leader checks at intervals of half the limit."""
         elections = {one.zxid for one in writes(history) if one.path == CONTROLLER_EPOCH and one.epoch > 1}
         self._failovers_us = [txn["t_us"] for txn in history.txns if txn["zxid"] in elections]
+        claims = ((op, txn["t_us"]) for txn in history.txns for op in accepted(txn) if op["path"] == CONTROLLER)
+        self._controllers = [(controller_id(op["data"]), t_us) for op, t_us in claims if op["type"] in WRITES]
+        self._confined = {fault for fault in self.faults if self._is_confined(fault)}
+
+    def _is_confined(self, fault: FaultPeriod) -> bool:
+        """Whether the fault can delay only the partitions that have one of its nodes in the ISR."""
+        local = DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
+        return (
+            bool(fault.nodes and fault.effects)
+            and all(isinstance(effect, local) for effect in fault.effects)
+            and not any(node in fault.nodes and t_us <= fault.to_us for node, t_us in self._controllers)
+        )
+
+    def shrink_delays(self, isr: list[int]) -> Delays:
+        """Returns what can keep a leader from removing a follower from this ISR."""
+        return Delays(one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr))
+
+    def known_by(self, written_us: int) -> int:
+        """Returns when a leader has learnt of a state. A node that was killed earlier cannot have written that state."""
+        faults = (one for one in self.faults if can_delay(one) or one.applied_us > written_us - CLOCK_SLACK_US)
+        return Delays(faults).done_by(written_us)
 
     def is_failing_over(self, t_us: int) -> bool:
         """Whether a new controller may have read the brokers first, before any controller handled a change at `t_us`."""
@@ -91,6 +132,7 @@ class _Partition:
         self._tp, self._ledger, self._run = tp, ledger, run
         self._replicas = defaultdict[int, _Replica](_Replica)
         self._assigned: list[int] = []
+        self._fewest_replicas = sys.maxsize
         self._state: dict[str, Any] = {"leader": NO_LEADER, "leader_epoch": -1, "isr": []}
         self.written_us = self._epoch_us = -FOREVER
 
@@ -98,7 +140,7 @@ class _Partition:
         for broker in replicas:
             if broker not in self._assigned and broker not in self._state["isr"]:
                 self._replicas.pop(broker, None)  # its former log was deleted
-        self._assigned = replicas
+        self._assigned, self._fewest_replicas = replicas, min(self._fewest_replicas, len(replicas))
 
     def damage(self, loss: DiskLoss, t_us: int) -> None:
         """Applies a loss when its broker registers. A controller removes that broker from the ISR, but a new one cannot
@@ -131,6 +173,7 @@ class _Partition:
     def write(self, state: dict[str, Any], t_us: int) -> bool:
         """Applies a partition state. Returns whether the leader shrank the ISR, which keeps the leader epoch."""
         self._replicate(t_us)
+        self._check_min_isr(t_us)
         before, new_epoch = self._state, state["leader_epoch"] != self._state["leader_epoch"]
         isr = before["isr"] if before["leader_epoch"] >= 0 else state["isr"]
         if new_epoch and state["leader"] != NO_LEADER:
@@ -144,11 +187,19 @@ class _Partition:
         self._state, self.written_us, self._epoch_us = state, t_us, t_us if new_epoch else self._epoch_us
         return bool(left) and not new_epoch
 
+    def _check_min_isr(self, until_us: int) -> None:
+        """Notes if the last state had too small an ISR. Kafka caps the minimum at the number of replicas."""
+        minimum = min(self._run.settings.possible(MIN_INSYNC_REPLICAS, self._tp.topic, self.written_us, until_us))
+        if self._state["leader"] != NO_LEADER and len(self._state["isr"]) < min(minimum, self._fewest_replicas):
+            period = self._run.known_by(self.written_us), until_us - CLOCK_SLACK_US
+            self.leadership.under_min_isr.append((self._state["leader"], period))
+
     def _replicate(self, until_us: int) -> None:
         """Notes what the followers in the ISR must have copied since the last state was written."""
         if (leader := self._state["leader"]) == NO_LEADER:
             return
-        copied_us = self._run.delays.begun_by(self.written_us, until_us, self._run.max_lag_us)
+        delays = self._run.shrink_delays(self._state["isr"])
+        copied_us = delays.begun_by(self.written_us, until_us, self._run.max_lag_us)
         for replica in (self._replicas[broker] for broker in self._state["isr"] if broker != leader):
             if copied_us is not None:
                 replica.copied_until_us = copied_us

@@ -1,15 +1,15 @@
-"""Which values a Kafka setting may have had during a run, and when an operator allowed unclean elections."""
+"""Which values a Kafka setting may have had during a run, and when unclean elections were allowed."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
-from typing import Any
+from itertools import pairwise
+from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, Delays
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
-from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, merged
 from kcontroller_chaos.checking import WRITES, accepted, is_topic
 from kcontroller_chaos.effects import DATA, DataLoss, Exit, Halt, LinkEffect, LogDirOffline
 from kcontroller_chaos.history.operations import ADMIN_CLIENT, CONSUME, PRODUCE
@@ -34,6 +34,7 @@ from pytest_kcontroller.zookeeper.config_znodes import (
     TOPIC_CONFIGS,
     config_path,
     decode_config,
+    decode_config_change,
 )
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
@@ -48,13 +49,21 @@ _Znodes = Mapping[str, Mapping[str, str]]
 """Path -> the values in that config znode."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Change:
-    """A write of a config znode, or a notification, which has no `values`."""
+class _Change(NamedTuple):
+    """A write of a config znode, without `values` if it is corrupt, or a notification that names brokers."""
 
     t_us: int
     path: str
     values: Mapping[str, str] | None
+
+
+class _Step(NamedTuple):
+    """The values that a node can read for a topic from this time on. `is_own` is True if the topic sets one."""
+
+    t_us: int
+    values: set[Any]
+    is_own: bool = False
+    readable: bool = True
 
 
 class Settings:
@@ -65,7 +74,7 @@ class Settings:
         recorded = history.of(RunConfig, RunTiming)
         self._static: Mapping[str, Any] = recorded[-1]["config"] if recorded else {}
         self._is_known = bool(recorded) or history.schema >= FIRST_SCHEMA
-        self._delays = Delays(fault for fault in attempts(history) if _can_delay(fault))
+        self._delays = Delays(fault for fault in attempts(history) if can_delay(fault))
         self._changes: list[_Change] = []
         self._created_us: dict[str, int] = {}
         self._timelines: dict[tuple[str, str], list[tuple[Span, set[Any]]]] = {}
@@ -78,12 +87,12 @@ class Settings:
         if is_topic(path):
             self._created_us.setdefault(path.rpartition("/")[2], t_us)
         elif path.startswith(f"{CONFIG_CHANGES}/"):
-            self._changes += [_Change(t_us, path, None)] if written else []
+            self._changes += [_Change(t_us, CONFIG_CHANGES, None)] if written and _names_brokers(op) else []
         elif path.startswith(f"{CONFIG}/"):
             try:
                 values = decode_config(str(op["data"] or "").encode(), path) if written else {}
-            except CorruptZnodeError:  # the nodes keep the values that they have
-                return
+            except CorruptZnodeError:
+                values = None
             self._changes.append(_Change(t_us, path, values))
 
     def static(self, setting: KafkaSetting[Value]) -> Value:
@@ -96,23 +105,42 @@ class Settings:
         spans = self._timelines[key]
         return {value for (start, end), values in spans if start <= to_us and from_us <= end for value in values}
 
+    def certainly_enabled(self, setting: KafkaSetting[bool], topic: str) -> Stretches:
+        """Returns when a controller that reads the setting must find it on. It may do anything with a corrupt config."""
+        steps = [*self._steps(setting, topic), _Step(FOREVER, set())]
+        spans = ((one.t_us, later.t_us) for one, later in pairwise(steps) if one.values == {True} and one.readable)
+        return ALWAYS.within(merged(spans))
+
     def _timeline(self, setting: KafkaSetting[Value], topic: str) -> Iterator[tuple[Span, set[Value]]]:
-        """A topic's config is read directly. The controller reads that of the brokers only after a notification."""
-        own_path, created_us = config_path(TOPIC_CONFIGS, topic), self._created_us.get(topic, -FOREVER)
-        written, notified = dict[str, Mapping[str, str]](), dict[str, Mapping[str, str]]()
-        since_us, values = -FOREVER, self._defaults(setting, {})
-        for change in self._changes:
-            if change.values is None:
-                notified = dict(written)
-            elif change.path == own_path or change.path.startswith(_BROKER_PREFIX):
-                written[change.path] = change.values
-            own = setting.parse(written.get(own_path, {}).get(_TOPIC_NAMES[setting.name]))
-            now = self._defaults(setting, written) | self._defaults(setting, notified) if own is None else {own}
-            if now != values:
-                if change.t_us > created_us or own is None:
-                    yield (since_us, self._delays.done_by(change.t_us)), values
-                since_us, values = change.t_us - CLOCK_SLACK_US, now
+        first, *steps = self._steps(setting, topic)
+        since_us, values, created_us = first.t_us, first.values, self._created_us.get(topic, -FOREVER)
+        for step in steps:
+            if step.values != values:
+                if step.t_us > created_us or not step.is_own:
+                    yield (since_us, self._delays.done_by(step.t_us)), values
+                since_us, values = step.t_us - CLOCK_SLACK_US, step.values
         yield (since_us, FOREVER), values
+
+    def _steps(self, setting: KafkaSetting[Value], topic: str) -> Iterator[_Step]:
+        """A topic's config is read directly. The controller reads that of the brokers only after a notification."""
+        own_path, own_name = config_path(TOPIC_CONFIGS, topic), _TOPIC_NAMES[setting.name]
+        written, notified = dict[str, Mapping[str, str]](), dict[str, Mapping[str, str]]()
+        corrupt: set[str] = set()
+        yield _Step(-FOREVER, self._defaults(setting, {}))
+        for t_us, path, values in self._changes:
+            if path == CONFIG_CHANGES:
+                notified = dict(written)
+            elif path != own_path and not path.startswith(_BROKER_PREFIX):
+                continue
+            elif values is None:  # the nodes keep the values that they have
+                corrupt.add(path)
+            else:
+                written[path] = values
+                text = values.get(own_name if path == own_path else setting.name)
+                corrupt = corrupt - {path} if text is None or setting.accepts(text) else corrupt | {path}
+            own = setting.parse(written.get(own_path, {}).get(own_name))
+            now = self._defaults(setting, written) | self._defaults(setting, notified) if own is None else {own}
+            yield _Step(t_us, now, is_own=own is not None, readable=not corrupt)
 
     def _defaults(self, setting: KafkaSetting[Value], znodes: _Znodes) -> set[Value]:
         """Returns the value of each broker for a topic that sets none."""
@@ -141,7 +169,14 @@ class Settings:
                 yield event["t_us"], FOREVER
 
 
-def _can_delay(fault: FaultPeriod) -> bool:
+def _names_brokers(notification: Event) -> bool:
+    try:
+        return decode_config_change(str(notification["data"]).encode(), notification["path"])[0] == BROKER_CONFIGS
+    except CorruptZnodeError:
+        return False
+
+
+def can_delay(fault: FaultPeriod) -> bool:
     """A node that is killed reads its configs again when it starts, and replication carries no config or request."""
     return not fault.effects or not all(
         isinstance(effect, DataLoss | Halt | LogDirOffline)

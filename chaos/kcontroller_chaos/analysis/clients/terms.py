@@ -8,7 +8,7 @@ from math import inf
 from kcontroller_chaos.analysis.clients.damage import Damage
 from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.clients.ledger import Record, Sighting
-from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
 
 ACKS_BELOW_ALL = "acks-below-all"
 UNCLEAN_ELECTION = "unclean-election"
@@ -72,6 +72,13 @@ class Leadership:
     """
     rewinds: list[Sighting] = field(default_factory=list)
     """The acknowledgements whose offset is not above that of the one before."""
+    under_min_isr: list[tuple[int, Span]] = field(default_factory=list)
+    """Each leader that must have known that its ISR was below min.insync.replicas, with that period."""
+
+    def had_to_reject(self, seen: Sighting) -> bool:
+        """Whether the broker acknowledged a record with acks=all although it had too few in-sync replicas."""
+        periods = (span for leader, span in self.under_min_isr if leader == seen.node)
+        return seen.committed and any(start < seen.sent_us and seen.t_us < end for start, end in periods)
 
     def epoch_at(self, seen: Sighting) -> int:
         """Returns the latest epoch in which the broker can have made the statement."""
