@@ -74,7 +74,7 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("fixtures", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
     ("services", "system"): [
         (KSystem, "", "running address owner wait_for_owner messages wait_for_message expire_session wait_until_ready"),
-        (KSystem, "", "check session_timeout_ms history workload"),
+        (KSystem, "", "check session_timeout_ms history workload client_figures"),
     ],
 }
 """Maps a page and table to its rows: a class, the prefix that a test writes, and member names."""

@@ -56,6 +56,7 @@ from kcontroller_chaos.evaluation.service_figures import (
     leader_failovers,
     respawn_figures,
     write_figures,
+    write_notes,
 )
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.windows import violation_start_us
@@ -163,7 +164,7 @@ def evaluate_history(
         measured |= write_figures(history)  # it reads all operations again
     measured |= {} if records is None else record_figures(records)
     failovers = leader_failovers(history, run) if run.get("system") and history.log_error is None else []
-    respawned = respawns(history)
+    respawned = respawns(history, run.get("system") or {})
     measured |= failover_figures(failovers)
     if (run.get("system") or {}).get("respawn") and history.of(RunStarted):
         measured |= respawn_figures(respawned)
@@ -204,6 +205,7 @@ def evaluate_history(
         cut=list(history.cut),
         notes=[
             *respawn_notes(respawned),
+            *write_notes(history, measured),
             *_clock_notes(history),
             *(() if records is None else analyse(history).notes),
             *_suspension_notes(history, invariants),

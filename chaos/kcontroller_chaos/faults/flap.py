@@ -8,13 +8,14 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from kcontroller_chaos import effects
-from kcontroller_chaos.faults import Fault, _background, parameter
+from kcontroller_chaos.faults import _background, parameter
 from kcontroller_chaos.faults._links import (
     RETRY_US,
     WAKEUPS_PER_PROBE,
+    CutFault,
     LinkStream,
+    Pair,
     check_peer,
-    cut,
     direction_parameter,
     impair,
     inbound,
@@ -30,8 +31,8 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS
-from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
-from pytest_kcontroller.infra.timing import cpu_wait_s
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
+from pytest_kcontroller.infra.timing import cpu_wait_s, scaled
 
 PROBE_TIMEOUT_US = 100_000
 BUSY_PROBE_TIMEOUT_US = 400_000
@@ -41,7 +42,7 @@ FAILED_PROBES = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Flap(Fault):
+class Flap(CutFault):
     """Cuts and restores a node's links repeatedly until the fault is healed."""
 
     kind = "flap"
@@ -67,7 +68,7 @@ duration_s = 5
         """Returns the link directions to cut. Raises EnvironmentFailure if there are none."""
 
     @abstractmethod
-    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
+    async def probe_links(self, on: Injection, limit_us: int) -> dict[Pair, bool]:
         """Probes each usable link, and returns for each whether a response arrived in time."""
 
     async def inject(self, on: Injection) -> None:
@@ -76,33 +77,42 @@ duration_s = 5
 
     async def _cycle(self, on: Injection, link_streams: list[LinkStream]) -> None:
         while True:
-            await impair(on, link_streams, cut)
+            await impair(on, link_streams, self.cut)
             await on.clock.sleep_us(self.down_ms * 1000)
-            await restore(on, link_streams, cut)
+            await restore(on, link_streams, self.cut)
             await on.clock.sleep_us(self.up_ms * 1000)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until probes on the links fail, then succeed, then fail again."""
-        down_us = await self._until(on, passes=False)
-        up_us = await self._until(on, passes=True)
-        return {"down_us": down_us, "up_us": up_us, "again_us": await self._until(on, passes=False)}
+        evidence: Evidence = {}
+        busy = False
+        for key, passes in (("down_us", False), ("up_us", True), ("again_us", False)):
+            busy = await self._until(on, passes=passes, busy=busy)
+            evidence[key] = on.clock.now_us()
+        return evidence
 
-    async def _until(self, on: Injection, *, passes: bool) -> int:
-        """Waits until all links are up (`passes`) or down, and returns the time.
+    async def _until(self, on: Injection, *, passes: bool, busy: bool) -> bool:
+        """Waits until all links are up (`passes`) or down. Returns whether this process has been starved of CPU.
 
-        If this process was starved of CPU, a failed probe does not count and the next one gets the long timeout.
+        A failed probe during which that first happens does not count. All later probes get the long timeout: after
+        short ones, it would outlast the cut, and the delayed response would arrive. Each link then needs one
+        failed probe, at any time, because a busy host cuts the links one after another.
         """
-        streak, busy = 0, False
+        streak, silent = 0, set[Pair]()
         while streak < (1 if passes else FAILED_PROBES):
             was_busy, before_s = busy, cpu_wait_s()
             responses = await self.probe_links(on, BUSY_PROBE_TIMEOUT_US if was_busy else PROBE_TIMEOUT_US)
-            busy = WAKEUPS_PER_PROBE * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
-            if responses and (all(responses) if passes else not any(responses)):
-                streak += FAILED_PROBES if was_busy else 0 if busy and not passes else 1
+            busy |= WAKEUPS_PER_PROBE * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
+            if was_busy and not passes:
+                silent.update(pair for pair, responded in responses.items() if not responded)
+                if responses and silent.issuperset(responses):
+                    break
+            elif responses and all(responded == passes for responded in responses.values()):
+                streak += 0 if busy and not passes else 1
                 continue
             streak = 0
             await on.clock.sleep_us(RETRY_US)  # yield even if there was no link to probe
-        return on.clock.now_us()
+        return busy
 
     async def verify_active(self, on: Injection) -> None:
         _background.verify_running(on)
@@ -110,7 +120,7 @@ duration_s = 5
     async def heal(self, on: Injection) -> None:
         await _background.stop(on)
         if on.kept:
-            await restore(on, self.link_streams(on), cut)
+            await restore(on, self.link_streams(on), self.cut)
 
     def within_s(self, on: Injection) -> float:
         return 3 * (self.down_ms + self.up_ms) / 1000 + 3
@@ -135,9 +145,10 @@ class FlapControl(Flap):
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))
         return peer_streams(opened, accepted, self.direction, self.plane)
 
-    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
+    async def probe_links(self, on: Injection, limit_us: int) -> dict[Pair, bool]:
         pairs = await responsive_links(on, with_peer(on, outbound(on) + inbound(on), self.peer))
-        return [trip is not None for trip in await round_trips(on, pairs, (self.plane,), limit_us)]
+        trips = await round_trips(on, pairs, (self.plane,), limit_us)
+        return {pair: trip is not None for pair, trip in zip(pairs, trips, strict=True)}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -151,8 +162,10 @@ class FlapZooKeeper(Flap):
     def link_streams(self, on: Injection) -> list[LinkStream]:
         return zookeeper_streams(on, self.direction)
 
-    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
-        return [await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_us / 1e6) is not None]
+    async def probe_links(self, on: Injection, limit_us: int) -> dict[Pair, bool]:
+        limit_s = limit_us / 1e6 / scaled(1)  # the cluster scales the timeout, but a probe must expire within `down_ms`
+        trip = await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_s)
+        return {(str(on.node), ZOOKEEPER): trip is not None}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
