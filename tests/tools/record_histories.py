@@ -23,7 +23,7 @@ class Run:
 
     def __init__(self, config: dict[str, Any] | None = None, topic: dict[str, str] | None = None) -> None:
         self.events: list[dict[str, Any]] = [engine("run.started", t_us=0)]
-        self.events.append(engine("run.config", t_us=0, config={UNCLEAN: True} if config is None else config))
+        self.events.append(engine("run.config", t_us=0, scale=1, config={UNCLEAN: True} if config is None else config))
         self.steps: list[dict[str, Any]] = []
         self.final: dict[str, Any] = {"brokers": [1, 2, 3], "isr": [1, 2]}
         """The live brokers and the ISR at the end."""

@@ -58,7 +58,9 @@ def _figure_items(details: Verdicts) -> Iterator[str]:
     for noun in ("records", "writes"):
         if (acknowledged := figures.get(f"{noun}_acknowledged")) is not None:
             lost = figures.get(f"{noun}_lost")
-            yield f"{acknowledged:,} {noun} acknowledged, {'loss unknown' if lost is None else f'{lost:,} lost'}"
+            loss = "loss unknown" if lost is None else f"{lost:,} lost"
+            causes = details["records"]["lost_by_cause"] if lost and noun == "records" and "records" in details else ()
+            yield f"{acknowledged:,} {noun} acknowledged, {loss}" + (f" ({', '.join(causes)})" if causes else "")
     for name, label in _ANOMALIES.items():
         if count := figures.get(name):
             yield f"{count:,} {label}"

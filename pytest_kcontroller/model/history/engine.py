@@ -41,11 +41,12 @@ class RunStarted(EngineEvent):
 
 @event
 class RunConfig(EngineEvent):
-    """The nodes have static Kafka settings. With timed invariants, `run.timing` has them instead."""
+    """The nodes have static Kafka settings, or timeouts are scaled. With timed invariants, `run.timing` has both."""
 
     kind = "run.config"
     rank = Rank.HIDDEN
     text = "the nodes have the settings {config}"
+    scale: Annotated[float, About("the factor of the run's timeouts (KC_TIMEOUT_SCALE)")]
     config: Annotated[Mapping[str, Any], About("the nodes' static Kafka settings")]
 
 

@@ -66,6 +66,14 @@ def test_a_disabled_config_applies_while_a_fault_can_delay_the_controller(fault:
     assert lose_uncleanly(run) == [cause]
 
 
+@pytest.mark.parametrize(("scale", "cause"), [(1, UNEXPLAINED), (10, "unclean-election")])
+def test_a_scaled_run_has_more_time_to_read_a_config(scale: int, cause: str):
+    run = Run()
+    run.events[1]["scale"] = scale
+    configure(run, "topics/t", {UNCLEAN: "false"})
+    assert lose_uncleanly(run) == [cause]
+
+
 def test_a_default_of_the_brokers_applies_until_its_notification():
     run = Run()
     configure(run, "brokers/<default>", {UNCLEAN: "false"}, notify=False)

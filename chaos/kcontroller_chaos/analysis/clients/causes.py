@@ -8,7 +8,7 @@ record with several causes counts under the earliest, and under `acks-below-all`
 is `unexplained` and violates an invariant, even in a run that also has an allowed loss.
 
 - A config change, a request or a failover counts as complete after 2 s without a fault that could delay it. Until then,
-  the former value of a setting still applies.
+  the former value of a setting still applies. On real backends, `KC_TIMEOUT_SCALE` multiplies each 2 s in this list.
 - A user's client, or a fault that declares no effects, may have requested an unclean election.
 - A broker that lost data explains nothing once it has caught up: it has rejoined the ISR, or a later record was
   committed while it was in the ISR.
@@ -33,7 +33,7 @@ from itertools import pairwise
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, STEP_US, Delays
+from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, Delays, step_us
 from kcontroller_chaos.analysis.clients.ledger import PartitionLedger
 from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
 from kcontroller_chaos.analysis.clients.terms import (
@@ -74,8 +74,9 @@ class _Run:
 
     def __init__(self, history: History) -> None:
         self.faults = attempts(history)
-        self.settings, self.delays = Settings(history), Delays(self.faults)
-        self.max_lag_us = self.settings.static(REPLICA_LAG_TIME_MAX_MS) * 1500 + STEP_US
+        self.step_us = step_us(history)
+        self.settings, self.delays = Settings(history), Delays(self.faults, self.step_us)
+        self.max_lag_us = self.settings.static(REPLICA_LAG_TIME_MAX_MS) * 1500 + self.step_us
         """How far a member of the ISR can be behind. The leader checks at intervals of half the limit."""
         elections = {one.zxid for one in writes(history) if one.path == CONTROLLER_EPOCH and one.epoch > 1}
         self._failovers_us = [txn["t_us"] for txn in history.txns if txn["zxid"] in elections]
@@ -94,12 +95,14 @@ class _Run:
 
     def shrink_delays(self, isr: list[int]) -> Delays:
         """Returns what can keep a leader from removing a follower from this ISR."""
-        return Delays(one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr))
+        return Delays(
+            (one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr)), self.step_us
+        )
 
     def known_by(self, written_us: int) -> int:
         """Returns when a leader has learnt of a state. A node that was killed earlier cannot have written that state."""
         faults = (one for one in self.faults if can_delay(one) or one.applied_us > written_us - CLOCK_SLACK_US)
-        return Delays(faults).done_by(written_us)
+        return Delays(faults, self.step_us).done_by(written_us)
 
     def is_failing_over(self, t_us: int) -> bool:
         """Whether a new controller may have read the brokers first, before any controller handled a change at `t_us`."""
@@ -245,7 +248,7 @@ class _Partition:
 
     def _may_predate(self, loss: DiskLoss, t_us: int) -> bool:
         """Whether an ISR change at `t_us` can rest on a fetch from before the loss. A new leader epoch fences both."""
-        delays = Delays(fault for fault in self._run.faults if fault is not loss.fault)
+        delays = Delays((fault for fault in self._run.faults if fault is not loss.fault), self._run.step_us)
         return self._epoch_us <= loss.until_us + CLOCK_SLACK_US and t_us <= delays.done_by(loss.until_us)
 
 
@@ -257,6 +260,7 @@ class Causes:
         self.deleted_topics: set[str] = set()
         """The topics whose deletion has begun. Their records are meant to disappear."""
         run = _Run(history)
+        self._step_us = run.step_us
         self._deletes = run.settings.static(DELETE_TOPIC)
         self._topics = {tp.topic for tp in ledgers}
         self._partitions = {tp: _Partition(tp, ledger, run) for tp, ledger in ledgers.items()}
@@ -269,9 +273,9 @@ class Causes:
     def of(self, tp: TopicPartition) -> Leadership:
         return self._partitions[tp].leadership
 
-    def last_change_us(self, tp: TopicPartition) -> int:
-        """Returns when the partition's leader or ISR last changed."""
-        return self._partitions[tp].written_us
+    def settled_us(self, tp: TopicPartition) -> int:
+        """Returns when the brokers knew the partition's last leader and ISR."""
+        return self._partitions[tp].written_us + self._step_us
 
     def _apply(self, op: Event, txn: Event) -> None:
         path, written = op["path"], op["type"] in WRITES

@@ -6,6 +6,8 @@ from collections.abc import Iterable
 
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.intervals import FOREVER, gaps, merged
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import RunConfig, RunTiming
 
 STEP_US = 2_000_000
 """The time without faults in which a request or a notification is certainly handled, reconnections included."""
@@ -13,16 +15,21 @@ CLOCK_SLACK_US = 50_000
 """How far the time of a transaction may be off, compared with the time of a client operation."""
 
 
+def step_us(history: History) -> int:
+    """Returns STEP_US times the KC_TIMEOUT_SCALE of the run."""
+    return round(STEP_US * max((event["scale"] for event in history.of(RunConfig, RunTiming)), default=1))
+
+
 class Delays:
     """Work may stand still while any of `faults` lasts."""
 
-    def __init__(self, faults: Iterable[FaultPeriod]) -> None:
-        self._spans = merged(fault.possible for fault in faults)
+    def __init__(self, faults: Iterable[FaultPeriod], step_us: int) -> None:
+        self._spans, self._step_us = merged(fault.possible for fault in faults), step_us
 
     def done_by(self, begun_us: int) -> int:
         """Returns the time by which a step that began at `begun_us` is complete."""
         free = gaps(self._spans, begun_us, FOREVER)
-        return next((start + STEP_US for start, end in free if end - start >= STEP_US), FOREVER)
+        return next((start + self._step_us for start, end in free if end - start >= self._step_us), FOREVER)
 
     def begun_by(self, from_us: int, to_us: int, work_us: int) -> int | None:
         """Returns the latest start of work that takes `work_us` and was complete within this period, if any."""

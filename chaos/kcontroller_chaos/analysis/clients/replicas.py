@@ -6,7 +6,6 @@ from collections import Counter
 from itertools import zip_longest
 
 from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.delays import STEP_US
 from kcontroller_chaos.analysis.clients.ledger import LogRead, PartitionLedger, Tally, describe_record
 from kcontroller_chaos.analysis.clients.terms import RESTART_DURING_FAILOVER
 from kcontroller_chaos.history.read import Event, History
@@ -73,7 +72,7 @@ class Replicas:
         """With all replicas live, every record must become readable. A change during the reads may delay that."""
         in_sync = set(state["isr"]).issuperset(state["replicas"])
         for node, read in [(leader, partition.final), *partition.replicas.items()]:
-            if node not in state["replicas"] or self._causes.last_change_us(tp) + STEP_US > read.t_us:
+            if node not in state["replicas"] or self._causes.settled_us(tp) > read.t_us:
                 continue
             if read.error is not None and read.error not in _NO_RESPONSE:
                 why = f"the read fails with {read.error}"

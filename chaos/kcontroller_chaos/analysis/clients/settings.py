@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, Delays
+from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, Delays, step_us
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, merged
 from kcontroller_chaos.checking import WRITES, accepted, is_topic
@@ -74,7 +74,7 @@ class Settings:
         recorded = history.of(RunConfig, RunTiming)
         self._static: Mapping[str, Any] = recorded[-1]["config"] if recorded else {}
         self._is_known = bool(recorded) or history.schema >= FIRST_SCHEMA
-        self._delays = Delays(fault for fault in attempts(history) if can_delay(fault))
+        self._delays = Delays(filter(can_delay, attempts(history)), step_us(history))
         self._changes: list[_Change] = []
         self._created_us: dict[str, int] = {}
         self._timelines: dict[tuple[str, str], list[tuple[Span, set[Any]]]] = {}

@@ -32,11 +32,11 @@ REAL_BOUND_S = 2.0
 
 def record_timing(settings: ClusterSettings, record: Record, *, simulated: bool) -> None:
     """Records `run.timing` if the timed invariants are on, or else `run.config`. Both have the static settings."""
-    if not settings.timed_invariants or settings.program is not None:
-        if settings.config:
-            record(RunConfig(config=dict(settings.config)))
-        return
     scale = 1.0 if simulated else scale_timeout(1.0)
+    if not settings.timed_invariants or settings.program is not None:
+        if settings.program is None and (settings.config or scale != 1):
+            record(RunConfig(config=dict(settings.config), scale=scale))
+        return
     bound_s = SIMULATED_BOUND_S if simulated else REAL_BOUND_S + settings.session_timeout_ms / 1000
     record(
         RunTiming(
