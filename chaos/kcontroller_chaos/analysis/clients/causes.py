@@ -8,20 +8,24 @@ record with several causes counts under the earliest, and under `acks-below-all`
 is `unexplained` and violates an invariant, even in a run that also has an allowed loss.
 
 - A config change, a request or a failover counts as complete after 2 s without a fault that could delay it. Until then,
-  the former value of a setting still applies.
+  the former value of a setting still applies. On real backends, `KC_TIMEOUT_SCALE` multiplies each 2 s in this list.
 - A user's client, or a fault that declares no effects, may have requested an unclean election.
 - A broker that lost data explains nothing once it has caught up: it has rejoined the ISR, or a later record was
   committed while it was in the ISR.
 - If a leader loses its data during a controller failover, it may keep its leader epoch, and its followers diverge
   unnoticed. `restart-during-failover` then explains different records at the offsets that were written before.
 - A record with `acks = 1` has reached a follower that then stayed in the ISR for 1.5 times `replica.lag.time.max.ms`
-  plus 2 s, without a fault.
+  plus 2 s, without a fault. A crash, pause or disk fault of a broker outside the ISR does not count, unless that broker
+  has been the controller.
+- Nothing explains the loss of a record with `acks = "all"` that its leader accepted while it knew that the ISR was below
+  `min.insync.replicas`.
 - The final log includes the leader's records above the high watermark.
 - A plugin's fault that destroys records must declare the effect `DataLoss`.
 """
 
 from __future__ import annotations
 
+import sys
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -29,9 +33,9 @@ from itertools import pairwise
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, STEP_US, Delays
+from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, Delays, step_us
 from kcontroller_chaos.analysis.clients.ledger import PartitionLedger
-from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
 from kcontroller_chaos.analysis.clients.terms import (
     DELAYED_ISR_REQUEST,
     LAST_REPLICA_LOST_DATA,
@@ -40,13 +44,29 @@ from kcontroller_chaos.analysis.clients.terms import (
     Leadership,
     Term,
 )
-from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.checking import WRITES, accepted, assigned_replicas, is_topic, partition_state, writes
+from kcontroller_chaos.checking import (
+    WRITES,
+    accepted,
+    assigned_replicas,
+    controller_id,
+    is_topic,
+    partition_state,
+    writes,
+)
+from kcontroller_chaos.effects import DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
-from pytest_kcontroller.model.kafka_config import DELETE_TOPIC, REPLICA_LAG_TIME_MAX_MS
-from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER_EPOCH, DELETE_TOPICS, broker_of, parse_state_path
+from pytest_kcontroller.model.kafka_config import DELETE_TOPIC, MIN_INSYNC_REPLICAS, REPLICA_LAG_TIME_MAX_MS
+from pytest_kcontroller.zookeeper.znodes import (
+    BROKER_IDS,
+    CONTROLLER,
+    CONTROLLER_EPOCH,
+    DELETE_TOPICS,
+    broker_of,
+    parse_state_path,
+)
 
 
 class _Run:
@@ -54,11 +74,35 @@ class _Run:
 
     def __init__(self, history: History) -> None:
         self.faults = attempts(history)
-        self.settings, self.delays = Settings(history), Delays(self.faults)
-        self.max_lag_us = self.settings.static(REPLICA_LAG_TIME_MAX_MS) * 1500 + STEP_US
+        self.step_us = step_us(history)
+        self.settings, self.delays = Settings(history), Delays(self.faults, self.step_us)
+        self.max_lag_us = self.settings.static(REPLICA_LAG_TIME_MAX_MS) * 1500 + self.step_us
         """How far a member of the ISR can be behind. The leader checks at intervals of half the limit."""
         elections = {one.zxid for one in writes(history) if one.path == CONTROLLER_EPOCH and one.epoch > 1}
         self._failovers_us = [txn["t_us"] for txn in history.txns if txn["zxid"] in elections]
+        claims = ((op, txn["t_us"]) for txn in history.txns for op in accepted(txn) if op["path"] == CONTROLLER)
+        self._controllers = [(controller_id(op["data"]), t_us) for op, t_us in claims if op["type"] in WRITES]
+        self._confined = {fault for fault in self.faults if self._is_confined(fault)}
+
+    def _is_confined(self, fault: FaultPeriod) -> bool:
+        """Whether the fault can delay only the partitions that have one of its nodes in the ISR."""
+        local = DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
+        return (
+            bool(fault.nodes and fault.effects)
+            and all(isinstance(effect, local) for effect in fault.effects)
+            and not any(node in fault.nodes and t_us <= fault.to_us for node, t_us in self._controllers)
+        )
+
+    def shrink_delays(self, isr: list[int]) -> Delays:
+        """Returns what can keep a leader from removing a follower from this ISR."""
+        return Delays(
+            (one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr)), self.step_us
+        )
+
+    def known_by(self, written_us: int) -> int:
+        """Returns when a leader has learnt of a state. A node that was killed earlier cannot have written that state."""
+        faults = (one for one in self.faults if can_delay(one) or one.applied_us > written_us - CLOCK_SLACK_US)
+        return Delays(faults, self.step_us).done_by(written_us)
 
     def is_failing_over(self, t_us: int) -> bool:
         """Whether a new controller may have read the brokers first, before any controller handled a change at `t_us`."""
@@ -91,6 +135,7 @@ class _Partition:
         self._tp, self._ledger, self._run = tp, ledger, run
         self._replicas = defaultdict[int, _Replica](_Replica)
         self._assigned: list[int] = []
+        self._fewest_replicas = sys.maxsize
         self._state: dict[str, Any] = {"leader": NO_LEADER, "leader_epoch": -1, "isr": []}
         self.written_us = self._epoch_us = -FOREVER
 
@@ -98,7 +143,7 @@ class _Partition:
         for broker in replicas:
             if broker not in self._assigned and broker not in self._state["isr"]:
                 self._replicas.pop(broker, None)  # its former log was deleted
-        self._assigned = replicas
+        self._assigned, self._fewest_replicas = replicas, min(self._fewest_replicas, len(replicas))
 
     def damage(self, loss: DiskLoss, t_us: int) -> None:
         """Applies a loss when its broker registers. A controller removes that broker from the ISR, but a new one cannot
@@ -131,6 +176,7 @@ class _Partition:
     def write(self, state: dict[str, Any], t_us: int) -> bool:
         """Applies a partition state. Returns whether the leader shrank the ISR, which keeps the leader epoch."""
         self._replicate(t_us)
+        self._check_min_isr(t_us)
         before, new_epoch = self._state, state["leader_epoch"] != self._state["leader_epoch"]
         isr = before["isr"] if before["leader_epoch"] >= 0 else state["isr"]
         if new_epoch and state["leader"] != NO_LEADER:
@@ -144,11 +190,19 @@ class _Partition:
         self._state, self.written_us, self._epoch_us = state, t_us, t_us if new_epoch else self._epoch_us
         return bool(left) and not new_epoch
 
+    def _check_min_isr(self, until_us: int) -> None:
+        """Notes if the last state had too small an ISR. Kafka caps the minimum at the number of replicas."""
+        minimum = min(self._run.settings.possible(MIN_INSYNC_REPLICAS, self._tp.topic, self.written_us, until_us))
+        if self._state["leader"] != NO_LEADER and len(self._state["isr"]) < min(minimum, self._fewest_replicas):
+            period = self._run.known_by(self.written_us), until_us - CLOCK_SLACK_US
+            self.leadership.under_min_isr.append((self._state["leader"], period))
+
     def _replicate(self, until_us: int) -> None:
         """Notes what the followers in the ISR must have copied since the last state was written."""
         if (leader := self._state["leader"]) == NO_LEADER:
             return
-        copied_us = self._run.delays.begun_by(self.written_us, until_us, self._run.max_lag_us)
+        delays = self._run.shrink_delays(self._state["isr"])
+        copied_us = delays.begun_by(self.written_us, until_us, self._run.max_lag_us)
         for replica in (self._replicas[broker] for broker in self._state["isr"] if broker != leader):
             if copied_us is not None:
                 replica.copied_until_us = copied_us
@@ -194,7 +248,7 @@ class _Partition:
 
     def _may_predate(self, loss: DiskLoss, t_us: int) -> bool:
         """Whether an ISR change at `t_us` can rest on a fetch from before the loss. A new leader epoch fences both."""
-        delays = Delays(fault for fault in self._run.faults if fault is not loss.fault)
+        delays = Delays((fault for fault in self._run.faults if fault is not loss.fault), self._run.step_us)
         return self._epoch_us <= loss.until_us + CLOCK_SLACK_US and t_us <= delays.done_by(loss.until_us)
 
 
@@ -206,6 +260,7 @@ class Causes:
         self.deleted_topics: set[str] = set()
         """The topics whose deletion has begun. Their records are meant to disappear."""
         run = _Run(history)
+        self._step_us = run.step_us
         self._deletes = run.settings.static(DELETE_TOPIC)
         self._topics = {tp.topic for tp in ledgers}
         self._partitions = {tp: _Partition(tp, ledger, run) for tp, ledger in ledgers.items()}
@@ -218,9 +273,9 @@ class Causes:
     def of(self, tp: TopicPartition) -> Leadership:
         return self._partitions[tp].leadership
 
-    def last_change_us(self, tp: TopicPartition) -> int:
-        """Returns when the partition's leader or ISR last changed."""
-        return self._partitions[tp].written_us
+    def settled_us(self, tp: TopicPartition) -> int:
+        """Returns when the brokers knew the partition's last leader and ISR."""
+        return self._partitions[tp].written_us + self._step_us
 
     def _apply(self, op: Event, txn: Event) -> None:
         path, written = op["path"], op["type"] in WRITES
