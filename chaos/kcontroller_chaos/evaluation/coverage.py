@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.checking import InvariantEntry, Outcome
@@ -30,6 +30,8 @@ class Plan:
     faults_applied: int = 1
     operations_ok: int = 1
     invariants_exercised: int = 1
+    durations_us: Mapping[str, int] = field(default_factory=dict)
+    """The `duration_s` of each fault that has one."""
 
     @classmethod
     def of(cls, actions: Iterable[Mapping[str, Any]], run: Mapping[str, Any]) -> Plan:
@@ -43,6 +45,7 @@ class Plan:
             faults_applied=int(thresholds.get("faults_applied", 1)),
             operations_ok=int(thresholds.get("operations_ok", 1)),
             invariants_exercised=int(thresholds.get("invariants_exercised", 1)),
+            durations_us={one["id"]: one["duration_us"] for one in listed if type(one.get("duration_us")) is int},
         )
 
 

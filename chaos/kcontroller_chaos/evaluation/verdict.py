@@ -32,6 +32,7 @@ from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Outcome
+from kcontroller_chaos.effects import LinkCut
 from kcontroller_chaos.evaluation.cluster_states import fault_states
 from kcontroller_chaos.evaluation.coverage import (
     OK,
@@ -209,6 +210,7 @@ def evaluate_history(
             *_clock_notes(history),
             *(() if records is None else analyse(history).notes),
             *_suspension_notes(history, invariants),
+            *(_overrun_notes(history, plan) if plan is not None and run.get("system") else ()),
             *unchecked_notes(entries),
             *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
             *(note for note in idle if note not in parts["invariants"]["detail"]),
@@ -263,6 +265,18 @@ def _suspension_notes(history: History, invariants: Sequence[Invariant]) -> list
         f"the fault {kind} declares no effects, so it suspended {', '.join(names)} while it lasted; "
         "define its `declared_effects` to keep them running"
         for kind in kinds
+    ]
+
+
+def _overrun_notes(history: History, plan: Plan) -> list[str]:
+    """Names the cuts that lasted much longer than planned. A service may rightly react to the longer one."""
+    return [
+        f"{fault} lasted longer than its `duration_s` of {planned_us / 1e6:g} s, because it was observed late"
+        for fault in applied_faults(history)
+        if fault.has(LinkCut)
+        and (planned_us := plan.durations_us.get(fault.fault or "")) is not None
+        and fault.evidence is not None
+        and fault.to_us - fault.applied_us > 2 * planned_us + 1_000_000
     ]
 
 

@@ -11,6 +11,7 @@ from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.intervals import Span, end_us, seconds
 from kcontroller_chaos.analysis.ownership.outages import Hindrances, hindrances
 from kcontroller_chaos.analysis.ownership.znodes import (
+    CLOSED,
     DELETED,
     Lifetime,
     Pattern,
@@ -200,7 +201,9 @@ def _disruptions(history: History, node: int | None, hindered: Hindrances) -> li
 
 
 def _succeeds(new: Lifetime, old: Lifetime, disruptions: Sequence[Span]) -> bool:
-    """Whether the node created `new` after it had lost `old` or was disrupted, and not in a session that ran beside it."""
+    """Whether the node created `new` after it had lost `old` or was disrupted, or before it closed that session itself."""
+    if old.end == CLOSED and new.from_zxid > old.from_zxid:
+        return True
     disrupted = any(max(old.from_us, from_us) <= min(new.from_us, to_us) for from_us, to_us in disruptions)
     return disrupted or new.from_zxid > (old.to_zxid or 0)
 

@@ -7,6 +7,8 @@ from kcontroller_chaos.analysis.faults import attempts, fault_periods
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.effects import DataLoss, Exit, LinkCut, LinkDelay, Pause, SessionEnd, ZooKeeperDown
+from kcontroller_chaos.evaluation.coverage import Plan
+from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.faults import kcontroller_faults
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.validation import event_problem
@@ -166,3 +168,12 @@ def test_an_expiry_is_explained_only_by_what_could_cause_it(
     expired = at(expired_s, "zk.txn", zxid=2, type="close-session", session=session, cxid=0)
     found = unexplained_expiries(history(*events, opened, expired), granted, ["f"], 1000)
     assert [txn["session"] for txn in found] == ([] if explained else [session])
+
+
+@pytest.mark.parametrize(("healed_s", "notes"), [(1.5, 0), (4, 1)])
+def test_a_cut_that_outlasts_its_duration_has_a_note(healed_s, notes):
+    *begun, healed = fault(1, healed_s, CUT)
+    observed = healed | {"kind": "fault.observed", "evidence": {}}
+    plan, run = Plan(faults=("f",), durations_us={"f": 400_000}), {"system": {"command": "x"}}
+    found = evaluate_history(history(*begun, observed, healed), plan, [], run=run)["notes"]
+    assert ["lasted longer than its `duration_s` of 0.4 s" in note for note in found] == [True] * notes

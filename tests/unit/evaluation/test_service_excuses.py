@@ -233,6 +233,7 @@ REPLACEMENTS = {
     "only the other znode": ([create(2, "0xa", OTHER), create(6, "0xc", OTHER)], VIOLATED),
     "znode of a second session": ([create(2, "0xc", OTHER)], VIOLATED),
     "znode of the next process": ([exited(1.5, 0), create(2, "0xc", OTHER)], HELD),
+    "new session before it closes the old one": ([EARLY, {**expired(3, "0xa"), "cxid": 7}], HELD),
     "new session on a slow link": ([*slow(1.5, 3), EARLY], HELD),
     "new session on a link that was slow before": ([*slow(0.5, 3), EARLY], HELD),
     "new session on a flapping link": ([*fault("flap:zookeeper", 0.5, 3), EARLY], HELD),
