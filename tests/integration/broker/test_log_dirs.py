@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.admin.reassign import Reassign
-from kcontroller_chaos.faults._links import cut
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import txn_event
 from kcontroller_chaos.invariants import check_all
@@ -21,7 +20,7 @@ from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerLogDirFailed, BrokerLogDirOffline
-from pytest_kcontroller.model.toxics import STREAMS
+from pytest_kcontroller.model.toxics import STREAMS, cut_toxics
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.zookeeper.znodes import LOG_DIR_EVENT
@@ -222,7 +221,7 @@ def test_halts_on_last_failure_while_first_notification_is_blocked(tmp_path: Pat
             return None if "elsewhere-0" in kept else str(kept)
 
         for stream in STREAMS:
-            await cluster.impair("1", "zookeeper", "zk", cut(stream))
+            await cluster.impair("1", "zookeeper", "zk", *cut_toxics(stream))
         cluster.disks.fail_log_dir(1, FIRST)
         await cluster.create_topic("elsewhere", assignment={0: (0, 1, 2)})
         await cluster.wait_until("the first one is found to have failed", found, timeout_s=5)
@@ -233,7 +232,7 @@ def test_halts_on_last_failure_while_first_notification_is_blocked(tmp_path: Pat
         for name in (FIRST, SECOND):
             cluster.disks.repair_log_dir(1, name)
         for stream in STREAMS:
-            await cluster.restore("1", "zookeeper", "zk", cut(stream))
+            await cluster.restore("1", "zookeeper", "zk", *cut_toxics(stream))
         await cluster.restart(1)
         await cluster.wait_until_converged(timeout_s=10)
 
