@@ -58,6 +58,17 @@ def test_a_socket_that_closes_during_a_snapshot_still_belongs_to_its_node(monkey
         assert [each.peer for each in found if (each.local, each.remote) == ends] == [0]
 
 
+def test_a_client_with_the_port_of_another_server_is_still_the_client() -> None:
+    with socket.create_server(("127.8.0.1", 0)) as server:
+        ends = ("127.8.0.2", server.getsockname()[1]), server.getsockname()
+        with socket.create_connection(ends[1], source_address=ends[0]):
+            found = traffic.local_traffic({0: [os.getpid()]}).connections
+    assert {each.local: each.outgoing for each in found if {each.local, each.remote} == {*ends}} == {
+        ends[0]: True,
+        ends[1]: False,
+    }
+
+
 def test_a_fault_on_a_bypassed_link_is_rejected(service: Service) -> None:
     system, net = service.system, service.system.net
     service.order(0, f"open tcp {service.proxy(0, 1)}")

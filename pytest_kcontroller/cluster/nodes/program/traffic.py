@@ -40,7 +40,7 @@ class Connection(NamedTuple):
     open: bool
     held: bool
     outgoing: bool
-    """Whether a socket listens on the remote port, which makes the local end the client."""
+    """Whether a socket listens on the remote address, which makes the local end the client."""
 
     @property
     def key(self) -> tuple[str, End, End]:
@@ -128,10 +128,10 @@ def attribute(
         node, peer = node_at(local, remote), node_at(remote, local)
         other_held = other is not None and other.inode != 0
         is_open = socket.state in (ESTABLISHED, SYN_SENT) or (socket.inode != 0 and other_held)
-        outgoing = listeners.has_port(remote[1])
+        outgoing = listeners.accepts(remote)
         found.append(Connection(protocol, local, remote, node, peer, is_open, socket.inode != 0, outgoing))
         if other is None:
-            outgoing = listeners.has_port(local[1])
+            outgoing = listeners.accepts(local)
             found.append(Connection(protocol, remote, local, peer, node, is_open, held=False, outgoing=outgoing))
     return found
 
@@ -144,8 +144,9 @@ class _Listeners:
         self._bound = {each.local for each in sockets}
         self._nodes = _unique((each.local, owners.get(each.inode)) for each in sockets)
 
-    def has_port(self, port: int) -> bool:
-        return port in self._ports
+    def accepts(self, end: End) -> bool:
+        """The port alone does not tell: a client on one address may have the port of a server on another."""
+        return any((host, end[1]) in self._bound for host in (end[0], ANY_IPV4, ANY_IPV6))
 
     def node(self, server: End, client: End) -> int | None:
         host, port = server
