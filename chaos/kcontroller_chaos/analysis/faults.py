@@ -1,6 +1,6 @@
 """When each fault and each disruptive action of a test was active, and with which effects.
 
-This is the only module that pairs a fault's events. Checks select periods by their effects, never by a fault's name.
+Checks take their excuses from these periods, and select them by their effects, not by a fault's name.
 """
 
 from __future__ import annotations

@@ -79,6 +79,7 @@ from pytest_kcontroller.model.history import (
     RunEnded,
     RunFailed,
     RunStarted,
+    RunTiming,
     WorkloadStarted,
 )
 from pytest_kcontroller.model.history.engine import describe_clock_step
@@ -257,9 +258,9 @@ def _clock_notes(history: History) -> list[str]:
 
 def _suspension_notes(history: History, invariants: Sequence[Invariant]) -> list[str]:
     """Names the checks that each fault without declared effects has suspended."""
-    names = sorted(
-        {one.name for one in invariants if one.timed or isinstance(one, FailoverWithin | EphemeralBackWithin)}
-    )
+    timed = [one for one in invariants if one.timed and history.of(RunTiming)]  # otherwise they did not run
+    deadlines = [one for one in invariants if isinstance(one, FailoverWithin | EphemeralBackWithin)]
+    names = sorted({one.name for one in (*timed, *deadlines)})
     kinds = dict.fromkeys(fault.kind for fault in applied_faults(history) if names and not fault.declared)
     return [
         f"the fault {kind} declares no effects, so it suspended {', '.join(names)} while it lasted; "

@@ -177,3 +177,11 @@ def test_a_cut_that_outlasts_its_duration_has_a_note(healed_s, notes):
     plan, run = Plan(faults=("f",), durations_us={"f": 400_000}), {"system": {"command": "x"}}
     found = evaluate_history(history(*begun, observed, healed), plan, [], run=run)["notes"]
     assert ["lasted longer than its `duration_s` of 0.4 s" in note for note in found] == [True] * notes
+
+
+@pytest.mark.parametrize("timed", [True, False])
+def test_only_an_invariant_that_ran_is_named_as_suspended(timed):
+    timing = [at(0, "run.timing", bound_us=5, scale=1, session_timeout_ms=1, config={})] * timed
+    events = history(*timing, *fault(1, 2, effects=None))
+    found = evaluate_history(events, invariants=[named("roles-in-time")])["notes"]
+    assert ["suspended roles-in-time" in note for note in found] == [True] * timed

@@ -21,7 +21,7 @@ def step_us(history: History) -> int:
 
 
 class Delays:
-    """Work may stand still while any of `faults` lasts."""
+    """Work may be blocked while any of `faults` lasts."""
 
     def __init__(self, faults: Iterable[FaultPeriod], step_us: int) -> None:
         self._spans, self._step_us = merged(fault.possible for fault in faults), step_us
