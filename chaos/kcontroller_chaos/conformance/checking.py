@@ -24,6 +24,7 @@ from kcontroller_chaos.search.coverage import RunCoverage
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.controller.probe import tracing
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, UsageError
+from pytest_kcontroller.infra.kafka import inspection
 from pytest_kcontroller.infra.kafka.sources import parse_source
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.platforms import require_linux
@@ -76,6 +77,10 @@ class Controller:
         if not self.simulated:
             require_linux("a controller with real processes", instead="use the built-in controller")
             (process if self.source is None else kafka).check(None, self.source)
+
+    def digest(self) -> str | None:
+        """Returns the checksum of the user's jars, or the id of the image. Other controllers have none."""
+        return None if self.source is None else inspection.digest(parse_source(self.source))
 
     def play(
         self, scenario: Scenario, directory: Path, expected: Expectation | None = None, quiet_s: float = QUIET_S

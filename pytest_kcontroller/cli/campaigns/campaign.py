@@ -135,7 +135,8 @@ def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
     plans = batch_plans(batch, index, count, max_seconds=args.max_seconds, fail_fast=args.fail_fast)
     planned = Chain(_with_seeds(replace(spec, plan=one), its) for (spec, its), one in zip(batch, plans, strict=True))
     if index > len(planned):
-        print(f"--shard {args.shard}: there are only {len(planned)} runs, none for this shard", file=sys.stderr)
+        runs = "is only 1 run" if len(planned) == 1 else f"are only {len(planned)} runs"
+        print(f"--shard {args.shard}: there {runs}, none for this shard", file=sys.stderr)
     return planned[index - 1 :: count]
 
 

@@ -86,6 +86,7 @@ class _Command:
         self._args, self._controller, self._screen = args, controller, Screen(sys.stdout)
         self._results: list[Result] = []
         self._saved: dict[str, Path] = {}
+        self._digests: dict[str, str] = {}
         self._coverage = Coverage()
 
     def replay(self) -> int:
@@ -93,7 +94,7 @@ class _Command:
         from kcontroller_chaos.conformance.recordings import read_recordings
 
         recordings = read_recordings(self._args.scenarios, self._args.names)
-        self._controller.check_available()
+        self._inspect(self._controller)
         systems = ", ".join(dict.fromkeys(recording.system for recording in recordings))
         self._screen.print(f"{self._controller.name} against recordings of {systems}")
         for recording in recordings:
@@ -104,8 +105,8 @@ class _Command:
         from kcontroller_chaos.conformance.checking import check_against, coverage_of
         from kcontroller_chaos.conformance.generator import generate
 
-        self._controller.check_available()
-        reference.check_available()
+        self._inspect(self._controller)
+        self._inspect(reference)
         self._screen.print(f"{self._controller.name} against {reference.name}")
         for scenario in map(generate, seeds):
             result = check_against(scenario, self._controller, reference, self._args.out)
@@ -115,6 +116,11 @@ class _Command:
             rows = [(kind.replace("_", " "), ", ".join(found)) for kind, found in names.items() if found]
             self._screen.print(f"{title}, in the terms of the built-in controller:", labelled(rows))
         return self._finish()
+
+    def _inspect(self, controller: Controller) -> None:
+        controller.check_available()
+        if digest := controller.digest():
+            self._digests[controller.name] = digest
 
     def _save(self, result: Result) -> list[str]:
         """An unknown result is not saved, because its recording may be wrong."""
@@ -159,6 +165,7 @@ class _Command:
         coverage = {"reached": self._reached(), "never_reached": self._never_reached()}
         return {
             "controller": self._controller.name,
+            "digests": self._digests,
             "scenarios": [self._scenario_document(result) for result in self._results],
             "coverage": coverage if self._args.against else None,
         }

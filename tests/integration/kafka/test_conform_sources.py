@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 
 import pytest
 
@@ -14,30 +15,34 @@ pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 TIMEOUT_S = 900
 
 
-def assert_conforms(source, directory):
+def check_conformance(source, directory):
+    """Returns the digests."""
     kind, _, value = source.partition(":")
     ran = run_kcontroller(
-        "conform", "short-failover", "short-moves", f"--{kind}={value}", cwd=directory, timeout=TIMEOUT_S
+        "conform", "short-failover", "short-moves", f"--{kind}={value}", "--json", cwd=directory, timeout=TIMEOUT_S
     )
-    assert (ran.returncode, ran.stdout.splitlines()[-1:]) == (0, ["equal: 2"]), ran.stdout + ran.stderr
+    assert (ran.returncode, ran.stderr.splitlines()[-1:]) == (0, ["equal: 2"]), ran.stdout + ran.stderr
     assert list(directory.iterdir()) == []
+    return json.loads(ran.stdout)["digests"]
 
 
 def test_a_release(kafka_release, tmp_path):
     kafka_release("3.9.1")  # skips the test if the release is unavailable
-    assert_conforms("kafka:3.9.1", tmp_path)
+    check_conformance("kafka:3.9.1", tmp_path)
 
 
 def test_renamed_jars(fork_jars, tmp_path):
-    assert_conforms(fork_jars, tmp_path)
+    jars = fork_jars.removeprefix("jars:")
+    checksum = subprocess.check_output("export LC_ALL=C; sha256sum *.jar | sha256sum", shell=True, cwd=jars, text=True)
+    assert check_conformance(fork_jars, tmp_path) == {fork_jars: f"sha256:{checksum.split()[0]}"}
 
 
 def test_an_image(kafka_image, tmp_path):
-    assert_conforms(kafka_image, tmp_path)
+    assert check_conformance(kafka_image, tmp_path)[kafka_image].startswith("sha256:")
 
 
 def test_built_in_nodes_as_a_command(tmp_path):
-    assert_conforms(BUILTIN_COMMAND, tmp_path)
+    assert check_conformance(BUILTIN_COMMAND, tmp_path) == {}
 
 
 def test_a_generated_scenario_is_saved_up_to_its_difference(tmp_path):
