@@ -179,7 +179,10 @@ def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
 
 def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
     """A request to stop explains one exit. Another fault explains any while it lasts, and the first one soon after."""
-    first = _previous_exit_us(history, exited) < period.asked_us
+    first = not any(
+        other["node"] == exited["node"] and _order(period.request) < _order(other) and other["t_us"] < exited["t_us"]
+        for other in history.of(ProcessExited)
+    )
     if not period.fired and exited["t_us"] > period.end_us:
         return False
     if any(effect.graceful for effect in period.effects_of(Exit)):
@@ -187,6 +190,11 @@ def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
     timeouts_us = [one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == exited["node"]]
     soon = period.reaches(exited["t_us"], max(timeouts_us, default=DEFAULT_TIMEOUT_US))
     return bool(exited["t_us"] <= period.end_us) or (first and soon)
+
+
+def _order(event: Event) -> tuple[int, int]:
+    """Orders the engine's events. On `sim`, an exit and the request to stop the next process can have the same time."""
+    return event["t_us"], event["seq"]
 
 
 def _terminating_faults(history: History) -> list[FaultPeriod]:
