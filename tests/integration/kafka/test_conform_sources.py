@@ -32,7 +32,7 @@ def test_a_release(kafka_release, tmp_path):
 
 
 def test_renamed_jars(fork_jars, tmp_path):
-    jars = fork_jars.removeprefix("jars:")
+    jars = fork_jars.removeprefix("jars:") + "/libs"
     checksum = subprocess.check_output("export LC_ALL=C; sha256sum *.jar | sha256sum", shell=True, cwd=jars, text=True)
     assert check_conformance(fork_jars, tmp_path) == {fork_jars: f"sha256:{checksum.split()[0]}"}
 

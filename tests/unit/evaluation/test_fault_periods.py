@@ -137,7 +137,7 @@ def test_a_fault_explains_an_exit_only_while_it_reaches_that_process(declared, t
 
 @pytest.mark.parametrize(("killed_first", "verdict"), [(True, "held"), (False, "violated")])
 def test_an_exit_at_the_time_of_a_stop_request_counts_only_if_it_follows_the_request(killed_first, verdict):
-    kill = [{**event, "fault": "kill"} for event in fault(0.5, 1, Exit(), ends_process=True)]
+    kill = fault(0.5, 1, Exit(), name="kill", ends_process=True)
     stop = fault(1, 4, Exit(graceful=True), ends_process=True)
     tied = [exits(1), *stop] if killed_first else [*stop, exits(1)]
     events = history(*kill, *tied, exits(2), at(30, "run.ended"))
