@@ -161,7 +161,7 @@ def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
     request = period.request
     if (
         exited["node"] not in period.nodes
-        or exited["t_us"] < request["t_us"]
+        or _order(exited) < _order(request)
         or exited["status"] not in (_statuses(request) or [exited["status"]])
     ):
         return False
@@ -180,7 +180,7 @@ def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
 def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
     """A request to stop explains one exit. Another fault explains any while it lasts, and the first one soon after."""
     first = not any(
-        other["node"] == exited["node"] and _order(period.request) < _order(other) and other["t_us"] < exited["t_us"]
+        other["node"] == exited["node"] and _order(period.request) < _order(other) < _order(exited)
         for other in history.of(ProcessExited)
     )
     if not period.fired and exited["t_us"] > period.end_us:

@@ -144,6 +144,15 @@ def test_an_exit_at_the_time_of_a_stop_request_counts_only_if_it_follows_the_req
     assert named("nodes-stay-up").check(events).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("before_s", "after_s", "verdict"), [([], [1], "held"), ([1], [2], "violated"), ([], [2, 2], "violated")]
+)
+def test_a_stop_request_explains_only_the_next_exit_even_at_equal_times(before_s, after_s, verdict):
+    stop = fault(1, 4, Exit(graceful=True), ends_process=True)
+    events = history(*map(exits, before_s), *stop, *map(exits, after_s), at(30, "run.ended"))
+    assert named("nodes-stay-up").check(events).verdict == verdict
+
+
 CUT = LinkCut(link="zookeeper")
 
 
