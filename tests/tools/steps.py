@@ -16,6 +16,8 @@ import pytest
 from kcontroller_chaos import backends
 from pytest_kcontroller.infra.jvm.java import JAVA_VARIABLE
 
+pytest_plugins = ["tests.tools.garbage"]
+
 DURATIONS = Path(__file__).parents[1] / "data" / "durations.tsv"
 """Seconds, group and file for the slow tier. Long files start first, so that the workers finish together."""
 JVM, SIMULATED, SESSIONS = "jvm", "simulated", "sessions"

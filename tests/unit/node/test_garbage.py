@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 
@@ -20,10 +20,9 @@ class Cycle:
 
 
 @pytest.fixture(autouse=True)
-def _fast_gc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+def _fast_gc(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Objects stay frozen afterwards, because `gc.unfreeze` would also undo tests/tools/garbage.py."""
     monkeypatch.setattr(process, "GC_INTERVAL_S", 0.0)
-    yield
-    gc.unfreeze()
 
 
 def collect_until(done: Callable[[], bool], make: Callable[[], object]) -> object:
