@@ -10,8 +10,10 @@ from __future__ import annotations
 import atexit
 import contextlib
 import gc
+import importlib
 import json
 import os
+import pkgutil
 import signal
 import socket
 import struct
@@ -23,6 +25,11 @@ from pathlib import Path
 from typing import Any
 
 HEADER = struct.Struct(">q")
+PRELOADED = (
+    *(f"kcontroller_chaos.{name}" for name in ("audit", "backends", "conformance", "mutants", "search")),
+    *(f"pytest_kcontroller.{name}" for name in ("broker", "cluster", "controller", "sim")),
+)
+"""Packages that `kcontroller` imports only inside a command. None of them imports an extra."""
 
 
 def exactly(connection: socket.socket, length: int) -> bytes:
@@ -61,11 +68,14 @@ def _import_for(program: str) -> None:
     imported.
     """
     if program == "kcontroller":
+        from kcontroller_chaos.catalogue import load_catalogue
         from pytest_kcontroller import cli
 
         cli._commands()
-        import pytest_kcontroller.cluster.base  # noqa: F401
-
+        for package in map(importlib.import_module, PRELOADED):
+            for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
+                importlib.import_module(module.name)
+        load_catalogue(installed=False)  # resolves the annotations of the built-in faults
         return
     import pytest
 
