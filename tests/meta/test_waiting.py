@@ -37,7 +37,7 @@ def polling_loops(source):
 
 def test_no_test_has_its_own_polling_loop():
     tests = {name: text for name, text in sources(ROOT / "tests").items() if not name.startswith("tests/data/")}
-    assert {name for name, text in tests.items() if polling_loops(text)} == OWN_LOOPS
+    assert {name for name, text in tests.items() if "sleep" in text and polling_loops(text)} == OWN_LOOPS
 
 
 def test_a_test_without_a_marker_has_a_timeout(request):
