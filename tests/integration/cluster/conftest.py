@@ -59,6 +59,12 @@ def on_those_with(needed: Iterable[Capability[object]]) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("on_backend", supported, indirect=True, ids=lambda backend: backend.name)
 
 
+on_sim_and_process = pytest.mark.parametrize(
+    "on_backend", [backends.simulated(), backends.backend("process")], indirect=True, ids=lambda backend: backend.name
+)
+"""For a test of code that all real backends share."""
+
+
 @pytest.fixture(params=backends.BACKENDS, ids=lambda backend: backend.name)
 def on_backend(request: pytest.FixtureRequest, tmp_path: Path) -> OnBackend:
     image = request.getfixturevalue("in_containers") if request.param.containers else None

@@ -10,7 +10,7 @@ from kcontroller_chaos import backends
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
-from tests.integration.cluster.conftest import LIMIT_S, OnBackend
+from tests.integration.cluster.conftest import LIMIT_S, OnBackend, on_sim_and_process
 
 BUILTIN_BACKENDS = [backends.backend(name) for name in ("sim", "process", "docker")]
 
@@ -26,7 +26,7 @@ def test_concurrent_add_node_calls_get_distinct_ids(on_backend: OnBackend) -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("on_backend", BUILTIN_BACKENDS, indirect=True, ids=lambda backend: backend.name)
+@on_sim_and_process
 def test_concurrent_launches_start_one_process(on_backend: OnBackend) -> None:
     async def launch(cluster: Cluster) -> None:
         await cluster.kill(1)

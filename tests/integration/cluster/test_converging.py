@@ -22,7 +22,7 @@ from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.zookeeper.session import Create, Delete
 from pytest_kcontroller.zookeeper.znodes import broker_path, encode_broker
-from tests.integration.cluster.conftest import OnBackend, on_those_with
+from tests.integration.cluster.conftest import OnBackend, on_sim_and_process
 
 
 async def zookeeper_state(cluster: SimCluster, node: int) -> str:
@@ -95,7 +95,7 @@ def test_waits_for_the_controllers_pending_requests(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@on_those_with([REPORTS])
+@on_sim_and_process
 def test_waits_for_a_watch_event_in_flight_to_the_controller(on_backend: OnBackend) -> None:
     """The watch has fired but is not delivered yet, and nothing else shows that work is pending."""
     pending: list[int] = []

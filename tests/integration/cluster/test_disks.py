@@ -9,12 +9,11 @@ import pytest
 from pytest_kcontroller.cluster.capabilities import DISKS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
-from tests.integration.cluster.conftest import on_those_with
-
-pytestmark = on_those_with([DISKS, REPORTS])  # Kafka brokers share this code with built-in nodes
+from tests.integration.cluster.conftest import on_sim_and_process, on_those_with
 
 
 @pytest.mark.slow
+@on_those_with([DISKS, REPORTS])  # Kafka brokers share this code with built-in nodes
 def test_repair_restores_files_and_wipe_removes_them(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         disks = cluster.capability(DISKS)
@@ -38,6 +37,7 @@ def test_repair_restores_files_and_wipe_removes_them(on_backend: Any) -> None:
     on_backend(script)
 
 
+@on_sim_and_process
 @pytest.mark.parametrize(
     ("log_dirs", "name", "message"),
     [

@@ -1,4 +1,4 @@
-"""Every backend rejects an invalid call with the same message."""
+"""Simulated and real clusters reject an invalid call with the same message."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ from typing import Any
 
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, NotOnThisBackend, UsageError
+from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE
+from tests.integration.cluster.conftest import on_sim_and_process
 
 DEAD, ALIVE, UNKNOWN = 1, 0, 7
 NO_NODE = "there is no node 7; there are: 0, 1"
@@ -38,12 +39,9 @@ async def call(cluster: Cluster, name: str, node: int) -> tuple[type, str] | Non
     return None
 
 
+@on_sim_and_process
 def test_invalid_calls_raise_the_same_errors(on_backend: Any) -> None:
     found: dict[tuple[str, int], tuple[type, str] | None] = {}
-    expected = EXPECTED
-    if HOLDS in on_backend.backend.lacks:
-        unsupported = NotOnThisBackend, f"this backend does not support {HOLDS}"
-        expected = EXPECTED | {("hold", UNKNOWN): unsupported, ("hold", DEAD): unsupported}
 
     async def script(cluster: Cluster) -> None:
         await cluster.kill(DEAD)
@@ -52,4 +50,4 @@ def test_invalid_calls_raise_the_same_errors(on_backend: Any) -> None:
         await cluster.resume(DEAD)  # allowed, so that a pause can be healed after a kill
 
     on_backend(script)
-    assert found == expected
+    assert found == EXPECTED
