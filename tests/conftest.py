@@ -6,7 +6,6 @@ import os
 import shutil
 import signal
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -16,6 +15,7 @@ from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.runner.provenance import COMMIT_VARIABLE, MARKERS
 from pytest_kcontroller.infra.cache import CACHE_VARIABLE, cache_directory
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.exhaustive import names_of, read_entries
 from tests.tools.required import skip_or_fail
 
 pytest_plugins = ["pytester", "tests.tools.kafka_sources", "tests.tools.steps"]
@@ -37,8 +37,7 @@ CACHE_DIRECTORY = str(cache_directory() or "")
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 SLOW_FIXTURES = frozenset({"browser", "in_containers", "kafka_release", "shared_kafka_release", "zookeeper_image"})
 """Fixtures that need more than Python and Java."""
-EXHAUSTIVE = tuple((Path(__file__).parent / "data" / "exhaustive.txt").read_text().splitlines())
-"""The slow tests whose ids start with one of these lines do not fit into the time limit of CI."""
+EXHAUSTIVE = frozenset(read_entries())
 
 
 @pytest.hookimpl(tryfirst=True)  # before pytest-timeout reads its option
@@ -55,7 +54,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         on_slow_backend = any(isinstance(value, Backend) and value.requirement for value in parameters)
         if on_slow_backend or SLOW_FIXTURES.intersection(getattr(item, "fixturenames", ())):
             item.add_marker(pytest.mark.slow)
-        if item.nodeid.startswith(EXHAUSTIVE) and item.get_closest_marker("slow"):
+        if EXHAUSTIVE & names_of(item.nodeid) and item.get_closest_marker("slow"):
             item.add_marker(pytest.mark.exhaustive)
 
 

@@ -29,7 +29,6 @@ WITHOUT_CAMPAIGN = ("KAFKA-9539",)
 """No fault redelivers a completed request; a dedicated test in tests/integration/fixtures does."""
 FILES = {name: CAMPAIGNS / "mutants" / f"{name}.toml" for name in MUTANTS if name not in WITHOUT_CAMPAIGN}
 FILES |= dict.fromkeys(("KAFKA-1096", "KAFKA-6082", "KAFKA-6082-states"), CAMPAIGNS / "zombie.toml")
-SEEDS = (1, 2, 3)
 
 
 def run_campaign(out: Path, file: Path, seed: int, mutant: str | None) -> dict[str, Any]:
@@ -91,9 +90,15 @@ def test_mutant_seams_are_found_when_nodes_are_separate_processes() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("name", sorted(FILES))
-def test_a_mutant_is_found(tmp_path: Path, name: str, seed: int) -> None:
+def test_a_mutant_is_found(tmp_path: Path, name: str) -> None:
+    assert_found(tmp_path, name, 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [2, 3])
+@pytest.mark.parametrize("name", sorted(FILES))
+def test_a_mutant_is_found_with_other_seeds(tmp_path: Path, name: str, seed: int) -> None:
     assert_found(tmp_path, name, seed)
 
 
