@@ -86,15 +86,21 @@ nav:
       - Troubleshooting: troubleshooting.md
   - Reference:
       - Fixtures: fixtures.md
+      - ZooKeeper fixtures: zookeeper.md
+      - Toxiproxy: toxiproxy.md
       - Campaign files: campaigns.md
       - Faults: faults.md
+      - Verdicts: verdicts.md
       - Invariants: invariants.md
+      - Built-in invariants: invariant-details.md
+      - Figures: figures.md
       - Services: services.md
       - Plugins: plugins.md
       - Reports: reports.md
       - Command line: cli.md
       - File formats: formats.md
       - Built-in nodes and Kafka: nodes.md
+      - Protocols: protocols.md
       - Performance: performance.md
   - Python API:
       - Fixtures: api/fixtures.md
@@ -107,7 +113,7 @@ nav:
       - ZooKeeper: api/zookeeper.md
       - History events: api/history.md
       - Rules: api/rules.md
-      - Nodes and servers: api/internals.md
+      - Seams: api/internals.md
   - Project:
       - Compatibility: compatibility.md
       - Changelog: changelog.md

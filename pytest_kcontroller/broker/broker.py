@@ -1,23 +1,6 @@
 """Assembles a broker from its state, its request handlers, its replica manager and its ISR sender.
 
-Besides the features that it lacks (docs/nodes.md), the broker deliberately differs from Kafka 3.9's in these ways:
-
-- Only message format v2 is accepted, and `compression.type` recompresses nothing. Wrong offset deltas get
-  `INVALID_RECORD`; Kafka accepts them in an uncompressed batch.
-- A batch that expands beyond 128 MiB is stored without a check of its records, and a look-up by timestamp inside it
-  fails. Without the extra `compression`, the same applies to snappy, lz4 and zstd.
-- Fetch has no sessions or topic ids, and waits at an offset above the high watermark. The replica id -2 reads up to the
-  log end.
-- OffsetForLeaderEpoch rejects the id of a broker without a replica. ElectLeaders and the reassignment requests ignore
-  their timeout.
-- An unsupported request version gets `UNSUPPORTED_VERSION`; Kafka closes the connection.
-- A waiting producer gets `NOT_ENOUGH_REPLICAS_AFTER_APPEND` as soon as the ISR is too small; Kafka lets the request
-  time out.
-- `flush.ms` is exact, and a topic's first record waits until the broker has read the topic's config.
-- Leaders make followers start fetching with BeginQuorumEpoch. A built-in follower without a log therefore does not
-  fetch from a Kafka leader.
-- A Kafka follower of a built-in leader needs `inter.broker.protocol.version=3.0`, because it does not negotiate its
-  Fetch version.
+docs/protocols.md lists how the broker differs from Kafka 3.9's.
 """
 
 from __future__ import annotations

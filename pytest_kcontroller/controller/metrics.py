@@ -3,17 +3,7 @@
 Rates are reported as counts, and times as count, total and maximum. Source: kafka.controller.ControllerStats,
 KafkaController, ControllerEventManager (3.9).
 
-- `ActiveControllerCount`: 1 on the active controller. On other nodes, all `...Count` metrics are 0.
-- `ActiveBrokerCount`: Registered brokers.
-- `FencedBrokerCount`: Always 0; KRaft only.
-- `GlobalTopicCount`, `GlobalPartitionCount`: Topics, and partitions that have a state.
-- `OfflinePartitionsCount`: Partitions without a live leader, except in topics being deleted.
-- `PreferredReplicaImbalanceCount`: Partitions not led by their first replica; a replica being added counts once it is
-  in sync.
-- `TopicsToDeleteCount`, `ReplicasToDeleteCount`: Deletions that are queued or in progress.
-- `TopicsIneligibleToDeleteCount`, `ReplicasIneligibleToDeleteCount`: Deletions that are blocked.
-- `EventQueueSize`: Queued events, on any node.
-- `EventQueueTimeMs`, event metrics: `{"count", "total_ms", "longest_ms"}` of the waiting or handling time.
+docs/protocols.md defines each metric.
 """
 
 from __future__ import annotations

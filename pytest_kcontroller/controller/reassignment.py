@@ -7,14 +7,6 @@ end, so that a new controller can resume. Every step is idempotent.
 The public functions raise FencedError and SessionExpiredError.
 Source: kafka.controller.KafkaController.onPartitionReassignment (3.9).
 
-The partition must exist, and the replica list must be non-empty and free of duplicates. An AlterPartitionReassignments
-request without replicas cancels the reassignment. A newer reassignment replaces a running one, and a request also
-removes its partitions from the znode.
-
-A rejected partition is logged, recorded as `reassignment.failed` and removed from the znode; the other partitions
-proceed. Completed partitions are removed too, and the znode is deleted with the last one. Invalid JSON counts as an
-empty request.
-
 The topic znode lists all replicas (RS), those being added (AR) and those being removed (RR). The "origin" is RS without
 AR, and the "target" is RS without RR. A cancellation is a reassignment to the origin.
 
@@ -41,13 +33,7 @@ Without faults, replacing one replica takes three leader epochs: A1, B3 and B4.
 The controller rereads the ISR from ZooKeeper after a reassignment request, an AlterPartition, an election, an ISR
 notification (leaders before Kafka 2.7), the start of a target broker, and a failover.
 
-- A broker misses B5. As in Kafka, it keeps an unassigned replica that is in no ISR. This matters only if the topic is
-  deleted and recreated on that broker, which then returns `INCONSISTENT_TOPIC_ID`. `replicas-hosted-after-healing`
-  ignores this case.
-- The topic is deleted. Its reassignment stops.
-- The partition never had a leader. As in Kafka, reassigning it does not elect one. It gets a leader when a broker joins
-  or leaves, at a failover, or from `kcluster.elect_unclean()`. Until then, `partitions-online-after-healing` and
-  waits report it.
+docs/protocols.md describes invalid requests and the special cases.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Which plugin gets a name that two provide. A built-in one always yields, so a release may add any name.
-
-A fault replaces all modes and aliases of the built-in kind. `kafka_compat` still uses the built-in bug, unless your
-mutant has `in_kafka=True`.
-"""
+"""Which plugin gets a name that two provide. A built-in one always yields, so a release may add any name."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""Calls an assignment strategy to place the partitions of an existing cluster. No other strategy replaces its result.
-
-`kcontroller rebalance` requests partitions that are already in `existing`, one topic at a time. A replica that is not
-in `brokers` must move. A topic with mixed replica counts takes several requests. To plan across topics, also define
-`assign_all(requests, draw)`, which gets all requests and returns their results. Contracts check it too.
-"""
+"""Calls an assignment strategy to place the partitions of an existing cluster. No other strategy replaces its result."""
 
 from __future__ import annotations
 

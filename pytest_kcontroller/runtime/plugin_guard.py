@@ -5,29 +5,7 @@ timeout an exception is raised in the thread, which stops Python code. A blockin
 stopped: its thread lives until the process exits. A call that never releases the GIL (an endless `sum`) blocks all
 threads, and only SIGTERM or SIGKILL ends it.
 
-Selectors, strategies and invariants receive copies of their input. These are the limits, and what happens after each:
-
-- Import, each hook that registers objects, each `__init__`: 30 s. The plugin is rejected, with the line that was
-  running.
-- Selector, for all partitions of one event: `plugin_limit_s`. The partition and line are recorded; the built-in
-  selector decides for the rest of the controller's term.
-- Strategy: `plugin_limit_s`. `striped` decides for the rest of the run.
-- An invariant's `check`: 30 s. The verdict is *unknown*.
-- A figure's `measure`: 30 s. The figure is unmeasured.
-- A fault method that never awaits, on `process`: 20 s. The call is abandoned.
-- A fault method that never awaits, on `sim`: `duration_s` plus `overtime_s`. The run ends without calling `heal`.
-- A fault method that swallows its cancellation: 5 s more. The call is abandoned; the verdict is *environment*.
-- A non-daemon thread, when a command or node exits: 1 s. The thread is logged; the process exits without running
-  `atexit`.
-
-`KC_TIMEOUT_SCALE` multiplies `plugin_limit_s` and the import limit. While a node waits for a plugin, it serves no
-requests but keeps its session.
-
-To keep a hanging selector from delaying a recovery, each node first calls a separate instance for the fictitious topic
-`__trial`. A selector that times out there is never called again.
-
-A loop around a bare `except:` cannot be interrupted either. A call that holds the GIL hangs one node, or on `sim` the
-whole run.
+docs/plugins.md lists the limit of each call.
 """
 
 from __future__ import annotations

@@ -34,7 +34,7 @@ def named(found: Block | Command) -> str:
 def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     examples = of("python")
     assert len({block.page for block in examples}) > 3
-    written = sum(block.text.count("\ndef test_") + block.text.startswith("def test_") for block in examples)
+    written = sum(len(re.findall(r"(?m)^ *def test_", block.text)) for block in examples)
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written + 1)  # the Kafka guide's test has two parameters
 
 

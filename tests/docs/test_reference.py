@@ -39,7 +39,7 @@ from pytest_kcontroller.stubs.requests import ReceivedRequest
 
 CATALOGUE = load_catalogue(installed=False)
 FAULTS, INVARIANTS, FIXTURES = (ROOT / f"docs/{name}.md" for name in ("faults", "invariants", "fixtures"))
-INSTALL = ROOT / "docs/install.md"
+INSTALL, ZOOKEEPER = ROOT / "docs/install.md", ROOT / "docs/zookeeper.md"
 
 
 def titled(page: object) -> list[str]:
@@ -147,7 +147,7 @@ def _is_for_a_program(name: str, file: Path) -> bool:
 def test_every_invariant_has_its_row_and_its_rules() -> None:
     names = sorted(plain_name(one.name) for one in CATALOGUE.invariants)
     assert sorted(re.findall(r'<a id="(.+?)">', section(INVARIANTS, "Built-in invariants"))) == names
-    assert re.findall(r"(?m)^### `(.+)`$", section(ROOT / "docs/api/rules.md", "Built-in invariants")) == names
+    assert titled(ROOT / "docs/invariant-details.md") == names
 
 
 def test_every_campaign_key_is_documented() -> None:
@@ -172,6 +172,12 @@ def test_no_heading_or_table_row_is_too_long_to_read() -> None:
     assert [line for line in lines if re.match(r"#+ .{80}|\| .{400}", line)] == []
 
 
+def test_the_manual_can_be_read_without_building_the_site() -> None:
+    """Only the signatures of the Python API come from `:::` directives. A directive without members would show only prose."""
+    with_directives = [page for page in PAGES if re.search(r"(?m)^::: ", page.read_text())]
+    assert [page for page in with_directives if page.parent.name != "api" or "members: false" in page.read_text()] == []
+
+
 def test_pages_that_the_code_names_exist() -> None:
     folders = ("pytest_kcontroller", "chaos", "plugins", "reports", "benchmarks")
     files = [
@@ -193,7 +199,7 @@ def test_warnings_can_be_imported_from_the_documented_module() -> None:
     [
         ("fixtures", "", KCluster),
         ("fixtures", "net.", Net),
-        ("fixtures", "", TestZooKeeper),
+        ("zookeeper", "", TestZooKeeper),
         ("services", "", KSystem),
     ],
 )
@@ -217,7 +223,7 @@ def test_the_install_page_explains_where_java_and_zookeeper_come_from(monkeypatc
 
 
 def test_proxy_section_lists_every_member() -> None:
-    text = section(FIXTURES, "`zk_proxy`")
+    text = section(ZOOKEEPER, "`zk_proxy`")
     for name in dir(ZkProxy):
         if not name.startswith("_") and name != "close":
             assert f"`{name}`" in text or f"`{name}(" in text, name

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import ast
+import importlib
 import inspect
 import re
 from collections import Counter
@@ -24,8 +25,6 @@ from pytest_kcontroller.fixtures.options import OPTIONS
 
 MAX_HELP = 160
 """A table shows only the first clause of a longer help text."""
-DOCSTRING_ONLY = "{members: false, show_root_heading: false, show_root_toc_entry: false}"
-"""The mkdocstrings options that show only a module's docstring."""
 COMMANDS = (
     "up", "campaign run", "hunt", "compare", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc",
     "rebalance", "conform",
@@ -72,15 +71,21 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
         (InjectedFault, "fault.", "observed heal"),
         (KHistory, "khistory.", "of rows events"),
     ],
-    ("fixtures", "zookeeper"): [(TestZooKeeper, "", "client connect_string server addresses session_ids expire")],
-    ("fixtures", "ensemble"): [(TestZooKeeper, "", "modes kill restart pause resume")],
-    ("fixtures", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
+    ("zookeeper", "zookeeper"): [(TestZooKeeper, "", "client connect_string server addresses session_ids expire")],
+    ("zookeeper", "ensemble"): [(TestZooKeeper, "", "modes kill restart pause resume")],
+    ("zookeeper", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
     ("services", "system"): [
         (KSystem, "", "running address owner wait_for_owner messages wait_for_message expire_session wait_until_ready"),
         (KSystem, "", "check session_timeout_ms history workload client_figures"),
     ],
 }
 """Maps a page and table to its rows: a class, the prefix that a test writes, and member names."""
+FORMATS = (
+    ("api/history", "transactions", "kcontroller_chaos.history.transactions"),
+    ("api/history", "run-keys", "kcontroller_chaos.history.rundir"),
+    ("api/history", "operations", "kcontroller_chaos.history.operations"),
+)
+"""The page and the part that show a format, and the module whose docstring defines it."""
 
 
 def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
@@ -109,9 +114,10 @@ def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
     for kind in kinds:
         yield "faults", f"fault-{kind.name}", partial(_fault, catalogue, kind)
     yield "invariants", "index", partial(_invariant_index, catalogue.invariants)
-    yield "api/rules", "faults", partial(_fault_rules, kinds)
-    yield "api/rules", "invariants", partial(_invariant_rules, catalogue.invariants)
+    yield "invariant-details", "invariants", partial(_invariant_rules, catalogue.invariants)
     yield "api/internals", "seams", _seams
+    for page, part, module in FORMATS:
+        yield page, part, partial(_format, page, module)
 
 
 def _table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -129,8 +135,9 @@ def _first_sentence(text: str | None) -> str:
     return _with_links(re.split(r"(?<=[^.]\.) ", paragraph)[0].removesuffix("."))
 
 
-def _with_links(text: str) -> str:
-    return re.sub(r"docs/([\w/-]+)\.md", r"[\1](\1.md)", text)
+def _with_links(text: str, page: str = "") -> str:
+    """Links the pages that `text` names, for use on `page`."""
+    return re.sub(r"docs/([\w/-]+)\.md", rf"[\1]({'../' * page.count('/')}\1.md)", text)
 
 
 def _members(groups: Iterable[tuple[type, str, str]]) -> str:
@@ -234,7 +241,7 @@ def _fault_backends(kinds: Iterable[Kind]) -> str:
 
 
 def _fault(catalogue: Catalogue, kind: Kind) -> str:
-    """Returns a fault's summary, modes and keys."""
+    """Returns a fault's summary, modes, keys and evidence."""
     sections = [kind.summary]
     if kind.modes:
         rows = []
@@ -246,21 +253,25 @@ def _fault(catalogue: Catalogue, kind: Kind) -> str:
         sections.append(_table(("Mode", "Description"), rows))
     if kind.keys:
         sections.append(reference.parameters_list(catalogue, kind))
+    sections += [text for text in _paragraphs(kind.classes[0]) if text.startswith("Evidence: ")]
     return "\n\n".join(sections)
 
 
-def _fault_rules(kinds: Iterable[Kind]) -> str:
-    """Shows each fault's module docstring, which has its evidence."""
-    return "\n\n".join(
-        f"### `{kind.name}`\n\n::: {kind.classes[0].__module__}\n    options: {DOCSTRING_ONLY}" for kind in kinds
-    )
+def _paragraphs(declared: type) -> list[str]:
+    """Returns the paragraphs of the docstring of the module that declares a class."""
+    return _with_links(inspect.getdoc(inspect.getmodule(declared)) or "").split("\n\n")
+
+
+def _format(page: str, module: str) -> str:
+    """Returns a module's docstring without its summary."""
+    return _with_links(inspect.getdoc(importlib.import_module(module)) or "", page).partition("\n\n")[2]
 
 
 def _invariant_index(invariants: Iterable[Invariant]) -> str:
     """Lists the safety invariants, then the liveness ones. Each row is a link target."""
     rows = [
         (
-            f'<a id="{name}"></a>[`{name}`](api/rules.md#{name})' + f", stored as `{one.name}`" * (name != one.name),
+            f'<a id="{name}"></a>[`{name}`](invariant-details.md#{name})',
             one.kind + ", timed" * one.timed + ", records" * one.needs_records + ", requests" * one.needs_audit,
             one.expected,
         )
@@ -273,9 +284,9 @@ def _invariant_index(invariants: Iterable[Invariant]) -> str:
 
 
 def _invariant_rules(invariants: Iterable[Invariant]) -> str:
-    """Shows each invariant's module docstring and source."""
+    """Returns a section for each invariant, with its module docstring and its source."""
     return "\n\n".join(
-        f"### `{plain_name(one.name)}`\n\n::: {type(one).__module__}\n    options: {DOCSTRING_ONLY}\n\nSource: {one.source}."
+        "\n\n".join([f"## `{plain_name(one.name)}`", *_paragraphs(type(one)), f"Source: {one.source}."])
         for one in sorted(invariants, key=lambda one: plain_name(one.name))
     )
 

@@ -1,28 +1,6 @@
-"""Finds the violations that only repeat a known failure under another name (docs/campaigns.md).
+"""Finds the violations that only repeat a known failure under another name (docs/verdicts.md).
 
-A violation follows from another one if it declares that invariant in `follows_from`, their subjects agree, and they
-existed at the same time. An attributed violation can be the cause of further ones. A violation of the final state
-counts for the whole run. A known failure that leaves the cluster without a working controller concerns every partition,
-but only while it lasts.
-
-Some violations show a defect directly (`same_as`), and are covered on any partition and at any time:
-
-- A dead broker that rejoins an ISR is covered by a known violation of `no-isr-join-during-shutdown`.
-- A forbidden unclean election is covered by a known violation of an invariant on lost or differing records.
-- The error that makes failovers fail is covered by a known violation of `failovers-complete`.
-- The delays that `KAFKA-9478`, `KAFKA-13407`, `UNWATCHED-CONTROLLER` and `PREFERRED-ELECTION-LOOP` cause are covered if
-  the run enables the bug and expects the invariant that it breaks, even if the cluster recovers before the end.
-
-A known failure of a plugin's invariant or of an `[[invariants]]` entry covers the subject of the violation that it
-reports. That is the witness's `topic` and `partition`, `partitions`, `path` or `node`, or else the partitions named in
-`where` or `seen`. Without a subject it covers nothing. Neither does a safety violation without a `t_us` or `zxid`, such
-as that of a naming rule, because it names no event that could have done harm.
-
-An invariant reports only its first violation. So a plugin's invariant is checked again without that partition in the
-final state (`history.tree`), up to 200 times. Each further partition that it then reports is covered too.
-
-Violations of timed invariants, `no-internal-errors` and `offline-selector-elects` are covered one by one. One that is
-not covered fails the run, even if the same invariant also has covered ones.
+A violation names its possible causes in `follows_from`, and the defects that it shows directly in `same_as`.
 """
 
 from __future__ import annotations

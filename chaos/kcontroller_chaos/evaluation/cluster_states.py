@@ -1,22 +1,4 @@
-"""Derives the states that the cluster was in when each fault was injected.
-
-A fault's `state` lists the states that held just before its injection. Partitions of topics that are marked for
-deletion do not count.
-
-- `steady`: none of the other states held.
-- `no controller`: no running broker held /controller.
-- `controller failover`: a new controller had not finished loading the cluster's state.
-- `broker down`: a broker had exited or lost its registration.
-- `offline partitions`: a partition had no live leader.
-- `under-replicated`: a partition had a replica that was not live or not in the ISR.
-- `reassigning`: a partition was being reassigned.
-- `deleting a topic`: a topic was marked for deletion.
-- `another fault`: another fault was applied and not yet healed.
-
-`state` is null if the fault was not applied, and is absent in runs of releases before 0.3.0. The `kafka` backend cannot
-detect `controller failover`. In a `[system]` run, or if ZooKeeper's log is unreadable, `state` is `["another fault"]`
-or null.
-"""
+"""Derives the states that the cluster was in when each fault was injected (docs/reports.md, Coverage)."""
 
 from __future__ import annotations
 

@@ -1,39 +1,4 @@
-"""Lists the figures of a run, and measures those of a Kafka cluster (docs/formats.md, Figures).
-
-`recovery_ms` comes from the nodes' events, and the record figures from the client operations. The others come from
-ZooKeeper's log and the process exits between `run.started` and `run.ended`, or the last event of an unfinished run. A
-first leader is not a move.
-
-A producer waits on a partition from its first invocation after an acknowledgement there until the next acknowledgement,
-or else until its last step there. A wait is an outage if an operation in it ended in `fail` or `info`, or if it lasted
-more than 0.5 s. Overlapping outages count once. Producers with `acks = 0` and consumers do not count. `kcontroller
-compare` leaves out `records_acknowledged` and `offsets_rewritten`.
-
-A broker is live from its registration until its process exits or the registration is removed, whichever comes first. So
-a killed leader stops counting at once, and a paused or isolated one when its session expires. A partition counts from
-its creation, and not while its topic is marked for deletion.
-
-Imbalance is the largest count minus the mean count, averaged over time:
-
-    imbalance = sum(duration * (max(counts) - mean(counts))) / sum(duration)
-
-The sums cover each period with at least one partition and one live broker. If three brokers lead 4, 1 and 1 partitions
-for half of the run, and 2 each for the rest, `leader_imbalance` is 1.0. A rack's count is the sum over its live
-brokers, so racks of different sizes are rarely balanced. Racks without a live broker and brokers without a rack are
-left out.
-
-A figure is null if the run cannot measure it:
-
-- The rack figures are null if no broker has a rack.
-- `recovery_ms` is null if no fault had anything to recover, or if any `recovered` is `no`. It is always null on the
-  `kafka` backend, whose brokers record no events.
-- The record figures are null without a data workload. `records_lost` and `offsets_rewritten` are also null if no record
-  was acknowledged, or if a final read is missing or incomplete. `offsets_rewritten` is null if no consumer read a
-  record. `client_unavailable_s` is null instead of 0 if no producer sent a record during a fault of over 0.5 s.
-- The other figures are null if the run had no partition.
-- All built-in figures are null in a `[system]` run without `write` operations, if the cluster did not start, or if
-  ZooKeeper's log is unreadable.
-"""
+"""Lists the figures of a run, and measures those of a Kafka cluster (docs/figures.md)."""
 
 from __future__ import annotations
 

@@ -1,16 +1,4 @@
-"""Measures the balance that a run leaves behind, from ZooKeeper's log up to `run.ended`.
-
-Imbalance is the largest count minus the mean count, over the brokers that count, or over their racks:
-
-- A drained broker does not count. It lost a replica in a reassignment, and has none left. Any other empty broker counts.
-- A broker that is not live counts only for replicas and preferred leaders, and only if it has a replica.
-- In a pair of `compare`, a broker that counts in one run counts in both. So a plan cannot gain by emptying a broker.
-
-A restarted broker leads nothing until a preferred election, so the final leaders depend on whether one ran after the
-last fault. The preferred leaders, which are the first replicas, show the balance after such an election.
-
-The figures are null if the run did not finish, or left no partition.
-"""
+"""Measures the balance that a run leaves behind, from ZooKeeper's log up to `run.ended` (docs/figures.md)."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""Checks a run's figures against the upper limits of its `[thresholds]`. Each limit that is set is an invariant.
-
-A limit is *never exercised* if the run had nothing to measure. It is *unknown* if a recovery or failover was
-unfinished, but still within the limit, when the run ended. A limit on a figure of a `command` client is also *unknown*
-if its operations cannot show the figure.
-"""
+"""Checks a run's figures against the upper limits of its `[thresholds]`. Each limit that is set is an invariant."""
 
 from __future__ import annotations
 

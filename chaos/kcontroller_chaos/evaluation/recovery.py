@@ -1,25 +1,4 @@
-"""Extracts faults, controller elections and recovery times from a finished history.
-
-Each observed fault has a `recovery` entry; `start_us` is when it was observed. Recovery time counts from `effect_us`,
-the fault's effect that removed a controller or leader. An effect is the injection, or the end of an affected session,
-so the wait for a session timeout is excluded.
-
-Each election is attributed to the latest effect, in zxid order, up to the loss of the former controller or leader.
-Preferred elections, reassignments and first leaders do not count. If several effects of one fault cause elections, as
-in a `bounce`, the entry has the longest recovery. If another fault interrupts a recovery, the recovery lasts until a
-later controller or leader completes it.
-
-If a partition has to wait for its new leader to register, `effect_us` is the time of that registration. The wait for a
-requested unclean election does count. If a controller stops before a leader's response arrives, `answered_us` is when
-that broker became the leader.
-
-`recovered` has three values. `recovery_us` is null except for the first:
-
-- `yes`: the time until any new controller and all new leaders are in ZooKeeper, and each of these leaders has
-  responded to LeaderAndIsr; never negative.
-- `no`: the end of the recovery was not seen.
-- `nothing to recover`: there was no election, and all liveness invariants held.
-"""
+"""Extracts faults, controller elections and recovery times from a finished history (docs/figures.md, Recovery time)."""
 
 from __future__ import annotations
 

@@ -2,38 +2,6 @@
 
 The timeline is only displayed; invariants read the history itself. It keeps both ZooKeeper's view and each node's own view,
 because they disagree about a zombie controller. An incomplete history gives a partial timeline.
-
-`started_us`, `ended_us` and `last_us` are the times of `run.started`, `run.ended` and the last event. A span with a
-null `to_us` lasts to the end. Three lists have two views, and a disagreement between them shows a zombie:
-
-- `controllers`. ZooKeeper's view: the node in `/controller`. The node's view: from `controller.elected` to resignation
-  or exit.
-- `owners`. ZooKeeper's view: the owner of each `one_owner` path and each path in `failovers`. The node's view: the
-  program's leadership claim.
-- `sessions`. ZooKeeper's view: `alive` until `ended`: `expired`, or `closed` by a client. The node's view: each
-  `zk.state`, until the next one or exit.
-
-- `sessions` has a null `node` for the harness's own session.
-- `leaders` follows each partition's state znode from the topic's creation. `leader` is null while there is none.
-- `faults` repeats `verdicts.json` without the evidence.
-- `clients` divides the run into at most 200 equal periods. Each counts the produce operations that completed in it,
-  except those with `acks = 0`. The latencies are those of the acknowledged operations, or null.
-- `windows` has up to 40 events within 2 s of each violation or failed fault, preferring the witness's `partition` and
-  `nodes`. `left_out` counts the rest. `at_us` is when the problem began; for a wrong final state, the partition's last
-  write.
-
-The file has these keys:
-
-    {"schema": 6, "started_us": ... | null, "ended_us": ... | null, "last_us": ...,
-     "controllers": [{"view": "zookeeper"|"node", "node", "epoch", "session", "from_us", "to_us"}],
-     "owners": [{"view": "zookeeper"|"program", "path", "node", "epoch", "session", "from_us", "to_us"}],
-     "leaders": [{"topic", "partition", "leader", "leader_epoch", "controller_epoch", "from_us", "to_us"}],
-     "sessions": [{"view": "zookeeper"|"client", "node", "session", "state", "from_us", "to_us", "ended"}],
-     "faults": [{"id", "kind", "mode", "node", "status", "why",
-                 "asked_us", "applied_us", "observed_us", "healed_us"}],
-     "clients": [{"from_us", "to_us", "ok", "errors", "p50_ms", "max_ms"}] (only with a data workload),
-     "windows": [{"about": "invariant"|"fault", "name", "partition", "nodes": [], "at_us", "from_us", "to_us", "left_out",
-                  "events": [{"t_us", "writer", "text", "witness": true|false}]}]}
 """
 
 from __future__ import annotations

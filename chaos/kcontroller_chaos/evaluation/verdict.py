@@ -1,25 +1,4 @@
-"""Computes the five-part verdict of a run (docs/formats.md). The run directory is enough, even that of a killed run.
-
-`overall` is the first of these that applies:
-
-1. `violated`: a safety invariant is violated, with a witness.
-2. `unknown`: the run did not finish (`ended` is false).
-3. `environment`: the cluster failed or did not start, a fault was not applied, observed or healed, or the host was
-   overloaded.
-4. `violated`: a liveness invariant is violated.
-5. `unknown`: one of the `parts` is unknown.
-6. `held`.
-
-The five parts have a `count` out of a total, `of`:
-
-- `injected`: the faults applied, of those scheduled. Unknown below `thresholds.faults_applied`, or if nothing was
-  planned. A skipped `hold` or `stall` that nothing reached counts as not applied.
-- `operations`: the admin actions that succeeded, of those scheduled. Unknown below `thresholds.operations_ok`, or
-  if an `execute_plan` did not finish.
-- `observed` and `healed`: the faults observed and healed, of those applied.
-- `invariants`: the invariants exercised, of all. Unknown if one is unknown, if none was exercised, if the campaign's
-  own are below `thresholds.invariants_exercised`, or if ZooKeeper's log is empty.
-"""
+"""Computes the five-part verdict of a run (docs/verdicts.md). The run directory is enough, even that of a killed run."""
 
 from __future__ import annotations
 

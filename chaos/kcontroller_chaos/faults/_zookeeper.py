@@ -1,13 +1,6 @@
 """Base class and helpers for faults on ZooKeeper servers.
 
-The evidence has two sources: the process state in the OS, and the server's response to the four-letter word `srvr`,
-which shows what clients experience.
-
-For a `server-of:` target, the harness asks every server for its connections (`cons`) just before the injection. It
-waits up to 10 s for a node that is reconnecting. The evidence in `fault.observed` has the server (`servers`), the node
-(`client`) and the session that the server listed (`client_session`).
-
-The generator plans no other fault during one of these, since few could be observed.
+The evidence is the process state and the response to `srvr`. A `server-of:` target is resolved with `cons`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """The `bounce` fault, which kills a node and restarts it before its old session expires.
 
 Evidence: the process died of the signal, and its successor got a session before the old one expired.
-
-Healing waits for the registration, restarting the node once more if it has exited.
 """
 
 from __future__ import annotations

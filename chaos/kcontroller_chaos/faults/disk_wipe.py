@@ -1,9 +1,6 @@
 """The `disk_wipe` fault, which kills a node and erases its data.
 
 Evidence: as for `kill`, and the directory is empty.
-
-Kafka's broker takes seconds to start, so `disk_wipe` and `power_failure` give the successor of a built-in controller up
-to 2 s before they restart the node. The loss `restart-during-failover` therefore needs a slow failover.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """The `latency` fault, which delays a node's traffic.
 
 Evidence: a probe on each link takes the delay.
-
-In mode `zookeeper`, a delay above 9 s may not be observed except on `sim`, because ZooKeeper closes a silent connection
-without a session after 10 s.
 """
 
 from __future__ import annotations

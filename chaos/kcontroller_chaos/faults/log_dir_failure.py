@@ -1,22 +1,5 @@
 """The `log_dir_failure` fault, which fails one of a broker's log directories.
 
-A built-in node records the error: EIO on `sim`, otherwise ENOTDIR, because a file replaces the directory as in Kafka's
-own tests.
-
-With several log directories, each new replica goes to the healthy directory with the fewest replicas. A node that
-starts with a failed directory uses the others, and recreates no replica that may be in the failed one. Metadata lists
-the failed replicas in `offline_replicas`. Healing repairs only its own directory, and does not restart a node that
-something else stopped. Special cases:
-
-- Kafka's notification names no directory. On `kafka`, a second failure on a node is therefore "not applied" until the
-  first is observed; use `when = "observed:ID"`.
-- Healing one directory stops the node even if it has not noticed that its last one failed. That failure may then be
-  "not observed".
-- `disk_full`, `disk_wipe` and `power_failure` affect all directories. If the node gets a new disk, an open failure is
-  "not lasting". If the disk is still full, the healed node halts again.
-- In an idle partition, a live follower counts as caught up. After a registration or failover, an offline replica can be
-  in the ISR for some milliseconds, until the node responds to the controller.
-
 Evidence: the exit status and the expired session, or a znode under `/log_dir_event_notification`.
 """
 

@@ -1,9 +1,6 @@
 """The `memory_limit` fault, which limits the memory of a node's container.
 
 Evidence: the kernel reports the limit and usage, or the node was killed.
-
-A limit below current usage reclaims pages or kills the node; cgroups v1 may reject it, and the fault is then *not
-applied*.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""The `zookeeper_wipe` fault, which restarts ZooKeeper with empty data directories.
-
-- The history shows the wipe as a `zk.txn` of type `wipe`. After the N-th wipe, its zxids are ZooKeeper's plus N * 2^48,
-  so they keep increasing. The earlier log files are kept in `wiped-N` under the run's `zookeeper` directory.
-- The failover time of a leader znode counts from the start of the wipe to the znode's next owner.
-"""
+"""The `zookeeper_wipe` fault, which restarts ZooKeeper with empty data directories."""
 
 from __future__ import annotations
 

@@ -1,36 +1,7 @@
 """Preserves the order of a campaign file when faults take longer to observe and heal than planned.
 
 An action planned after a fault, or during it, never overtakes that fault. All other actions keep their times.
-
-The history records a delay as `schedule.delayed`. "After" and "during" refer to the times in the file, where a fault
-without `duration_s` takes no time. The engine never extends a fault.
-
-An admin action waits until a fault such as `hold` or `stall`, or one that `answered:` names, is armed, unless the fault
-is planned later than the action or has `if_possible`. The wait also ends when another fault has been armed for 4 s and
-needs the action itself. If the action does not trigger that fault within 0.5 s, the next action is released too.
-
-- A fault with `when` waits only for its trigger. If the trigger names an earlier fault, the timeout counts from that
-  fault's start.
-- No fault waits for the end of a fault with `until`. The exception is a target node that stays down until an earlier
-  fault ends.
-- A fault with `if_possible` waits at most 10 s, including for earlier faults to start, and blocks nothing. Such a
-  `hold` can miss its admin action; it is then skipped.
-
-- A generated fault waits up to 10 s for a conflicting fault or a stopped node. `if_possible` treats a listed fault the
-  same way, except that one with `when` does not wait. A skipped fault counts as neither applied nor failed.
-
-When a fault interrupts a recovery, the history records `recovery.interrupted`. Both faults are still observed and
-healed:
-
-- If the earlier fault ends the process and has not been observed yet, the exit of the process is its evidence.
-- If the later fault ends the process too, its healing starts the node. The earlier fault's `fault.healed` then does not
-  mean that the node is up.
-- `kill`, `pause`, `bounce`, `restart` and `graceful_stop` need only a running process. If the node has no session,
-  their evidence omits ZooKeeper.
-
-`kill`, `bounce`, `restart`, `graceful_stop`, `log_dir_failure`, `disk_full` and `depose` can be interrupted. During a
-shutdown, only signals, partitions, latency, resets between nodes, session expiries and holds can do so. An optional
-`recovering:` fault waits up to 1 s for any other conflicting fault.
+The engine never extends a fault. The waits and their limits are under Scheduling in docs/campaigns.md.
 """
 
 from __future__ import annotations

@@ -1,10 +1,6 @@
 """Finds the session expiries that nothing in a run explains. They mean that the host was overloaded.
 
-- A fault that may end a session explains the expiry of each session of its nodes, from its injection until two session
-  timeouts after its healing, plus any delay that faults declare. A fault on ZooKeeper's servers does so for all sessions.
-  A fault that only ends one session explains no other.
-- An exit explains the expiry of that process's sessions, and so does a fault that made it exit.
-- Both explain a session that was being opened when they ended, if it was never kept alive.
+docs/verdicts.md lists what explains an expiry.
 """
 
 from __future__ import annotations

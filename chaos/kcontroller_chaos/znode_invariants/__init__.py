@@ -72,15 +72,7 @@ _SECONDS = {"ms": 0.001, "s": 1.0, "min": 60.0}
 def one_owner(path: str) -> tuple[ZnodeInvariant, ...]:
     """At most one session owns the znode in ZooKeeper's log, and at most one node claims it in the program's output.
 
-    Claims without `at_ns` overlap only if they do so however late the lines were read. Pausing the process, or
-    repeating the claim with the same epoch, changes nothing. Output above about 10,000 objects per second can be read
-    late, but keeps its timing. If reading all output takes over 30 s, the verdict is `environment`.
-
-    - A claim lasts until the process exits. If it exits within 2 s of a request to stop, or of releasing the znode
-      itself, the claim ends with that event.
-    - A later owner must not claim a lower epoch, unless ZooKeeper was wiped in between. ZooKeeper's log orders the
-      owners, so an old leader may print its epoch late. For a path without owners, a falling epoch is only noted.
-    - The verdict is "unknown" if some nodes print claims, and another owns the znode but never prints one.
+    The rules are in docs/invariants.md.
     """
     return _create("one_owner", path=path)
 
@@ -88,14 +80,7 @@ def one_owner(path: str) -> tuple[ZnodeInvariant, ...]:
 def only_owner_writes(path: str, written_path: str) -> tuple[ZnodeInvariant, ...]:
     """Only the session that owns `path` writes the znodes that match `written_path`.
 
-    Set-up writes before the first owner are ignored. The verdict reports the first write made under another owner, or
-    else the first made without an owner.
-
-    - Another session of the owner's process may write too. A session of a later process may not.
-    - If both paths are patterns, a znode belongs to the lock whose wildcards stand for the same text: with `/owners/*`
-      and `/data/*/**`, the owner of `/owners/a` writes `/data/a/x`.
-    - If no names correspond, a writer that owns none of the locks is a violation, and one that owns only some of them
-      makes the verdict "unknown".
+    The rules are in docs/invariants.md.
     """
     return _create("only_owner_writes", path=path, written_path=written_path)
 
@@ -103,10 +88,7 @@ def only_owner_writes(path: str, written_path: str) -> tuple[ZnodeInvariant, ...
 def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant, ...]:
     """The integer in the znode never decreases. If the data is a JSON object, `field` names the integer.
 
-    The data is decimal text, or a signed big-endian integer of 4 bytes (Curator's `SharedCount`,
-    `DistributedAtomicInteger`) or 8 bytes (`DistributedAtomicLong`). Ambiguous data such as `1000` is text, unless the
-    znode held a binary number before. Values are also compared across a `zookeeper_wipe`. Empty data is ignored.
-    Other data that follows an integer makes the verdict "unknown".
+    The rules are in docs/invariants.md.
     """
     return _create("value_never_decreases", path=path, field=field)
 
@@ -114,12 +96,7 @@ def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant
 def ephemeral_back_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
     """A new session recreates an ephemeral znode after its session ends. `within` is "5s", "500ms" or seconds.
 
-    The time counts from the end of the session. It excludes the time in which the node or ZooKeeper is down, or a fault
-    stops the node or cuts one of its links. Faults on other nodes exclude nothing.
-
-    - A slow link of the node extends the limit by 20 round trips, and an unavailable ZooKeeper follower by one session
-      timeout.
-    - A znode with a new name from the same node replaces one old znode, because names often contain a session id.
+    The rules are in docs/invariants.md.
     """
     return _create("ephemeral_back_within", path=path, within_s=_seconds(within))
 
@@ -132,7 +109,7 @@ def owned_after_healing(path: str) -> tuple[ZnodeInvariant, ...]:
 def exists_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, ...]:
     """At the end of the run, at least `count` znodes match `path`.
 
-    The verdict is "unknown" if that number needs an ephemeral znode whose process has exited.
+    The rules are in docs/invariants.md.
     """
     return _create("exists_after_healing", path=path, count=count)
 
@@ -140,13 +117,7 @@ def exists_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, 
 def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
     """Every write that a workload saw acknowledged is in its final read.
 
-    Writes that ended with `fail` or `info` may be missing. Final reads with the same `node`, or without one, add up.
-
-    - The verdict is "unknown" without a successful final read, or if values are read as another JSON type than they
-      were written. A workload without a final read holds only if the other final reads have all its writes.
-    - A node whose final read failed is named and not checked, if another final read succeeded.
-    - Values must be unique, because a second write of a value hides the loss of the first. A run with a repeated value
-      never holds.
+    The rules are in docs/invariants.md.
     """
     return _create("no_lost_writes")
 
@@ -154,14 +125,7 @@ def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
 def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...]:
     """At most one node accepts writes at a time. A node accepts them throughout if it acknowledges two in `max_gap`.
 
-    It is a violation if a whole write to node A lies between two writes to node B, and all three are acknowledged. B
-    may have stepped down in between, so there is no violation if:
-
-    - B rejected a write between its two, or a write to B timed out then;
-    - B's two writes span more than `max_gap`; or
-    - ZooKeeper's log shows that a znode passed from B to A and back in that time.
-
-    An overlap shorter than one round of writes can go unnoticed. Writes to only one node exercise nothing.
+    The rules are in docs/invariants.md.
     """
     return _create("one_writer", max_gap_s=_seconds(max_gap, "max_gap"))
 
@@ -169,16 +133,7 @@ def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...
 def failover_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
     """Another node leads in time after the owner of the znode is stopped or loses it. `within` is "5s" or seconds.
 
-    `within` must cover the session timeout. A node leads when it owns the znode and, if the program prints claims,
-    claims it.
-
-    - The time counts from a fault or test action that stops the leader: a pause, kill, stop, restart, session expiry or
-      cut from ZooKeeper. Otherwise, as under latency, it counts from the loss of the znode.
-    - A fault that is healed in time is no violation if the same node goes on leading.
-    - The time restarts after a stretch in which no other node could lead: ZooKeeper was down, or each other node was
-      down, stopped by a fault or had a cut link. Slow links extend the limit, as for `ephemeral_back_within`.
-    - An owner that loses the znode again before it claims it does not end the failover.
-    - A failover that the end of the run interrupts before the limit is not counted.
+    The rules are in docs/invariants.md.
     """
     return _create("failover_within", path=path, within_s=_seconds(within))
 
@@ -186,19 +141,7 @@ def failover_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...
 def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
     """A leader that loses ZooKeeper or the znode stops claiming it, and stops acknowledging writes, in time.
 
-    A leader loses ZooKeeper when its link is cut or ZooKeeper is down. It has not stepped down while its claim lasts,
-    or while it acknowledges writes that began after the limit.
-
-    - The loss ends when ZooKeeper is reachable again. If the znode was lost too, it ends when the node owns the znode
-      again.
-    - Time in which the node is paused does not count. With `processes = "main"`, the other processes run, so that time
-      counts for writes.
-    - A fault on one server of an ensemble is not a loss of ZooKeeper.
-    - If `path` matches several locks, a node may acknowledge writes while it owns any of them, because a write does not
-      name its lock.
-    - A rejected write shows that the leader stepped down only if it was sent within the limit of the loss, or of the
-      last acknowledgement.
-    - The verdict is "unknown" if some nodes print claims, and a leader that never prints one is sent no write.
+    The rules are in docs/invariants.md.
     """
     return _create("steps_down_within", path=path, within_s=_seconds(within))
 

@@ -3,30 +3,7 @@
 To add a request, write its module, list it in HANDLERS and add its two schemas to wire/schemas. Requests that are
 controller events are in controller/requests instead.
 
-For a `controller` request, other nodes respond with NOT_CONTROLLER. An unsupported version gets UNSUPPORTED_VERSION in
-the nearest supported version, whereas Kafka closes the connection. A malformed request, or one over 100 MiB, closes
-only its connection. Both are recorded as `node.refused-request`. A corrupt record batch fails only its partition, with
-CORRUPT_MESSAGE.
-
-Compared with Kafka 3.9:
-
-- InitProducerId: the broker reserves blocks of ids in ZooKeeper, as Kafka did before 3.0.
-- FindCoordinator: always a non-retriable error: INVALID_REQUEST for a group, and TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-  for a transaction. librdkafka shows the message; other clients may show only the code.
-- Metadata and DescribeCluster reflect the last UpdateMetadata.
-- CreateTopics uses the node's assignment strategy, and rejects negative broker ids. It responds once the broker knows a
-  leader for every partition.
-- DeleteTopics responds once the topic leaves the broker's metadata, and ElectLeaders once the leaders are in ZooKeeper.
-- CreatePartitions is rejected during a reassignment or deletion, and writes only if the topic is unchanged since it was
-  read.
-
-Nodes advertise Produce from version 0, because older librdkafka releases otherwise disable compression.
-
-A successful response means that the change is in ZooKeeper. If the ZooKeeper connection drops, the node reconnects and
-checks whether the write succeeded.
-
-If a node's session expires during an admin request, the response is NOT_CONTROLLER and the outcome is unknown. After
-REQUEST_TIMED_OUT from CreateTopics, the topic still exists.
+docs/protocols.md lists the supported versions and the differences from Kafka.
 """
 
 from __future__ import annotations

@@ -1,15 +1,4 @@
-"""The files of a partition, named as in Kafka. This format is under the compatibility promise.
-
-A partition gets its files, in a log directory, with its first record:
-
-- `TOPIC-PARTITION/partition.metadata`: `version: 0`, the format version, and `topic_id: ID`. It is written first and
-  deleted last.
-- `TOPIC-PARTITION/00000000000000000000.log`: record batches v2 from offset 0, as on the wire; missing if empty. There
-  is one segment and no retention.
-
-The log directory's `replication-offset-checkpoint` has `0`, the number of partitions, and then one line `TOPIC
-PARTITION HIGH_WATERMARK` for each. A node that finds an unknown format version does not start, and names the file.
-"""
+"""The files of a partition, named as in Kafka. This format is under the compatibility promise (docs/protocols.md)."""
 
 from __future__ import annotations
 

@@ -2,10 +2,6 @@
 
 Configuration files are full of braces, so the rules are looser than in a command: `${name}` and unknown names stay as
 they are, unless the name looks like a misspelled placeholder.
-
-A template is UTF-8 text of at most 1 MiB, and is written under its base name, with the same permission bits. Write
-`{{pid}}` for a name that resembles a placeholder. A run stores the path but not the text, which may hold secrets, so
-`replay` reads the file again. With `image`, template paths start at the current directory.
 """
 
 from __future__ import annotations

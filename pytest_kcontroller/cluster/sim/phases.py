@@ -1,22 +1,6 @@
 """Derives the phase of each simulated node's life from the history and from ZooKeeper's log.
 
-A *step* is the moment before or after a ZooKeeper read or write, or the moment before a node sends or handles a request
-or a response. Its kind consists of that moment and the operation or API, such as `after GetChildren /brokers/topics
-with a watch` or `before responding to LeaderAndIsr`. `step:N` and the phases count each kind once, over all target
-nodes. Disk writes are not steps; `append`, `truncation` and `checkpoint` count them (sim/crash_points.py).
-
-- `startup`: from the start of the process to the registration, including the wait for an old one to expire. Kinds of
-  step: 5 to 8.
-- `reconnection`: from the end of a session to the next registration. Kinds of step: about 5.
-- `catch-up`: from the registration to 1 s later. Kinds of step: about 7.
-- `failover`: from the node's election as controller to 0.1 s after the failover. Kinds of step: about 44.
-- `resignation`: from the controller's resignation to 0.1 s later. Kinds of step: about 12.
-- `shutdown`: from SIGTERM to the exit. Kinds of step: up to about 13.
-
-The history event `crash-point.reached` names the phase and the step. With these points, `any` includes the nodes that
-are down, and the fault can interrupt a recovery. If the fault cannot be injected at the point, the count starts again.
-
-For the `rare-` points, a write's kind is its operation, its first two path components and its depth.
+docs/faults.md defines the steps and phases. sim/crash_points.py counts them.
 """
 
 from __future__ import annotations

@@ -3,14 +3,7 @@
 A program that was given a server's address, or read it from the ensemble's configuration, is unaffected by faults on
 the proxies. The test would then pass without testing anything.
 
-The connections are compared at each fault, at each heal and at the end of a test with faults. It is a bypass if:
-
-- a session opened through the proxy is now connected directly;
-- a process other than pytest has both proxied and direct connections;
-- nothing ever passed the proxy, but a client has ephemerals or data watches in the chroot.
-
-A direct client that only watches children causes just a NeverExercisedWarning, because ZooKeeper does not list child
-watches.
+docs/zookeeper.md lists what counts as a bypass.
 """
 
 from __future__ import annotations

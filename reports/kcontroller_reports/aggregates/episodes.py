@@ -1,25 +1,6 @@
 """The episodes of a failure: its first bad and last good commit, and whether it is fixed.
 
-**Identity.** A failure is a verdict and a cause in one setup, whatever the commit, plugin versions and image tag.
-
-**Order.** Commits are ordered by their commit time, or else by their first run. Runs without a commit form one
-revision per day. They count for a commit's failure only if they precede all runs with a commit.
-
-**Evidence.** A run *fails* if it violated the invariant, even after another one. A run *passes* if the invariant held,
-the run finished, and all its faults worked. Other runs are no evidence, and nor are campaigns that never had the failure.
-
-An episode ends with either of these:
-
-1. Every seed that failed at its last bad revision has passed, and one of them is *reliable*. A reliable seed never
-   passed at a bad revision of the episode. Outside simulation, it also failed twice, or two or more runs all failed.
-2. So many runs passed that they would miss the failure with p < 0.01 (Fisher's exact test). Until the seeds of rule 1
-   have passed, only seeds that the episode did not run count, once each.
-
-The last good revision is the latest one before the episode at which a reliable seed of the first bad revision passed,
-or whose other seeds meet rule 2. A failure is *flaky* if identical runs both passed and failed during the episode.
-Outside simulation, it is also flaky if a seed failed, passed and failed again within the episode.
-
-Runs are *identical* if they have the same setup, commit, campaign file, seed, schedule and kcontroller version.
+docs/reports.md (Failures over time) defines the evidence, a *reliable* seed, and rules 1 and 2, which end an episode.
 """
 
 from __future__ import annotations

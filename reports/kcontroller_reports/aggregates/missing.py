@@ -1,11 +1,6 @@
 """Finds the planned runs that neither the report nor the store has.
 
-A *job* is one call of `kcontroller campaign run`. Jobs with the same commit, campaigns, seeds and options form one
-*batch* if they belong to the same CI pipeline or, without one, start within 12 hours. A later job that supplies only
-shards which the batch lacks joins it too, unless it belongs to another pipeline and starts over 12 hours later.
-
-Runs are *skipped*, and not missing, if `--fail-fast` stopped their job, or if `--max-seconds` stopped an open-ended
-job, which has 10,000 or more seeds for a campaign.
+docs/reports.md (Missing runs) defines a *job*, a *batch* and *skipped* runs.
 """
 
 from __future__ import annotations

@@ -1,22 +1,4 @@
-"""Trends of recovery time and unavailability by revision, and the rule that flags a change.
-
-Both figures use the runs that held or were violated. A run's recovery time is its longest recovery that ended, and its
-unavailability is `leaderless_partition_s`.
-
-A commit's value is the median over its seeds. A seed that ran repeatedly counts once, with its median. A commit is
-flagged as higher or lower if both conditions hold:
-
-1. Its median differs by a factor of more than 1.25 from each of the last 5 medians since the previous flag. This guards
-   against a slow host.
-2. Its seeds differ from the previous commit's with p < 0.002. This guards against a different mix of seeds. The test is
-   the sign test if both commits ran the same seeds, and the Mann-Whitney U test otherwise. It uses at most 100 seeds of
-   each commit.
-
-A commit with fewer than 10 seeds is plotted but not compared. A change of the campaign file starts a new comparison.
-
-summary.json has the latest 30 commits of up to 40 trends in `history.trends`, and up to 50 seeds in `history.flaky`.
-The page shows 6 trends, flagged ones first. The `*_omitted` keys count what is left out.
-"""
+"""Trends of recovery time and unavailability by revision, and the rule that flags a change (docs/reports.md, Trends)."""
 
 from __future__ import annotations
 

@@ -1,11 +1,6 @@
 """Spark's settings: those for start-up, and those that depend on the number of runs, which is known only later.
 
-- `spark.driver.memory`: local mode: 128 MB per core, at least 768 MB.
-- `spark.driver.extraJavaOptions`: the serial collector and only the first JIT tier, for a fast start.
-- `spark.sql.shuffle.partitions`: 1 for a few runs, then one per core, and at least one per 2,500 runs.
-- `spark.sql.codegen.factoryMode`: expressions are compiled from 2,000 runs on.
-- `spark.sql.codegen.wholeStage`, `spark.sql.adaptive.enabled`, `spark.ui.enabled`: `false`.
-- `spark.sql.session.timeZone`, `spark.sql.ansi.enabled`: `UTC` and `false`; the results depend on both.
+docs/reports.md lists the values.
 """
 
 from __future__ import annotations

@@ -1,22 +1,6 @@
 """Compares what clients wrote and read with the final logs, and attributes each difference to its cause.
 
-The key `records` of verdicts.json (docs/formats.md) has these counts:
-
-- `produced`: the number of produce operations, one record each.
-- `acknowledged`, `failed`, `unknown`: those that ended in `ok`, in `fail`, and in `info` or not at all.
-- `acknowledged_during_faults`: the acknowledgements that arrived while a fault was applied and not yet healed.
-- `consumed`: the records that consumers received, without the final reads.
-- `lost`, `rewritten`, `client_unavailable_s`: the figures `records_lost`, `offsets_rewritten` and
-  `client_unavailable_s`.
-- `lost_by_cause`, `rewritten_by_cause`: the counts by cause, such as `{"unclean-election": 12}`; causes with no record
-  are left out.
-- `diverged_by_cause`: the records of followers that differ from the leader's after an allowed loss, by cause; since
-  schema 5.
-- `duplicates`: the extra copies of records in the final logs, from any producer; null without a producer or a complete
-  final read.
-- `skipped`, `reprocessed`: the figures `records_skipped` and `records_reprocessed`; only with `consumes`.
-- `isr_shrinks`: how often a leader removed replicas from the ISR of a workload's partition; the controller's removals
-  do not count.
+The result is the key `records` of verdicts.json, whose counts are listed in docs/api/history.md.
 """
 
 from __future__ import annotations

@@ -3,41 +3,7 @@
 Only ZooKeeper's log, the settings, the clients' operations and the faults' declared effects are used, so the same rules
 apply to Apache Kafka's brokers.
 
-If another record took the offset, even one that was lost in turn, an event after its leader epoch explains nothing. A
-record with several causes counts under the earliest, and under `acks-below-all` only if it has no other. Any other loss
-is `unexplained` and violates an invariant, even in a run that also has an allowed loss.
-
-- A config change, a request or a failover counts as complete after 2 s without a fault that could delay it. Until then,
-  the former value of a setting still applies. On real backends, `KC_TIMEOUT_SCALE` multiplies each 2 s in this list.
-- A user's client, or a fault that declares no effects, may have requested an unclean election.
-- A broker that lost data explains nothing once it has caught up: it has rejoined the ISR, or a later record was
-  committed while it was in the ISR.
-- If a leader loses its data during a controller failover, it may keep its leader epoch, and its followers diverge
-  unnoticed. `restart-during-failover` then explains different records at the offsets that were written before.
-- A record with `acks = 1` has reached a follower that then stayed in the ISR for 1.5 times `replica.lag.time.max.ms`
-  plus 2 s, without a fault. A crash, pause or disk fault of a broker outside the ISR does not count, unless that broker
-  has been the controller.
-- Nothing explains the loss of a record with `acks = "all"` that its leader accepted while it knew that the ISR was below
-  `min.insync.replicas`.
-- The final log includes the leader's records above the high watermark.
-- A plugin's fault that destroys records must declare the effect `DataLoss`.
-
-Each cause explains these records:
-
-- `unclean-election`: those of an earlier leader epoch, acknowledged or first read after the new leader left the ISR.
-- `last-replica-lost-data`: those that the fault could destroy.
-- `restart-during-failover`: those that the fault could destroy, and later ones at the same offsets.
-- `delayed-isr-request`: those that the fault could destroy.
-- `acks-below-all`: those acknowledged with `acks = 1` that the new leader may not have copied yet.
-
-A partition that cannot be checked never counts as held:
-
-- The run has no acknowledged record, as with `acks = 0`, or a final read gets no response. Verdict: *unknown*.
-- Compaction or retention has removed records. Verdict: *unknown*.
-- A partition has no acknowledged record, or its topic is deleted. Verdict: that of the other partitions; a note names
-  the partition.
-- Replicas differ after `restart-during-failover`. Verdict: `replicas-equal-after-healing` is *never exercised*; a note
-  counts the records, and the run passes.
+The causes and their limits are under Lost records in docs/invariants.md.
 """
 
 from __future__ import annotations

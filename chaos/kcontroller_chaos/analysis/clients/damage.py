@@ -1,13 +1,6 @@
 """Which records a fault with the effect `DataLoss` can have destroyed on one replica.
 
-The fault destroys only records that were sent before it ended the broker's process, or else before it was healed. If its
-evidence has a list `partitions`, it destroyed nothing in any other partition.
-
-With the scope `unflushed`, a record is safe once the broker must have flushed it:
-
-- The broker had `flush.messages` records, counting from this one.
-- The broker had run for `flush.ms` with the record, or had shut down cleanly with healthy log directories.
-- The broker had had the record for 30 s, after which the operating system writes it back.
+With the scope `unflushed`, a record is safe once the broker must have flushed it (docs/invariants.md, Records).
 """
 
 from __future__ import annotations

@@ -1,20 +1,6 @@
 """Compares the records that a test tracks with the logs of their topics: `check(nothing_lost=..., no_duplicates=...)`.
 
-Unlike those of a campaign, a test's values need not be unique. Each report of a producer stands for one record.
-
-- A record is lost unless the log has its value at its offset, or anywhere if it has no offset. A record from a leader
-  epoch that began after the report is another record, even with an equal value.
-- A record in the log is a duplicate if no report accounts for it and it has the key and value of a tracked record. So an
-  untracked producer must not write equal records during the test. A copy of a record from `kcluster.produce` must also
-  have its timestamp.
-- Each consumer must process each acknowledged record that is in the log, or a duplicate of it.
-- A record whose offset is in an aborted transaction is ignored. If it was reported without an offset, it is lost. A
-  consumer that processed both such a record and an equal, committed one has processed a duplicate.
-- A record that retention, DeleteRecords or compaction removed cannot be verified, and one of a deleted topic is lost.
-  `nothing_lost` accepts both if the topic has consumers and all of them processed the record.
-- A record in an open transaction, or in a partition that cannot be read, cannot be verified.
-
-On a shared cluster, `check` covers the running test's records and those of wider fixtures.
+Each report of a producer stands for one record. docs/fixtures.md defines what counts as lost or duplicated.
 """
 
 from __future__ import annotations

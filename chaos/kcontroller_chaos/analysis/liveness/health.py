@@ -2,24 +2,7 @@
 
 Nothing here depends on what a controller reports about its own progress, so a stuck controller cannot excuse itself.
 
-Work is late only if one uninterrupted stretch gave it the whole bound.
-
-- A node is "connected" while it runs, reaches ZooKeeper, and its event thread is not held.
-- The controller is "healthy" while a connected node owns `/controller` with its current session. Each term starts a new
-  stretch.
-- A broker is "reachable" while it runs and is registered, and a healthy controller's requests get through to it.
-
-- Kill, stop, pause, freeze at a crash point: suspends that node.
-- Partition, cut, flap, `timeout`, `limit_data`, session faults: suspends the affected links.
-- Partition into groups, such as `halves`: suspends all links between nodes.
-- Reset, dropped response: restarts the bound on the affected links.
-- `hold`, `stall`, `hold_request`: suspends that thread or those requests, while a task waits.
-- Latency, `bandwidth`, `slicer`, `slow_close`, `lagging_follower`: extends the bound on the affected links.
-- A fault on ZooKeeper's servers: suspends every link to ZooKeeper until one session timeout after healing.
-- A plugin's fault that declares no effects: suspends everything for as long.
-
-A fault on another node or link suspends nothing. For example, a controller that reaches no broker must still elect
-leaders.
+docs/invariants.md defines *connected*, *healthy* and *reachable*, and what each fault excuses.
 """
 
 from __future__ import annotations

@@ -1,22 +1,4 @@
-"""The switch of the timed invariants, and the bound that a run records for them.
-
-On `sim` the bound is 0.5 s: one reconnection to ZooKeeper (0.2 s), one retried request (0.1 s), and a margin for the
-work. Elsewhere it is 2 s plus the session timeout, times `KC_TIMEOUT_SCALE`, for the work on a real machine and the
-ZooKeeper client's back-off.
-
-The bound has no time for failure detection: a broker counts as dead only once ZooKeeper has removed its registration.
-
-A slow link extends the bound by 100 round trips, plus 4 for each ZooKeeper transaction during the fault, because
-requests queue up. Work advances at that lower rate only while the link is slow. With limited bandwidth, a round trip
-carries 2 kB plus 500 B per partition each way.
-
-Work can also queue behind other work, such as the reassignment of hundreds of partitions. A burst of transactions that
-lasts over a tenth of the bound therefore stops the clock for three times its length. That pause is at most 4 % of the
-bound per partition, so a controller that writes in a loop is not excused.
-
-A link counts as cut if its round trip reaches a third of the session timeout (ZooKeeper) or half of
-`controller.socket.timeout.ms` (nodes).
-"""
+"""The switch of the timed invariants, and the bound that a run records for them (docs/invariants.md, The bound)."""
 
 from __future__ import annotations
 

@@ -1,16 +1,4 @@
-"""Finds loops by counting, so a seed always gives the same finding.
-
-A loop is something that repeats many times, much faster than any timer or backoff of a node:
-
-- `task`: a node's task resumes again and again while almost no simulated time passes.
-- `reads`: a node's task keeps waiting for ZooKeeper.
-- `request`: a node keeps sending the same request, or keeps connecting to the same node.
-- `writes`: the nodes keep rewriting one znode, as in endless elections or an ISR that flaps. A reassignment
-  rewrites the plan and the topic's znode for each partition, so these two count only writes of the same data.
-
-Each input that gives the nodes work, such as a client's request or a fault, raises the limit by ALLOWANCE. The limits
-of tasks also grow with the number of znodes. So neither load nor size makes a loop.
-"""
+"""Finds loops by counting, so a seed always gives the same finding (docs/invariants.md, Livelocks)."""
 
 from __future__ import annotations
 

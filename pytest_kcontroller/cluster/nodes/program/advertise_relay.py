@@ -12,20 +12,7 @@ from the target itself or from a client goes straight to the listen address.
 A connection that its process has already closed has no known source. It is delivered only while no link to the target
 has a fault, so that it cannot pass a cut.
 
-Otherwise it is dropped and logged in `logs/peer-relay.log`. After more than five such connections with data, the run
-ends as `environment`, because the fault affects more links than it should. So does a run in which a connection may come
-from a process that the harness cannot inspect, such as a setuid program.
-
-Child processes count as their node, even after `setsid`. If the program uses an advertised address, `{peers}` lists
-advertised addresses too. The relay passes on half-closes and resets, and the server may speak first. These things
-differ from a real network:
-
-- A connection to a node that is down or cut off is accepted. If the node is down, it is then reset. If the link is cut,
-  it stays silent.
-- The relay adds 2 bytes to each connection and to each chunk of data. `limit_data` and `bandwidth` count them.
-- A connection that a fault closes, such as `limit_data`, ends with a reset.
-- The first connection of a process waits while the relay searches the open files of the machine's processes, newest
-  first.
+docs/services.md describes dropped connections and the differences from a real network.
 """
 
 from __future__ import annotations

@@ -3,43 +3,7 @@
 A connection whose two ends are attributed to the link's ends is proof, and fails the fault. Anything less is a note. On
 this machine, a closed connection has no process any more, so one that opens and closes between two polls is only a note.
 
-The check covers all processes of a node and all their ports and addresses, whichever node opened the connection. These
-are bypasses:
-
-- A TCP connection, connected UDP socket or Unix socket between the two nodes.
-- A connection to the proxy of another node's link, or of the clients' link.
-- For a fault on the ZooKeeper link, a connection from the node to ZooKeeper that does not use its `{zk}`.
-
-Connections inside a node, and from clients outside the nodes, are not bypasses.
-
-- Exists when the fault begins. Campaign: the fault is "not applied", even with `if_possible`. Test: `net.cut`,
-  `net.slow`, `net.reset` or `chaos.inject` raises.
-- Begins later. Campaign: the fault is "not observed", even after `fault.observed`. Test: the next `heal`, `check` or
-  the teardown raises.
-
-The campaign then ends as "environment", unless an invariant is violated. The message names the nodes and the address.
-
-The harness reads the kernel's socket tables when the fault begins, before it is healed, and every 0.1 s in between. It
-polls less often if that would take more than 5% of a CPU. The kernel keeps a closed TCP connection for 60 s, but
-without its process. So a connection between two polls is proof only if its source address names the node. That holds in
-containers, and for a node that binds its connections to the loopback address on which only it listens.
-
-Without proof, the fault counts as observed and gets a note. A campaign prints the note and records it as `link.note`; a
-test gets a `NeverExercisedWarning` when it heals the fault.
-
-- No node was seen using the links: none of the fault's links between nodes had a connection during a fault, or in the
-  60 s before one.
-- Connections closed before their client could be identified: they went to a port that peers do not reach through a
-  link. The client may be a peer, the node itself or a workload.
-- This user may not list the sockets of a process: the process runs as another user, or is not dumpable.
-
-These bypasses cause neither a failure nor a note:
-
-- UDP datagrams from unconnected sockets, shared files and shared memory. Links carry only TCP.
-- A connection that opens and is reset between two polls.
-- Outside containers, a connection that opens and closes between two polls, if it goes to ZooKeeper, to a Unix socket,
-  to another link's proxy, or to a port that peers also reach through a link that is in use.
-- Traffic through a third process, such as another node or your own proxy.
+docs/services.md lists what counts as a bypass, and what goes unnoticed.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """The lifecycle of a node that consists of several processes: the main process and everything that it starts.
 
-- A fault with `processes = "main"` can, for example, kill Patroni and leave its PostgreSQL running. The node counts as
-  down and its claims end. Healing starts the command again beside the other processes.
-- The command may daemonize: exit with status 0 before the node is ready, or up to 5 s later. The node then runs until
-  its last process exits. It has no main process, so `processes = "main"` is rejected.
+docs/services.md describes faults on the main process alone, and commands that daemonize.
 """
 
 from __future__ import annotations

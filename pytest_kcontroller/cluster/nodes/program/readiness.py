@@ -1,10 +1,4 @@
-"""Checks whether a node that runs a user's program is ready.
-
-A URL must name a loopback address; with `image`, the request goes to the container's address. Proxy variables and
-redirects are ignored. A command runs with the node's environment, user and working directory, and is not available with
-`image`. Both time out after 10 s, or half of `ready_s` if that is less, and are retried after 0.25 s. The start error
-quotes the last response or output.
-"""
+"""Checks whether a node that runs a user's program is ready (docs/services.md, Readiness)."""
 
 from __future__ import annotations
 
