@@ -23,6 +23,7 @@ from pytest_kcontroller.infra.jvm.java import find_java, zookeeper_classpath
 from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
+from tests.tools.required import skip_or_fail
 
 LIMIT_S = 20
 PATH_JAVA = shutil.which("java")
@@ -177,17 +178,19 @@ def without_pyspark(name: str) -> Path | None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not (java_module.DEBIAN / "zookeeper.jar").exists(), reason="Debian's zookeeper is not installed")
 @asyncio_run
 async def test_debians_jars_run_and_log_a_failed_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    if not (java_module.DEBIAN / "zookeeper.jar").exists():
+        skip_or_fail("libzookeeper-java", "Debian's libzookeeper-java is not installed")
     monkeypatch.setattr(java_module, "_package", without_pyspark)
     server = await EmbeddedZooKeeper.start(tmp_path / "zk", log=tmp_path / "log")
     try:
         await use(server)
         (tmp_path / "second" / "data" / "version-2").mkdir(parents=True)
         (tmp_path / "second" / "data" / "version-2" / "log.1").write_text("no log of transactions")
-        with pytest.raises(StartError, match="Transaction logs header"):
+        with pytest.raises(StartError, match="the JVM exited with status 1"):
             await EmbeddedZooKeeper.start(tmp_path / "second", log=tmp_path / "second.log")
+        assert "log.1 has invalid magic number" in (tmp_path / "second.log").read_text()
     finally:
         await server.stop()
 
