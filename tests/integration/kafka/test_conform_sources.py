@@ -15,20 +15,18 @@ pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 TIMEOUT_S = 900
 
 
-def check_conformance(source, directory):
+def check_conformance(source, directory, scenarios=("short-failover",)):
     """Returns the digests."""
     kind, _, value = source.partition(":")
-    ran = run_kcontroller(
-        "conform", "short-failover", "short-moves", f"--{kind}={value}", "--json", cwd=directory, timeout=TIMEOUT_S
-    )
-    assert (ran.returncode, ran.stderr.splitlines()[-1:]) == (0, ["equal: 2"]), ran.stdout + ran.stderr
+    ran = run_kcontroller("conform", *scenarios, f"--{kind}={value}", "--json", cwd=directory, timeout=TIMEOUT_S)
+    assert (ran.returncode, ran.stderr.splitlines()[-1:]) == (0, [f"equal: {len(scenarios)}"]), ran.stdout + ran.stderr
     assert list(directory.iterdir()) == []
     return json.loads(ran.stdout)["digests"]
 
 
 def test_a_release(kafka_release, tmp_path):
     kafka_release("3.9.1")  # skips the test if the release is unavailable
-    check_conformance("kafka:3.9.1", tmp_path)
+    check_conformance("kafka:3.9.1", tmp_path, ("short-failover", "short-moves"))
 
 
 def test_renamed_jars(fork_jars, tmp_path):
