@@ -9,6 +9,8 @@ from datetime import date
 from typing import Any
 
 _BARE = re.compile(r"[A-Za-z0-9_-]+")
+_MAX_INLINE = 12
+"""A table with more keys gets one line for each."""
 
 
 def document_lines(document: Mapping[str, Any]) -> Iterator[str]:
@@ -19,7 +21,11 @@ def document_lines(document: Mapping[str, Any]) -> Iterator[str]:
         ):
             yield ""
             yield head
-            yield from (f"{_key(key)} = {format_value(item)}" for key, item in table.items())
+            for key, item in table.items():
+                if isinstance(item, Mapping) and len(item) > _MAX_INLINE:
+                    yield from (f"{_key(key)}.{_key(inner)} = {format_value(each)}" for inner, each in item.items())
+                else:
+                    yield f"{_key(key)} = {format_value(item)}"
 
 
 def _key(name: str) -> str:

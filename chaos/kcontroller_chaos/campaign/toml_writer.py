@@ -1,15 +1,22 @@
-"""Writes a campaign file for a subset of a schedule's actions. This is the output of shrinking."""
+"""Writes the campaign files of shrinking: with a subset of a schedule's actions, and with the defaults stated."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import json
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.ordering import admin_id
 from kcontroller_chaos.campaign.toml_format import document_lines
+from kcontroller_chaos.catalogue import invariants
+from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS
+from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 
 ACTION_SECTIONS = ("faults", "workload", "generator")
 """The campaign sections that are replaced by the actions that remain after shrinking."""
@@ -37,6 +44,47 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     return "".join(f"{line}\n" for line in [f"# {about}", *document_lines(document)])
 
 
+def with_defaults(campaign: Campaign, settings: ClusterSettings, *, apache: bool) -> str:
+    """Returns the campaign's TOML with the values in effect, so that a later change of a default does not alter its run.
+
+    `settings` include the run's options. `apache` brokers take their defaults from their release.
+    """
+    document = campaign.variations.document(campaign.choices)
+    given = document.get("cluster", {})
+    selectors = {} if apache else {reason: reason.replace("_", "-") for reason in keys.REASONS}
+    config = {} if apache else {setting.name: setting.default for setting in KAFKA_CONFIG}
+    in_effect = {
+        "assignment": settings.strategy,
+        "selectors": selectors | dict(settings.selectors) or None,
+        "kafka_release": settings.kafka_release,
+        "timed_invariants": settings.timed_invariants,
+    }
+    # TOML has no null. A plugin's choice that contains one stays an option of the run.
+    cluster = _stated(given, keys.CLUSTER.keys) | {
+        k: v for k, v in in_effect.items() if "null" not in json.dumps(v, default=str)
+    }
+    document["cluster"] = cluster | {"config": config | dict(settings.config)}
+    if campaign.program is not None:
+        document["cluster"] = {name: value for name, value in cluster.items() if name not in BUILTIN_ONLY_KEYS}
+        document["system"] = _stated(document["system"], keys.SYSTEM.keys)
+    clients = {kind: workload.keys for kind, workload in campaign.catalogue.workloads.items()}
+    document |= {
+        "topics": [one if "replicas" in one else _stated(one, keys.TOPICS.keys) for one in document.get("topics", ())],
+        "workload": [_stated(one, clients.get(one["kind"], ())) for one in document.get("workload", ())],
+        "invariants": [_stated(one, invariants.keys_of(one["kind"])) for one in document.get("invariants", ())],
+    }
+    return "\n".join(document_lines(document)).strip()
+
+
+def _stated(table: Mapping[str, Any], declared: Iterable[Key]) -> dict[str, Any]:
+    """Adds the default of each key that the table lacks, unless the default is empty."""
+    empty: tuple[object, ...] = (REQUIRED, None, "", (), [], {})
+    return {
+        **table,
+        **{key.name: key.default for key in declared if key.name not in table and key.default not in empty},
+    }
+
+
 def _without_jitter(actions: Sequence[Action], campaign: Campaign) -> list[Action]:
     """Restores the file's times, without jitter, because they define the order. Generated actions keep their times."""
     times = {spec.id: spec.at_s for spec in campaign.faults}
@@ -60,7 +108,8 @@ def _fault(action: Action, duration_s: float) -> dict[str, Any]:
         "until": action.until,
         "if_possible": action.if_possible or None,
     }
-    return {name: value for name, value in row.items() if value is not None} | action.parameters
+    stated = _stated(action.parameters, parameters(type(action.definition)))
+    return {name: value for name, value in row.items() if value is not None} | stated
 
 
 def _admin(action: Action, duration_s: float) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import Plan
+from kcontroller_chaos.evaluation.outcome import worst_exit_code
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
@@ -25,11 +26,17 @@ from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, s
 from kcontroller_chaos.search.stopwatch import stopwatch
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.controller.probe import tracing
+from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import MutantCounts
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.runtime.garbage import rare_collections
 from pytest_kcontroller.runtime.real import RunStart
+
+_FORMER_PLACEMENT = (
+    "this run used the placement `striped`, the default before 0.4.0, because its stored schedule has racks and no "
+    '`assignment`; to run only one placement, add assignment="striped" or assignment="rack-aware" to the RunSpec'
+)
 
 
 class InProcessExecutor:
@@ -54,7 +61,7 @@ class InProcessExecutor:
                     self._runner = _Runner(template) if spec.keep else _InMemoryRunner(template)
                 with rare_collections() if backends.backend(spec.backend).simulated else nullcontext():
                     self._runner.campaign = self._runner.campaign.for_seed(spec.seed)
-                    summary = self._runner.run(spec, schedule_of(spec, self._runner.campaign))
+                    summary = self._runner.run_placements(spec)
             yield summary
 
 
@@ -64,6 +71,20 @@ class _Runner:
     def __init__(self, template: RunSpec) -> None:
         self.template = template
         self.campaign: Campaign = template.load_campaign()
+
+    def run_placements(self, spec: RunSpec) -> RunSummary:
+        """Runs the spec, and again with the former default placement if its schedule may have been found with that."""
+        first = self.run(spec, schedule_of(spec, self.campaign))
+        known = spec.schedule is None or spec.recorded or not cluster_settings(self.campaign, spec).rack_aware_default
+        if known or first.exit_code == ExitCode.VIOLATED:
+            return first
+        second = self.run(replace(spec, assignment="striped"), schedule_of(spec, self.campaign))
+        worst = worst_exit_code((first.exit_code, second.exit_code))
+        if max(first, second, key=lambda run: (run.exit_code == worst, bool(run.violated))) is first:
+            return first
+        if second.details:
+            second.details["notes"] = [*second.notes, _FORMER_PLACEMENT]
+        return replace(second, spec=spec)
 
     def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
         result = run_interruptibly(run_once(self.campaign, spec.seed, spec, schedule))

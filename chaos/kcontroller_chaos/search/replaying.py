@@ -73,6 +73,7 @@ class StoredRun:
             warnings += _source_warnings(release, metadata["versions"].get(DIGEST_KEY), file)
         spec = RunSpec(
             env=env,
+            recorded=True,
             kafka_release=release,
             campaign=read_bytes(directory.campaign, max_bytes=stored_size(directory.campaign)).decode(
                 errors="surrogateescape"

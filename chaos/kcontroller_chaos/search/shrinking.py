@@ -11,10 +11,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
+from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.actions import Action
-from kcontroller_chaos.campaign.toml_writer import campaign_text
+from kcontroller_chaos.campaign.toml_writer import campaign_text, with_defaults
 from kcontroller_chaos.checking import SAFETY, Outcome
 from kcontroller_chaos.compat.plain_names import plain_name
+from kcontroller_chaos.runner.run import cluster_settings
 from kcontroller_chaos.search import regression
 from kcontroller_chaos.search.describe import command_line
 from kcontroller_chaos.search.executor import Executor, or_default
@@ -120,9 +122,10 @@ class Shrink:
         A seed shifts the times in a campaign, so the campaign is verified: at least once, even after a limit was reached,
         and in simulation with up to 20 more seeds.
         """
-        campaign, actions = self.spec.load_campaign(), self.actions
+        standalone = self._standalone_spec()
+        campaign, actions = standalone.load_campaign(), self.actions
         comment = f"{self.spec.name}, minimised by `kcontroller shrink`. It violates {self._shown}."
-        template = replace(self._standalone_spec(), file=file, schedule=None, thresholds=None)
+        template = replace(standalone, file=file, schedule=None, thresholds=None)
         others = [seed for seed in range(1, EXPORT_SEEDS + 1) if seed != self.spec.seed and self.spec.simulated]
         tried, cut_short = list[int](), ""
         try:
@@ -164,11 +167,14 @@ class Shrink:
         self.test_error = f"no regression test was written: {reason}"
 
     def _standalone_spec(self) -> RunSpec:
-        """Returns the spec with only the options that the campaign itself does not contain."""
+        """Returns the spec with its defaults stated in the campaign, and only the options that the original lacks."""
         campaign = self.spec.load_campaign()
-        program = campaign.program
+        program, settings = campaign.program, cluster_settings(campaign, self.spec)
+        if any(one.timed and one.name == self.invariant for one in campaign.invariants):
+            settings = replace(settings, timed_invariants=True)  # otherwise each backend keeps its own default
         return replace(
             self.spec,
+            campaign=with_defaults(campaign, settings, apache=bool(backends.backend(self.spec.backend).releases)),
             program_directory="" if program is None else program.template_directory or str(program.cwd),
             assignment=None if self.spec.assignment == campaign.cluster.strategy else self.spec.assignment,
             selectors={k: v for k, v in self.spec.selectors.items() if v != campaign.cluster.selectors.get(k)},

@@ -62,7 +62,13 @@ class RunSpec(Options):
     keep: bool = True
     """Whether to write a run directory under `out`. Only simulated runs can do without one."""
     schedule: StoredSchedule | None = field(default=None, repr=False)
-    """Replaces the schedule that the seed would generate."""
+    """Replaces the schedule that the seed would generate.
+
+    If every node has a rack and no `assignment` is chosen, the schedule may come from a release with either default
+    placement. It then runs with `rack-aware` and, unless that violates, with `striped`. The worse run is the result.
+    """
+    recorded: bool = field(default=False, repr=False)
+    """Whether the spec repeats a run directory, which records its placement. `StoredRun` sets it."""
     invariants: tuple[str, ...] | None = field(default=None, repr=False)
     """Limits the built-in and plugin invariants to these plain or stored names. `[[invariants]]` always apply."""
     thresholds: Mapping[str, Any] | None = None

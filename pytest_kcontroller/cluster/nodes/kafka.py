@@ -75,7 +75,9 @@ class KafkaNodes(NodeKind[KafkaNode]):
         if self._host.containers:
             hint = "run Kafka brokers as local processes, or use built-in nodes in Docker"
             raise NotOnThisBackend("Apache Kafka brokers cannot run in Docker containers", hint=hint)
-        for feature, value in (("leader selectors", self._settings.selectors), ("mutants", self._settings.mutant)):
+        # A shrunk campaign names the default selectors, which are Kafka's.
+        selectors = {key: choice for key, choice in self._settings.selectors.items() if choice != key.replace("_", "-")}
+        for feature, value in (("leader selectors", selectors), ("mutants", self._settings.mutant)):
             if value:
                 hint = "remove the setting, or use another backend"
                 raise NotOnThisBackend(f"Apache Kafka brokers do not support {feature}: {value}", hint=hint)
