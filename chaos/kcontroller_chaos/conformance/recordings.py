@@ -1,9 +1,9 @@
 """Recordings: a scenario, and what a controller did in it. A recording is a JSON file, usually compressed with gzip.
 
-    {"seed": 1, "stubs": 3, "racks": {"101": "a"}, "system": "kafka-3.9.1",
+    {"format": 1, "seed": 1, "stubs": 3, "racks": {"101": "a"}, "system": "kafka-3.9.1",
      "steps": [["create", "t0", [[101, 102]]], ["stop", 101]], "log": [an entry per step]}
 
-The stub brokers are numbered from 101, and `racks` is optional. The steps:
+The stub brokers are numbered from 101, and `racks` is optional. A recording without `format` has format 1. The steps:
 
 - `create TOPIC [replicas per partition]`, `extend TOPIC [more]`: writes the topic znode;
 - `delete TOPIC`: creates the topic's znode under /admin/delete_topics;
@@ -52,6 +52,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import MIB, decode, parse_json, read_bytes
 
 DATA = Path(__file__).parent / "data"
+FORMAT = 1
 MAX_BYTES = 32 * MIB
 """The limit of a recording, both compressed and not."""
 NO_RESPONSE = "ConnectionClosedError"
@@ -97,6 +98,10 @@ def read_recording(path: Path) -> Recording:
     if data.startswith(b"\x1f\x8b"):  # a browser may decompress a download and keep its name
         data = _decompress(data, path)
     value = parse_json(decode(data, path), path)
+    version = value.get("format", 1) if isinstance(value, dict) else 1
+    if type(version) is int and version > FORMAT:
+        what = f"has format {version}, but this version reads only recordings up to format {FORMAT}"
+        raise UsageError(what, where=str(path), hint="upgrade pytest-kcontroller")
     if (problem := find_problem(value)) is not None:
         raise UsageError(f"is not a valid recording: {problem}", where=str(path), hint=_HINT)
     scenario = Scenario(
@@ -144,7 +149,7 @@ def save_recording(recording: Recording, directory: Path) -> Path:
     """Writes a new file, whose name gets a number if it is taken. Raises OSError."""
     scenario = recording.scenario
     value = {"seed": scenario.seed, "stubs": scenario.stubs, "racks": scenario.racks, "system": recording.system}
-    data = json.dumps(value | {"steps": scenario.steps, "log": recording.log}).encode()
+    data = json.dumps({"format": FORMAT} | value | {"steps": scenario.steps, "log": recording.log}).encode()
     directory.mkdir(parents=True, exist_ok=True)
     paths = (directory / f"{scenario.name}{f'-{number}' if number > 1 else ''}.json.gz" for number in count(1))
     path = next(path for path in paths if not path.exists())

@@ -101,6 +101,8 @@ def find_problem(value: Any) -> str | None:
     stubs, steps, log = value["stubs"], value["steps"], value["log"]
     if not (0 < stubs <= MAX_STUBS and 0 < len(steps) <= MAX_STEPS):
         return f"it must have 1 to {MAX_STUBS} stubs and 1 to {MAX_STEPS} steps"
+    if not (_number(version := value.get("format", 1)) and version > 0):
+        return "`format` must be a positive integer"
     if not _table(_text)(value.get("racks", {})):
         return "`racks` must map stubs to names"
     tests = _steps(lambda stub: _number(stub) and 0 <= stub - FIRST_STUB < stubs)

@@ -36,6 +36,9 @@ def test_a_decompressed_and_edited_file_is_the_same_recording(name, encoding, tm
         (lambda: FILE.read_bytes()[:-20], "is incomplete"),
         (lambda: FILE.read_bytes()[:-8] + bytes(8), "is damaged"),
         (lambda: gzip.compress(bytes(MAX_BYTES + 1), 1), "larger than the limit of 32 MiB"),
+        (lambda: b'{"format": 2}', r"has format 2, but .* only recordings up to format 1\n  -> upgrade pytest-k"),
+        (lambda: edited(lambda value: value.update(format="2")), "`format` must be a positive integer"),
+        (lambda: edited(lambda value: value.update(format=0)), "`format` must be a positive integer"),
         (lambda: b"[]", "it needs the number `stubs`"),
         (lambda: edited(lambda value: value.update(steps=[], log=[])), "1 to 1000 steps"),
         (lambda: edited(lambda value: value["log"].pop()), "7 steps, but 6 log entries"),
@@ -53,6 +56,13 @@ def test_a_damaged_recording_is_an_error(data, message, tmp_path):
     with pytest.raises(UsageError, match=message) as raised:
         read_recordings(tmp_path)
     assert raised.value.where == str(tmp_path / "bad.json.gz")
+
+
+def test_a_recording_without_a_format_opens_and_is_saved_with_one(tmp_path):
+    assert "format" not in json.loads(TEXT)
+    saved = save_recording(read_recording(FILE), tmp_path)
+    assert json.loads(gzip.decompress(saved.read_bytes()))["format"] == 1
+    assert read_recording(saved) == read_recording(FILE)
 
 
 def test_saving_overwrites_nothing(tmp_path):
