@@ -1,9 +1,12 @@
 """Runs every built-in fault on a backend, in sequence on one cluster, and measures how soon each is observed.
 
-    python -m tests.tools.fault_table [sim process ...] [--only KIND:MODE,...] [--write]
+    python -m tests.tools.fault_table [sim process ...] [--only KIND:MODE,...] [--ensemble | --write]
 
 With `--write` the times go to tests/data/faults_seen.json, from which `make generated` writes the table in
-benchmarks/README.md. A fault may be missing on a backend only if it declares a capability that the backend lacks.
+benchmarks/README.md. With `--ensemble`, ZooKeeper has three servers, and each fault outlasts the session timeout, so that
+clients try the other servers and sessions expire.
+
+A fault may be missing on a backend only if it declares a capability that the backend lacks.
 """
 
 from __future__ import annotations
@@ -40,7 +43,7 @@ PARAMETERS: Mapping[str, str] = {
     "drop_reply": 'request = "UpdateMetadata"',  # which every broker gets
     "hold_request": 'request = "UpdateMetadata"\nduration_s = 1',
 }
-"""Maps KIND[:MODE] to the TOML lines that replace `duration_s = 1`."""
+"""Maps KIND[:MODE] to the TOML lines that replace `duration_s`."""
 SESSION_MS = {"sim": 1000, "process": 6000, "docker": 6000, "kafka": 15000}
 """The session timeout per backend, longer where nodes start slowly."""
 BOUNCED_MS = 12000
@@ -95,32 +98,36 @@ def unsupported(backend: Backend) -> dict[str, str]:
     return for_programs | {name: ", ".join(needs) for name, needs in lacks.items() if needs}
 
 
-def cluster_for(name: str, backend: Backend) -> tuple[int, int]:
+def cluster_for(name: str, backend: Backend, ensemble: bool = False) -> tuple[int, int]:
     """Returns the number of ZooKeeper servers and the session timeout in milliseconds for this fault."""
+    servers = 3 if ensemble or ZOOKEEPERS in FAULTS[name].needs else 1
     if name == "bounce" and backend.containers:
-        return 1, min(round(scaled(BOUNCED_MS)), MAX_SESSION_MS)
-    return 3 if ZOOKEEPERS in FAULTS[name].needs else 1, SESSION_MS[backend.name]
+        return servers, min(round(scaled(BOUNCED_MS)), MAX_SESSION_MS)
+    return servers, SESSION_MS[backend.name]
 
 
-def groups(backend: Backend, only: Sequence[str] = ()) -> list[list[str]]:
+def groups(backend: Backend, only: Sequence[str] = (), ensemble: bool = False) -> list[list[str]]:
     """Groups the faults that can share a cluster. `only` restricts them."""
     found: dict[tuple[int, int], list[str]] = {}
     for name in supported(backend):
         if only and name not in only:
             continue
-        found.setdefault(cluster_for(name, backend), []).append(name)
+        found.setdefault(cluster_for(name, backend, ensemble), []).append(name)
     return list(found.values())
 
 
-def campaign(directory: Path, backend: Backend, names: Sequence[str], *, at_once: bool = False) -> Campaign:
+def campaign(
+    directory: Path, backend: Backend, names: Sequence[str], *, at_once: bool = False, ensemble: bool = False
+) -> Campaign:
     """Schedules armed faults first, one per slot, then the rest in sequence. With `at_once`, all start together."""
-    ((zookeepers, session_timeout_ms),) = {cluster_for(name, backend) for name in names}
+    ((zookeepers, session_timeout_ms),) = {cluster_for(name, backend, ensemble) for name in names}
+    duration_s = session_timeout_ms / 1000 + 1 if ensemble else 1
     text, before, number = HEAD.format(session_timeout_ms=session_timeout_ms, zookeepers=zookeepers), "", 0
     for name in sorted(names, key=lambda name: not FAULTS[name].may_miss):
         fault = FAULTS[name]
         lines = [] if ZOOKEEPERS in fault.needs else ['target = "controller"']
         lines += [] if fault.mode is None else [f'mode = "{fault.mode}"']
-        lines.append(PARAMETERS.get(name, PARAMETERS.get(fault.kind, "duration_s = 1")))
+        lines.append(PARAMETERS.get(name, PARAMETERS.get(fault.kind, f"duration_s = {duration_s}")))
         if at_once:
             lines.append("at_s = 1")
         elif fault.may_miss:
@@ -141,12 +148,18 @@ def id_of(fault: type[Fault]) -> str:
 
 
 def run_faults(
-    directory: Path, backend: Backend, *, noop: bool = False, image: str | None = None, only: Sequence[str] = ()
+    directory: Path,
+    backend: Backend,
+    *,
+    noop: bool = False,
+    image: str | None = None,
+    only: Sequence[str] = (),
+    ensemble: bool = False,
 ) -> list[RunResult]:
     """`noop` omits every injection. `image` is the ZooKeeper container image."""
     results = []
-    for names in groups(backend, only):
-        loaded = campaign(directory, backend, names, at_once=noop)
+    for names in groups(backend, only, ensemble):
+        loaded = campaign(directory, backend, names, at_once=noop, ensemble=ensemble)
         options = Options(out=directory / "runs", backend=backend.name, noop_fault=",".join(names) if noop else None)
         options = replace(options, zookeeper_image=image)
         results.append(asyncio.run(run_once(loaded, 1, options)))
@@ -195,14 +208,18 @@ def main() -> int:
     parser = argparse.ArgumentParser(description="every fault on one cluster, and how soon it was observed")
     parser.add_argument("backends", nargs="*", default=["sim", "process"], metavar="BACKEND")
     parser.add_argument("--zookeeper-image", help="of the containers that ZooKeeper runs in")
-    parser.add_argument("--write", action="store_true", help=f"keep the times in {TIMES.name}")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--ensemble", action="store_true", help="use three ZooKeeper servers and long faults")
+    choice.add_argument("--write", action="store_true", help=f"keep the times in {TIMES.name}")
     parser.add_argument("--only", default="", help="measure only these faults, and keep the other stored times")
     args = parser.parse_args()
     only = [name for name in args.only.split(",") if name]
     status, times = 0, json.loads(TIMES.read_text(encoding="utf-8")) if TIMES.exists() else {}
     for backend in map(backends.backend, args.backends):
         with tempfile.TemporaryDirectory() as directory:
-            results = run_faults(Path(directory), backend, image=args.zookeeper_image, only=only)
+            results = run_faults(
+                Path(directory), backend, image=args.zookeeper_image, only=only, ensemble=args.ensemble
+            )
         found, wanted = observation_times(results), sum(map(len, groups(backend, only)))
         times[backend.name] = (times.get(backend.name, {}) if only else {}) | found
         print(f"{backend.name}: {len(found)} of {wanted} faults observed and healed")

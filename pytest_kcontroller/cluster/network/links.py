@@ -294,8 +294,9 @@ class Links:
         return tuple(toxic for toxic in found[0] if all(contains_toxic(others, toxic) for others in found))
 
     async def _on_all_connections(self, sublink: Link) -> list[Toxic]:
+        """A cut has no settings. Its attribute counts the delayed connections, and so differs between proxies."""
         toxics = [toxic for toxic in await self.toxics(*sublink) if toxic["toxicity"] == 1]
-        return [Toxic(toxic["type"], toxic["stream"], toxic["attributes"]) for toxic in toxics]
+        return [Toxic(one["type"], one["stream"], {} if one["type"] == CUT else one["attributes"]) for one in toxics]
 
     def _name(self, link: Link) -> str:
         return self._prefix + "-".join(link)

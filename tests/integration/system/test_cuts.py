@@ -73,6 +73,31 @@ def test_reset_closes_the_connection_after_a_short_cut(tmp_path: Path) -> None:
     assert violated(details) == ["nodes-stay-up"], details
 
 
+def test_a_cut_from_an_ensemble_lasts_while_the_client_tries_other_servers(tmp_path: Path) -> None:
+    (tmp_path / "c.toml").write_text(f"""\
+[campaign]
+name = "cut"
+duration_s = 8
+
+[cluster]
+nodes = 2
+zookeeper = 3
+session_timeout_ms = 4000
+
+[system]
+command = "{{python}} {PROGRAM.with_name("elect.py")} {{zk}} {{id}} {{session_timeout_ms}}"
+
+[[faults]]
+kind = "partition"
+mode = "zookeeper"
+target = "node:0"
+at_s = 0
+duration_s = 7
+""")
+    result = asyncio.run(run_once(load_campaign(tmp_path / "c.toml"), 1, Options(out=tmp_path / "runs")))
+    assert (result.verdict, result.details["faults"][0]["status"]) == ("held", "healed"), result.details
+
+
 @pytest.mark.skipif(not REAL, reason="no real toxiproxy server")
 def test_a_run_on_the_real_server_notes_the_difference(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with real() as server:
