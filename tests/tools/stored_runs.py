@@ -26,15 +26,24 @@ LEGACY = DATA / "schema-1-release-0.1.0"
 CURRENT = DATA / f"schema-{SCHEMA}"
 FORMAT = DATA / f"schema-{SCHEMA}.txt"
 RUNS = sorted(path.parent for path in DATA.glob("*/run.json"))
-RELEASED = DATA / "release-0.3.0.tar.xz"
-RELEASED_VERDICTS = {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"}
-"""RELEASED has one complete run of each of these campaigns. `smoke` ran on real processes, and the others on `sim`."""
+RELEASED_VERDICTS = {
+    "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
+    "0.4.0": dict.fromkeys(("drain", "durable", "explore", "records"), "held")
+    | dict.fromkeys(("KAFKA-3143", "kazoo-election", "zombie"), "violated"),
+}
+"""The archive of a release has one complete run of each of these campaigns.
+
+`smoke`, `durable` and `kazoo-election` ran on real processes, and the others on `sim`. The archive of 0.4.0 also has
+`election.py`, the program of `kazoo-election`, and a recording in `conformance`. Its `zombie` run has a shrunk campaign
+and a regression test.
+"""
 
 _FREE_FORM = ("evidence", "witness", "parameters", "versions", "plugin_versions", "selectors", "figures", "clients")
 
 
-def unpacked(archive: Path, directory: Path) -> Path:
-    with tarfile.open(archive) as members:
+def unpacked(version: str, directory: Path, data: Path = DATA) -> Path:
+    """Extracts the archive of a release from the folder `data`."""
+    with tarfile.open(data / f"release-{version}.tar.xz") as members:
         members.extraction_filter = getattr(tarfile, "data_filter", None)  # new in Python 3.11.4
         members.extractall(directory)
     return directory

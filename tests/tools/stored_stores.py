@@ -20,12 +20,15 @@ from tests.tools import stored_runs
 DATA = Path(__file__).parents[1] / "data" / "stored_stores"
 CURRENT = DATA / f"format-{FORMAT}"
 SAMPLES = sorted(DATA.glob("format-*"))
-RELEASED = DATA / "release-0.3.0.tar.xz"
-"""A `store` of 70 runs in two writes, its packed `inputs`, and the `expected-summary.json` of a report on the store.
 
-The runs are real, but their dates were rewritten. A plugin that is not included caused the violations, so the runs cannot
-be replayed.
-"""
+
+def unpacked(version: str, directory: Path) -> Path:
+    """Extracts a release's `store` of two writes, its packed `inputs`, and the `expected-summary.json` of a report on it.
+
+    The runs are real, but their dates were rewritten. A plugin that is not included caused the violations, so the runs
+    cannot be replayed.
+    """
+    return stored_runs.unpacked(version, directory, DATA)
 
 
 def write_sample(spark: SparkSession) -> None:

@@ -497,11 +497,16 @@ DAMAGE: list[tuple[str, str | None, str, str]] = [  # None: a link to itself
 
 
 @pytest.mark.slow
-def test_stored_runs_of_every_schema_are_reported_alike(spark: SparkSession, tmp_path: Path) -> None:
-    released = stored_runs.unpacked(stored_runs.RELEASED, tmp_path / "released")
-    result = report(spark, tmp_path / "out", stored_runs.DATA, released)
+def test_stored_runs_of_every_schema_are_reported_alike(
+    spark: SparkSession, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    released = [
+        stored_runs.unpacked(version, tmp_path_factory.mktemp("runs")) for version in stored_runs.RELEASED_VERDICTS
+    ]
+    result = report(spark, tmp_path / "out", stored_runs.DATA, *released)
     assert result.remarks == ()
-    expected = [("stored", "violated")] * len(stored_runs.RUNS) + list(stored_runs.RELEASED_VERDICTS.items())
+    expected = [("stored", "violated")] * len(stored_runs.RUNS)
+    expected += [pair for verdicts in stored_runs.RELEASED_VERDICTS.values() for pair in verdicts.items()]
     assert sorted((run.campaign, run.verdict) for run in result.summary.runs) == sorted(expected)
     faults = spark.read.parquet(str(tmp_path / "out/tables/faults.parquet")).where("campaign = 'stored'").collect()
     assert {(row["kind"], row["mode"]) for row in faults} == {("kill", None), ("graceful_stop", None)}

@@ -261,7 +261,7 @@ def with_keys_of(expected: Any, actual: Any) -> Any:
 
 
 def test_the_store_of_a_release_gives_its_summary_and_takes_new_runs(spark: SparkSession, tmp_path: Path) -> None:
-    stored_runs.unpacked(stored_stores.RELEASED, tmp_path)
+    stored_stores.unpacked("0.3.0", tmp_path)
     store, out = tmp_path / "store", tmp_path / "report"
     write_report(spark, None, out, store=store)
     expected = json.loads((tmp_path / "expected-summary.json").read_text())
@@ -277,9 +277,23 @@ def test_the_store_of_a_release_gives_its_summary_and_takes_new_runs(spark: Spar
         trend["setup"] = trend["setup"].removesuffix(" · plugins fork=1")
     assert with_keys_of(expected, actual) == expected
 
-    runs = stored_runs.unpacked(stored_runs.RELEASED, tmp_path / "runs")
+    runs = stored_runs.unpacked("0.3.0", tmp_path / "runs")
     merged = call(spark, store, tmp_path / "inputs/2026-12-15", runs)  # the store has those inputs
     assert (merged.added, merged.stored) == (4, 74)
+
+
+def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
+    spark: SparkSession, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    store = stored_stores.unpacked("0.4.0", tmp_path) / "store"
+    write_report(spark, None, tmp_path / "report", store=store)
+    expected = json.loads((tmp_path / "expected-summary.json").read_text())
+    actual = json.loads((tmp_path / "report/summary.json").read_text())
+    assert with_keys_of(expected, actual) == expected
+
+    night = stored_runs.unpacked("0.4.0", tmp_path_factory.mktemp("runs"))
+    merged = call(spark, store, tmp_path / "inputs/2026-12-28", night)  # the store has those inputs
+    assert (merged.added, merged.stored) == (7, 26)
 
 
 def test_the_columns_of_the_current_format_keep_their_names_and_types(spark: SparkSession) -> None:

@@ -21,7 +21,6 @@ from tests.tools.stored_runs import (
     CURRENT,
     FORMAT,
     LEGACY,
-    RELEASED,
     RELEASED_VERDICTS,
     RUNS,
     format_of,
@@ -30,6 +29,7 @@ from tests.tools.stored_runs import (
     unpacked,
 )
 
+RELEASED = [f"{version}/{name}" for version, names in RELEASED_VERDICTS.items() for name in names]
 VIOLATED = "dead-leave-isr-at-failover"
 TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}"
 
@@ -44,9 +44,10 @@ def run(request):
     return copy_of(request.param)
 
 
-@pytest.fixture(params=RELEASED_VERDICTS)
+@pytest.fixture(params=RELEASED)
 def released_run(request):
-    (run,) = (unpacked(RELEASED, Path("released")) / request.param).iterdir()
+    version, name = request.param.split("/")
+    (run,) = (unpacked(version, Path(version)) / name).iterdir()
     return run
 
 
@@ -116,15 +117,16 @@ def test_a_run_of_a_release_opens_whole_and_keeps_its_verdicts(released_run):
 
     original = load(released_run / "verdicts.json")
     again = evaluate_run(released_run)
-    assert again["overall"] == original["overall"] == RELEASED_VERDICTS[released_run.parent.name]
+    assert again["overall"] == original["overall"] == RELEASED_VERDICTS[released_run.parts[0]][released_run.parent.name]
     assert by_name(again) == by_name(original)
     if not original.get("records", {}).get("consumed"):
         original["figures"]["offsets_rewritten"] = None  # 0.3.0 reported 0 without a consumer
     assert original["figures"].items() <= again["figures"].items()
 
 
+@pytest.mark.parametrize("released_run", [name for name in RELEASED if "kazoo" not in name], indirect=True)
 def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
-    change(released_run / "run.json", backend="sim")  # `smoke` ran on real processes, which would take 20 s
+    change(released_run / "run.json", backend="sim")  # a run on real processes would take 20 s
     original = load(released_run / "verdicts.json")
     assert main(["replay", str(released_run)]) == (1 if original["overall"] == "violated" else 0)
     assert by_name(replayed()) == by_name(original)
