@@ -9,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
-import jsonschema
 import pytest
 
 from kcontroller_chaos.conformance import checking, describe
@@ -19,6 +18,7 @@ from kcontroller_chaos.conformance.recordings import DATA, NO_RESPONSE, Recordin
 from kcontroller_chaos.conformance.scene import Scene
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.wire.messages import AlterPartitionRequest, ApiVersionsRequest
+from tests.tools import schemas
 from tests.tools.programs import run_in, run_kcontroller
 
 pytestmark = pytest.mark.simulated
@@ -48,7 +48,7 @@ def test_equal_recordings_leave_no_files_and_name_the_deliberate_differences(tmp
 )
 def test_a_mutant_fails(mutant, name, outcome, tmp_path):
     ran = run_kcontroller("conform", name, "--mutant", mutant, "--json", cwd=tmp_path)
-    jsonschema.validate(document := json.loads(ran.stdout), SCHEMA)
+    schemas.validate(document := json.loads(ran.stdout), SCHEMA)
     (scenario,) = document["scenarios"]
     assert (ran.returncode, scenario["outcome"]) == (1, outcome)
 

@@ -12,6 +12,7 @@ import jsonschema
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools import schemas
 from tests.tools.programs import run_kcontroller
 
 pytestmark = pytest.mark.simulated
@@ -24,7 +25,7 @@ SCHEMA = json.loads((ROOT / "docs/cli.schema.json").read_text())
 def document(*arguments: object, folder: Path) -> dict[str, Any]:
     done = run_kcontroller(*arguments, "--json", cwd=folder, timeout=scaled(120))
     value: dict[str, Any] = json.loads(done.stdout)
-    jsonschema.validate(value, SCHEMA)
+    schemas.validate(value, SCHEMA)
     assert value["status"] == done.returncode, done.stderr
     return value
 
@@ -40,7 +41,7 @@ def first_failure(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[
 def test_schema_is_valid() -> None:
     jsonschema.Draft202012Validator.check_schema(SCHEMA)
     with pytest.raises(jsonschema.ValidationError):
-        jsonschema.validate({"schema": 1, "command": "hunt", "status": 0}, SCHEMA)
+        schemas.validate({"schema": 1, "command": "hunt", "status": 0}, SCHEMA)
 
 
 def test_campaign_run_describes_each_run(first_failure: tuple[Path, dict[str, Any]]) -> None:

@@ -12,7 +12,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import jsonschema
 import pytest
 
 from kcontroller_chaos.comparison import storage, wording
@@ -20,6 +19,7 @@ from kcontroller_chaos.search import Comparison, ExcludedRun, InProcessExecutor,
 from kcontroller_chaos.search.compared_variants import variant_spec
 from kcontroller_chaos.search.spec import schedule_of
 from pytest_kcontroller.errors import UsageError
+from tests.tools import schemas
 from tests.tools.programs import run_kcontroller
 
 pytestmark = pytest.mark.simulated
@@ -149,7 +149,7 @@ def test_the_json_output_is_the_stored_comparison(project: Path, balanced: Compa
     variants = ("--a", "selectors.offline=offline", "--b", "selectors.offline=least-loaded")
     ran = run_kcontroller("compare", "c.toml", *variants, "--seeds", "0..8", "--out", "out", "--json", cwd=project)
     assert ran.returncode == 0, ran.stderr
-    jsonschema.validate(document := json.loads(ran.stdout), SCHEMA)
+    schemas.validate(document := json.loads(ran.stdout), SCHEMA)
     assert document["comparison"] == json.loads((project / "out/comparison.json").read_text())
     assert storage.read_comparison(project / "out/comparison.json") == balanced
 

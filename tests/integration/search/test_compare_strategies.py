@@ -6,9 +6,9 @@ import json
 from pathlib import Path
 from typing import Any
 
-import jsonschema
 import pytest
 
+from tests.tools import schemas
 from tests.tools.programs import run_kcontroller
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
@@ -62,7 +62,7 @@ def compare(strategy: str, project: Path) -> tuple[dict[str, Any], str]:
     options = ("--plugin", "mine", "--b", f"assignment={strategy}", "--seeds", "1..16", "--jobs", "1", "--json")
     ran = run_kcontroller("compare", "c.toml", *options, cwd=project)
     assert ran.returncode == 0, ran.stderr
-    jsonschema.validate(document := json.loads(ran.stdout), SCHEMA)
+    schemas.validate(document := json.loads(ran.stdout), SCHEMA)
     return {figure["name"]: figure for figure in document["comparison"]["figures"]}, ran.stderr
 
 
@@ -103,7 +103,7 @@ def test_a_setting_that_only_prolongs_the_runs_changes_no_balance(tmp_path: Path
     options = [word for setting in settings for word in ("--a", f"config.{setting}")]
     options += ["--b", "config.auto.leader.rebalance.enable=false", "--seeds", "1..10", "--jobs", "1", "--json"]
     ran = run_kcontroller("compare", "c.toml", *options, cwd=tmp_path)
-    jsonschema.validate(document := json.loads(ran.stdout), SCHEMA)
+    schemas.validate(document := json.loads(ran.stdout), SCHEMA)
     figures = {figure["name"]: figure for figure in document["comparison"]["figures"]}
     assert {figure["better"] for figure in figures.values()} == {None}
     assert figures["leader_imbalance"]["withheld"] == "gains from run length"

@@ -8,10 +8,10 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-import jsonschema
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools import schemas
 from tests.tools.programs import run_kcontroller
 
 pytestmark = pytest.mark.simulated
@@ -235,7 +235,7 @@ def test_real_nodes_retry_a_candidate(tmp_path: Path) -> None:
     def kcontroller(*arguments: object) -> tuple[dict[str, Any], str]:
         done = run_kcontroller(*arguments, "--json", timeout=scaled(300), cwd=tmp_path)
         value: dict[str, Any] = json.loads(done.stdout)
-        jsonschema.validate(value, SCHEMA)
+        schemas.validate(value, SCHEMA)
         assert value["status"] == done.returncode, done.stderr
         return value, done.stderr
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import jsonschema
 import pytest
 
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign
@@ -20,6 +19,7 @@ from kcontroller_chaos.workloads import Process, Workload
 from kcontroller_chaos.workloads.produce import Produce
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
+from tests.tools import schemas
 
 HEAD = '[campaign]\nname = "c"\nduration_s = 5\n'
 TOPICS = '[[topics]]\nname = "a"\npartitions = 3\n[[topics]]\nname = "b"\n'
@@ -43,7 +43,7 @@ def test_each_partition_gets_its_own_clients() -> None:
 @pytest.mark.parametrize("acks", ["0", "1", "-1", '"all"'])
 def test_the_parser_and_the_schema_accept_kafkas_acks(acks: str) -> None:
     text = f"{HEAD}{TOPICS}{PRODUCE}acks = {acks}\n"
-    jsonschema.validate(tomllib.loads(text), json_schema(load_catalogue()))
+    schemas.validate(tomllib.loads(text), json_schema(load_catalogue()))
     assert str(parse(text).client_workloads[0].parameters["acks"]) == acks.strip('"')
 
 

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import jsonschema
 import pytest
 
 from pytest_kcontroller.cli import main
@@ -17,6 +16,7 @@ from pytest_kcontroller.model.assignment import AssignmentError, AssignmentReque
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.plugin.rebalancing import rebalance
 from pytest_kcontroller.testing.builders import seeded_draw
+from tests.tools import schemas
 
 Capture = pytest.CaptureFixture[str]
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
@@ -107,7 +107,7 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
 def test_sizes_come_from_the_largest_current_replica(capsys: Capture) -> None:
     assert run(*DRAIN, "--log-dirs", "dirs.txt", "--json", "-o", "plan.json") == 0
     document = json.loads(capsys.readouterr().out)
-    jsonschema.validate(document, SCHEMA)
+    schemas.validate(document, SCHEMA)
     assert document["plan"] == json.loads(Path("plan.json").read_text()) == PLAN
     assert document["bytes_moved"] == 2048
     assert [broker["bytes"] for broker in document["after"]["brokers"]] == [10, 2048, 2058]
@@ -175,7 +175,7 @@ def test_a_failing_strategy_gives_no_plan(strategy: str, message: str, capsys: C
     limit_s = "0.05" if "hang" in strategy else "60"
     assert run(*DRAIN, "-o", "plan.json", "--limit-s", limit_s, "--json", strategy=strategy) == 1
     out, err = capsys.readouterr()
-    jsonschema.validate(json.loads(out), SCHEMA)
+    schemas.validate(json.loads(out), SCHEMA)
     assert message in err and not Path("plan.json").exists()
 
 

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
-import jsonschema
 import pytest
 
 from kcontroller_reports.aggregates.failures import Consequence, Failure
@@ -33,6 +32,7 @@ from kcontroller_reports.output.page import page_html
 from kcontroller_reports.output.timelines import MAX_SPANS, Timeline, read_timeline
 from pytest_kcontroller.infra.markdown import escape
 from pytest_kcontroller.model.text import printable
+from tests.tools import schemas
 from tests.tools.summaries import json_of, junit_of, summary_of
 
 HELD: dict[str, str | None] = dict.fromkeys(("injected", "operations", "observed", "invariants", "healed"), "held")
@@ -173,7 +173,7 @@ def test_summary_json_has_no_infinite_number_and_fits_its_schema() -> None:
     content = summary((replace(RUN, seed=None, verdict="violated"),), (failure,), recovery=(recovery,))
     value = json.loads(json_of(content.runs, content), parse_constant=pytest.fail)
 
-    jsonschema.validate(value, json.loads((files("kcontroller_reports") / "summary.schema.json").read_text()))
+    schemas.validate(value, json.loads((files("kcontroller_reports") / "summary.schema.json").read_text()))
     assert value["recovery"][0]["max_us"] is None and value["recovery"][0]["not_ended"] == 1
     few = dict.fromkeys(("p50_us", "p95_us", "p99_us"), "too few values")
     assert value["recovery"][0]["no_value"] == few | {"max_us": "no end seen"}
@@ -481,7 +481,7 @@ def test_records_are_shown_only_if_there_are_any() -> None:
     assert row in report_md(content, build_overview(content))
     assert "unclean-election: 6; &lt;b&gt;: 1" in page_html(content, build_overview(content))
     document = json.loads(json_of((RUN,), content))
-    jsonschema.validate(document, json.loads(files("kcontroller_reports").joinpath("summary.schema.json").read_text()))
+    schemas.validate(document, json.loads(files("kcontroller_reports").joinpath("summary.schema.json").read_text()))
     assert document["records"][0]["lost"] == 7
 
 
