@@ -27,6 +27,7 @@ from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 20\n'
 ENTRY = '[[workload]]\nkind = "admin"\naction = "{}"\nat_s = 1\n'
+CATALOGUE = load_catalogue()
 EARLIER = Reassign(topic="a", partition=1, replicas=(0, 2))
 
 
@@ -51,7 +52,7 @@ def test_generated_action_round_trips_and_has_a_kcluster_method(kind: str) -> No
     assert not {key.name for key in keys_of(kind)} & {"op", "action", "error", "kind", "at_s"}
     for admin in generated(kind):
         action = Action(id="one", definition=admin, stream="s", at_us=5)
-        assert Action.of_entry(json.loads(json.dumps(action.entry)), load_catalogue()) == action
+        assert Action.of_entry(json.loads(json.dumps(action.entry)), CATALOGUE) == action
         assert admin.check_cluster_size(SITUATION.nodes) is None
     assert kind.startswith(("request_", "legacy_", "withdraw_")) or callable(getattr(KCluster, kind))
 
