@@ -17,6 +17,7 @@ from dataclasses import dataclass
 SET_TYPES = {"set", "frozenset", "Set", "AbstractSet", "FrozenSet", "MutableSet"}
 SET_METHODS = {"union", "intersection", "difference", "symmetric_difference", "copy"}
 SET_OPERATORS = (ast.Sub, ast.BitAnd, ast.BitOr, ast.BitXor)
+LEAVES = (ast.Name, ast.Constant, ast.expr_context)
 ORDERLESS = {"sorted", "len", "any", "all", "sum", "set", "frozenset", "min", "max", "bool"}
 ORDERED = {
     "list",
@@ -59,6 +60,14 @@ def find(sources: Mapping[str, str]) -> list[Found]:
     return sorted(set(found), key=lambda one: (one.file, one.line, one.text))
 
 
+def _statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Like `ast.walk`, but skips expressions, which are most of the nodes and contain no statement."""
+    yield node
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, field, ()):
+            yield from _statements(child)
+
+
 def _is_set_type(annotation: ast.expr | None) -> bool:
     if isinstance(annotation, ast.BinOp):  # X | None
         return _is_set_type(annotation.left) or _is_set_type(annotation.right)
@@ -71,7 +80,7 @@ def _is_set_type(annotation: ast.expr | None) -> bool:
 
 def _set_attributes(tree: ast.AST) -> Iterator[str]:
     """Names of fields, `self.` attributes and properties that are sets."""
-    for node in ast.walk(tree):
+    for node in _statements(tree):
         if isinstance(node, ast.ClassDef):
             for part in node.body:
                 if (
@@ -87,7 +96,7 @@ def _set_attributes(tree: ast.AST) -> Iterator[str]:
 
 
 def _set_functions(tree: ast.AST) -> Iterator[str]:
-    for node in ast.walk(tree):
+    for node in _statements(tree):
         is_function = isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
         if is_function and _is_set_type(node.returns) and not _is_property(node):
             yield node.name
@@ -102,7 +111,7 @@ Scope = ast.Module | ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 def _scopes(tree: ast.Module) -> Iterator[Scope]:
     yield tree
-    for node in ast.walk(tree):
+    for node in _statements(tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             yield node
 
@@ -186,10 +195,12 @@ class _Scope:
 
 
 def _own(scope: Scope) -> Iterator[ast.AST]:
-    """The nodes of a scope, without those of nested functions."""
+    """The nodes of a scope, without those of nested functions, and without leaves, which iterate over nothing."""
     stack: list[ast.AST] = list(ast.iter_child_nodes(scope))
     while stack:
         node = stack.pop()
+        if isinstance(node, LEAVES):
+            continue
         yield node
         if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             stack += ast.iter_child_nodes(node)

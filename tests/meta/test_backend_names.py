@@ -65,28 +65,18 @@ def named(tree: ast.AST) -> Iterator[tuple[int, str]]:
     """Yields the line and name for each string that is or selects a backend name, except in docstrings and help
     examples.
     """
-    ignored = {id(node) for node in ast.walk(tree) if _is_docstring(node)}
-    for call in ast.walk(tree):
-        if isinstance(call, ast.keyword) and call.arg == "examples":
-            ignored |= {id(node) for node in ast.walk(call.value)}
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in ignored:
-            if node.value in backends.NAMES:
-                yield node.lineno, node.value
-            elif found := CHOICE.search(node.value):
-                yield node.lineno, found.group(1)
-
-
-def _is_docstring(node: ast.AST) -> bool:
-    return isinstance(node, ast.Constant) and getattr(node, "is_docstring", False)
-
-
-def parsed(source: str) -> ast.AST:
-    tree = ast.parse(source)
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
-            node.value.is_docstring = True  # type: ignore[attr-defined]
-    return tree
+    stack = [tree]
+    while stack:
+        match stack.pop():
+            case ast.Name() | ast.Expr(value=ast.Constant()) | ast.keyword(arg="examples"):
+                pass
+            case ast.Constant(value=str(text), lineno=line):
+                if text in backends.NAMES:
+                    yield line, text
+                elif found := CHOICE.search(text):
+                    yield line, found.group(1)
+            case node:
+                stack += ast.iter_child_nodes(node)
 
 
 def test_no_file_but_the_registry_names_a_backend() -> None:
@@ -95,7 +85,7 @@ def test_no_file_but_the_registry_names_a_backend() -> None:
         for package in PACKAGES
         for path in sorted((ROOT / package).rglob("*.py"))
         if path != REGISTRY
-        for line, name in named(parsed(path.read_text(encoding="utf-8")))
+        for line, name in named(ast.parse(path.read_text(encoding="utf-8")))
         if (str(path.relative_to(ROOT)), name) not in OTHER_MEANINGS
     ]
     assert not found, "ask for a property of kcontroller_chaos.backends.Backend instead:\n" + "\n".join(found)
@@ -111,14 +101,14 @@ def test_no_file_but_the_registry_names_a_backend() -> None:
     ],
 )
 def test_the_rule_sees_a_name(source: str) -> None:
-    assert [name for _, name in named(parsed(source))]
+    assert [name for _, name in named(ast.parse(source))]
 
 
 @pytest.mark.parametrize(
     "source", ['"""For --backend sim."""', 'explain(p, examples=["x --backend sim"])', 'a = "the process of a node"']
 )
 def test_the_rule_leaves_the_rest_alone(source: str) -> None:
-    assert not list(named(parsed(source)))
+    assert not list(named(ast.parse(source)))
 
 
 @pytest.mark.parametrize("backend", backends.BACKENDS, ids=lambda backend: backend.name)
