@@ -47,7 +47,7 @@ def test_a_mutant_that_raises_is_found_with_a_warning(tmp_path, capsys, monkeypa
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     options = ["--jobs", "1", "--no-shrink", "--max-runs", "3", "--out", str(tmp_path), "--mutant"]
-    assert main(["hunt", *options, "TYPO", "--plugin", "typo_mutant"]) == 1
+    assert main(["hunt", "builtin:smoke", *options, "TYPO", "--plugin", "typo_mutant"]) == 1
     assert "not a mistake in the mutant" in capsys.readouterr().out
-    assert main(["hunt", *options, "KAFKA-3143"]) == 1
+    assert main(["hunt", "builtin:mutants/KAFKA-3143", *options, "KAFKA-3143"]) == 1
     assert "not a mistake in the mutant" not in capsys.readouterr().out
