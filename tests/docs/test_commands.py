@@ -30,6 +30,8 @@ ONLY_PARSED = {
     r"^hunt |^plugins check |--shard ": "it tries hundreds of seeds or inputs",
     r"^(campaign run|replay) (?!.*--backend sim)": "it takes real time on real processes",
     r"^conform --jars ": "it needs the reader's jars",
+    r"^compare builtin:all-replicas-dead --b ": "the guide's next command runs the same campaign and setting",
+    r"^compare builtin:smoke --a selectors": "the comparison guide's commands run the same campaign, and a selector",
     r"^compare campaign\.toml ": "it needs the guide's plugin to be installed",
 }
 """Maps a pattern of arguments to the reason why no test runs them as written. tests/integration tests these commands."""

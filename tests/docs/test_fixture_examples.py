@@ -14,14 +14,10 @@ from pages import ROOT, blocks
 
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     """Except those that use a real server."""
-    fixtures = ROOT / "docs/fixtures.md"
-    examples = [
-        block
-        for block in of("python")
-        if block.page == fixtures and not re.search(r"\((zookeeper|toxiproxy)[,)]", block.text)
-    ]
+    pages = (ROOT / "docs/fixtures.md", ROOT / "docs/nodes.md")
+    examples = [block for block in of("python") if block.page in pages and "(zookeeper)" not in block.text]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
-    passed(ran, tests=12)
+    passed(ran, tests=14)
 
 
 @pytest.mark.parametrize(

@@ -101,8 +101,9 @@ def test_the_install_page_lists_every_variable() -> None:
     files = [
         file for top in ("pytest_kcontroller", "chaos", "plugins", "reports") for file in (ROOT / top).rglob("*.py")
     ]
-    trees = [ast.parse(file.read_text()) for file in files]
-    mentioned = {name for tree in trees for name in variable_names(tree)}
+    texts = [file.read_text() for file in files]
+    mentioned = {name for text in texts for name in re.findall(r'"(_?[A-Z][A-Z0-9_]*[A-Z0-9])"', text)}
+    trees = [ast.parse(text) for text in texts if re.search(r'environ(ment)?\S*(\.get|\[)|getenv|= "[A-Z_0-9]+"', text)]
     keys = [key for tree in trees for node in ast.walk(tree) if (key := environment_key(node))]
     constants = {key.id for key in keys if isinstance(key, ast.Name)}
     assignments = [node for tree in trees for node in tree.body if isinstance(node, ast.Assign)]
@@ -138,7 +139,7 @@ def _is_for_a_program(name: str, file: Path) -> bool:
     system = f"[cluster]\nzookeeper = {servers}\n[system]\nimage = 'x'\ncommand = '{{zk}}'\n"
     file.write_text(f"[campaign]\nname = 'x'\nduration_s = 5\n{system}[[faults]]\n" + "\n".join(listed))
     try:
-        load_campaign(file)
+        load_campaign(file, CATALOGUE)
     except UsageError:
         return False
     return True
@@ -173,7 +174,7 @@ def test_no_heading_or_table_row_is_too_long_to_read() -> None:
 
 
 def test_the_manual_can_be_read_without_building_the_site() -> None:
-    """Only the signatures of the Python API come from `:::` directives. A directive without members would show only prose."""
+    """Only the Python API uses `:::` directives, and only for signatures: one without members would show only prose."""
     with_directives = [page for page in PAGES if re.search(r"(?m)^::: ", page.read_text())]
     assert [page for page in with_directives if page.parent.name != "api" or "members: false" in page.read_text()] == []
 
