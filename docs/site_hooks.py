@@ -1,4 +1,4 @@
-"""Hooks of the site build: one for tables, and one for the Python API pages.
+"""Hooks of the site build: for tables, for the search, and for the Python API pages.
 
 Each table cell is labelled with its column, and long names may wrap. On a small screen, extra.css then shows each row as
 a block, so no column is cut off.
@@ -28,6 +28,8 @@ HARNESS_ONLY = {
     "ZkProxy": "close",
 }
 """Members of the fixtures' types that tests have no use for."""
+SEARCH_BOOSTS = {"guides": 2, "api": 0.2}
+"""The weight of each folder's pages in the search. The other pages have 1."""
 
 _TABLE = re.compile(r"<table>.*?</table>", re.DOTALL)
 _HEAD = re.compile(r"<th[^>]*>(.*?)</th>", re.DOTALL)
@@ -35,6 +37,13 @@ _ROW = re.compile(r"<tr>.*?</tr>", re.DOTALL)
 _CODE = re.compile(r"<code>.*?</code>", re.DOTALL)
 _SHORT_KEY = re.compile(r"(?<=<tr>\n<td>)<code>(?=\w{1,16}</code></td>)")
 _TAG = re.compile(r"<[^>]*>")
+
+
+def on_page_markdown(markdown: str, *, page: Any, **_: object) -> str:
+    """Ranks the guides first in the search, and the Python API last."""
+    if boost := SEARCH_BOOSTS.get(page.file.src_uri.partition("/")[0]):
+        page.meta["search"] = {"boost": boost}
+    return markdown
 
 
 def on_page_content(html: str, **_: object) -> str:

@@ -59,7 +59,8 @@ class Generated:
 def with_part(page: str, part: str, text: str, *, where: str) -> str:
     """`page` (the file `where`) with `text` between the comments of `part`, after an empty line. Raises NoSuchPartError."""
     place = re.compile(rf"(<!-- generated: {re.escape(part)} -->\n).*?(<!-- end -->\n)", re.DOTALL)
-    written, count = place.subn(lambda found: f"{found[1]}\n{text.strip()}\n\n{found[2]}", page)
+    body = text.rstrip().lstrip("\n")  # an indented first line is a code block
+    written, count = place.subn(lambda found: f"{found[1]}\n{body}\n\n{found[2]}", page)
     if count != 1:
         raise NoSuchPartError(
             f"{where} has {count} places for a generated part, not one: write these two lines where it belongs"

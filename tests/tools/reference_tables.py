@@ -84,6 +84,8 @@ FORMATS = (
     ("api/history", "transactions", "kcontroller_chaos.history.transactions"),
     ("api/history", "run-keys", "kcontroller_chaos.history.rundir"),
     ("api/history", "operations", "kcontroller_chaos.history.operations"),
+    ("api/internals", "recordings", "kcontroller_chaos.conformance.recordings"),
+    ("api/internals", "view-file", "pytest_kcontroller.cli.catalogues.view_file"),
 )
 """The page and the part that show a format, and the module whose docstring defines it."""
 
