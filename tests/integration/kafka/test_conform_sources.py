@@ -7,6 +7,8 @@ import subprocess
 
 import pytest
 
+from kcontroller_chaos.conformance import checking
+from pytest_kcontroller.cli import main
 from tests.tools.kafka_sources import BUILTIN_COMMAND
 from tests.tools.programs import run_kcontroller
 
@@ -54,3 +56,20 @@ def test_a_generated_scenario_is_saved_up_to_its_difference(tmp_path):
     assert "AllocateProducerIds" not in document["coverage"]["reached"]["events"]
     again = run_kcontroller("conform", "--scenarios", found["saved"], cwd=tmp_path)
     assert (again.returncode, f"equal in {found['compared']} steps" in again.stdout) == (0, True)
+
+
+def test_an_equal_generated_scenario_is_saved_only_with_keep_all(tmp_path, monkeypatch, capsys):
+    check_against = checking.check_against
+
+    def against_itself(scenario, controller, _reference, out):
+        return check_against(scenario, controller, controller, out)
+
+    def conform(*options):
+        arguments = ["--against", BUILTIN_COMMAND, "--seeds", "2", "--out", str(tmp_path), "--json"]
+        assert main(["conform", *arguments, *options]) == 0
+        (found,) = json.loads(capsys.readouterr().out)["scenarios"]
+        return found
+
+    monkeypatch.setattr(checking, "check_against", against_itself)  # in simulation, which is much faster
+    assert conform()["outcome"] == "equal" and list(tmp_path.iterdir()) == []
+    assert main(["conform", "--scenarios", conform("--keep-all")["saved"], "--out", str(tmp_path)]) == 0

@@ -399,3 +399,11 @@ def test_violation_is_reported_even_if_it_cannot_be_saved(tmp_path: Path, capsys
     assert "zombie seed 7: violated, but no run directory was saved" in output.out
     assert "--seeds 7 --backend sim --mutant KAFKA-6082" in output.out
     assert "cannot create a run directory" in output.err
+
+
+@pytest.mark.slow
+def test_shrink_seconds_limits_shrinking_and_keeps_the_finding(tmp_path: Path) -> None:
+    options = ("--mutant", "KAFKA-6082", "--jobs", 1, "--max-runs", 1, "--shrink-seconds", "0.000001")
+    ran = run_kcontroller("hunt", CAMPAIGNS / "zombie.toml", *options, cwd=tmp_path)
+    assert ran.returncode == 1 and "not shrunk: --shrink-seconds is too small" in ran.stdout, ran.stdout + ran.stderr
+    assert len(list(tmp_path.glob("runs/*/*/verdicts.json"))) == 1
