@@ -43,8 +43,12 @@ def wait_until_connected(kcluster, node, prefix):
     wait_until(lambda: any(prefix in remote.host for _, remote in established(pid)))
 
 
-@pytest.mark.kcontroller(nodes=3, config={"replica.lag.time.max.ms": 2000})
+RACKS = {0: "a", 1001: "a", 2_000_000_000: "zürich 1"}
+
+
+@pytest.mark.kcontroller(nodes=list(RACKS), racks=RACKS, config={"replica.lag.time.max.ms": 2000})
 def test_a_failover(kcluster, kafka_release, chaos):
+    assert {node: json.loads(kcluster.zk.get(f"/brokers/ids/{node}")[0])["rack"] for node in kcluster.nodes} == RACKS
     kcluster.create_topic("orders", partitions=3, replication_factor=3)
     kcluster.wait_until_converged()
     first = kcluster.controller
