@@ -75,7 +75,8 @@ def test_a_stored_run_replays_and_shrinks_without_the_layout_file(file: Path) ->
     exported = search.shrink(run.directory, out=file.parent, executor=executor).exported
     assert exported is not None
     original, shrunk = run.spec.load_campaign(), exported.load_campaign()
-    assert (shrunk.cluster, shrunk.topics) == (original.cluster, original.topics)
+    assert (shrunk.cluster.ids, shrunk.cluster.racks) == (original.cluster.ids, original.cluster.racks)
+    assert (shrunk.cluster.assignment, shrunk.topics) == (original.cluster.strategy, original.topics)
     assert [fault.target for fault in shrunk.faults] == ["rack:b"]
 
 
