@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -20,11 +21,15 @@ PACKAGE = Path(pytest_kcontroller.__file__).parent
 DECLARED = {name: value for name, value in vars(kafka_config).items() if isinstance(value, KafkaSetting)}
 
 
+@cache
+def sources() -> dict[Path, str]:
+    return {file: file.read_text(encoding="utf-8") for file in sorted(PACKAGE.rglob("*.py"))}
+
+
 def modules_that_read(constant: str) -> list[str]:
     """Returns the modules that call `CONSTANT.of(...)`."""
     found = []
-    for file in sorted(PACKAGE.rglob("*.py")):
-        source = file.read_text(encoding="utf-8")
+    for file, source in sources().items():
         for node in ast.walk(ast.parse(source)) if constant in source else ():
             if isinstance(node, ast.Attribute) and node.attr == "of" and ast.unparse(node.value) == constant:
                 found.append(".".join(file.relative_to(PACKAGE).with_suffix("").parts))
@@ -44,13 +49,14 @@ def test_readers_match_the_code(constant: str) -> None:
 def test_setting_names_appear_in_no_other_module() -> None:
     """A literal elsewhere would be a second declaration. Code that configures real Kafka brokers is exempt."""
     names = {setting.name for setting in KAFKA_CONFIG}
-    for file in sorted(PACKAGE.rglob("*.py")):
+    for file, source in sources().items():
         if (
-            file.name != "kafka_config.py"
+            any(name in source for name in names)
+            and file.name != "kafka_config.py"
             and not file.is_relative_to(PACKAGE / "infra" / "kafka")
             and not file.match("cluster/nodes/kafka*")
         ):
-            tree = ast.parse(file.read_text(encoding="utf-8"))
+            tree = ast.parse(source)
             literals = {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)}
             assert not names & {value for value in literals if isinstance(value, str)}, file
 

@@ -7,6 +7,7 @@ import json
 import tracemalloc
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import cache
 from typing import Any
 
 import pytest
@@ -41,11 +42,11 @@ def samples(name: str, version: int | None = None, first: int = 0) -> Iterator[A
         yield random_message(kind, CONTENTS[name], NamedRng(seed).stream("messages"), version)
 
 
-def bodies(name: str) -> Iterator[tuple[Any, int, bytes]]:
+@cache
+def bodies(name: str) -> list[tuple[Any, int, bytes]]:
     """Messages of every version, with their bytes."""
-    for version in getattr(messages, name).LAYOUTS:
-        for message in samples(name, version):
-            yield message, version, encode(message, version)
+    versions = getattr(messages, name).LAYOUTS
+    return [(one, version, encode(one, version)) for version in versions for one in samples(name, version)]
 
 
 @pytest.mark.parametrize("name", CONTENTS)
