@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, partial
 from pathlib import Path
 
+from kcontroller_chaos import effects
 from kcontroller_chaos.backends import NAMES, with_capabilities
 from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
@@ -117,6 +118,7 @@ def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
         yield "faults", f"fault-{kind.name}", partial(_fault, catalogue, kind)
     yield "invariants", "index", partial(_invariant_index, catalogue.invariants)
     yield "invariant-details", "invariants", partial(_invariant_rules, catalogue.invariants)
+    yield "plugins", "effects", _effects
     yield "api/internals", "seams", _seams
     for page, part, module in FORMATS:
         yield page, part, partial(_format, page, module)
@@ -291,6 +293,17 @@ def _invariant_rules(invariants: Iterable[Invariant]) -> str:
         "\n\n".join([f"## `{plain_name(one.name)}`", *_paragraphs(type(one)), f"Source: {one.source}."])
         for one in sorted(invariants, key=lambda one: plain_name(one.name))
     )
+
+
+def _effects() -> str:
+    """Lists the effects that a fault can declare. Base classes have no `name`."""
+    classes = [getattr(effects, name) for name in effects.__all__]
+    rows = [
+        (f"`{one.__name__}`", " ".join((inspect.getdoc(one) or "").partition("\n\n")[0].split()).removesuffix("."))
+        for one in classes
+        if hasattr(one, "name")
+    ]
+    return _table(("Effect", "Description"), rows)
 
 
 def _seams() -> str:
