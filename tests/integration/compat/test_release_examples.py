@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 import tomllib
@@ -20,6 +21,7 @@ from tests.tools.stored_releases.recording import Step
 pytestmark = pytest.mark.simulated
 
 FAST = {"chaos/campaigns/smoke.toml", "chaos/campaigns/mutants/KAFKA-3143.toml", "docs/ci.md"}
+EXPECTING = "campaign run expected.toml --mutant"
 
 
 def essence(step: Step, files: dict[str, str | None]) -> str:
@@ -34,7 +36,10 @@ def essence(step: Step, files: dict[str, str | None]) -> str:
 
 
 def examples() -> Iterator[Any]:
-    """A step that several examples share runs only in the first, unless a later step reads the run that it writes."""
+    """A step that several examples share runs only in the first, unless a later step reads the run that it writes.
+
+    A mutant's campaign runs only with its `[[expected]]` entries, because that run shows the violation too.
+    """
     seen = set()
     for version in recording.versions():
         for name, steps in recording.load(version).examples.items():
@@ -43,6 +48,8 @@ def examples() -> Iterator[Any]:
                 files, unwritten = files | step.files, unwritten | step.files
                 later = " ".join(one.command for one in steps[index:])
                 is_read = re.search("campaign run|replay|shrink", step.command) and re.search("runs/|pack runs", later)
+                if step.status == 1 and EXPECTING in steps[-1].command and steps[-1].status == 0:
+                    continue
                 if (key := essence(step, files)) not in seen or is_read:
                     seen.add(key)
                     new.append(replace(step, files=unwritten))
@@ -59,6 +66,9 @@ def test_an_example_keeps_its_exit_status(steps: list[Step], tmp_path: Path, mon
         program, *arguments = recording.words_of(step.command, tmp_path)
         if program == "kcontroller" and "--plugin" not in arguments:
             assert cli.main(arguments) == step.status, step.command
+            if EXPECTING in step.command:
+                verdicts = {json.loads(file.read_text())["overall"] for file in tmp_path.rglob("verdicts.json")}
+                assert verdicts == {"violated"}, step.command
             continue
         # A separate process, because the releases have different modules of the same name.
         run, options = (run_pytest, recording.PYTEST_OPTIONS) if program == "pytest" else (run_kcontroller, [])

@@ -1,11 +1,12 @@
 """Records the campaigns and documented examples of a release, by running them with that release's code.
 
-    python -m tests.tools.stored_releases.record 0.4.0
+    python -m tests.tools.stored_releases.record 0.5.0
     python -m tests.tools.stored_releases.record 0.1.0 docs/mutants.md    # only this campaign file or page, again
 
 The commit comes from the table in docs/compatibility.md. The release runs with the dependencies of this environment.
 Commands are changed to use the `sim` backend and few seeds. A violation that a generated schedule found is stored as a
-run to replay, because a later release may generate another schedule from the seed.
+run to replay, because a later release may generate another schedule from the seed. A campaign file that an earlier
+release had with the same contents is not recorded again.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ import sys
 import tempfile
 import tomllib
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from pathlib import Path
 
 from benchmarks.revisions import ROOT, commit_of
@@ -31,6 +32,7 @@ from tests.tools.stored_releases.recording import (
     load,
     passed_in,
     save,
+    versions,
     words_of,
     write_files,
 )
@@ -43,6 +45,7 @@ MAIN = {
 }
 NOT_RUN = {
     r"--backend[= ](kafka|docker)|--kc-backend[= ](kafka|docker)|zookeeper[= ]container": "needs Docker or Apache Kafka",
+    r"^pytest .*test_billing\.py": "its marker chooses Apache Kafka, whatever --kc-backend is",
     r"^kcontroller report|--executor spark": "starts Spark; the report's tests read the stored runs of each release",
     r"^kcontroller (up|node) ": "runs until it is interrupted",
     r"^kcontroller (doctor|gc)": "its status depends on the machine",
@@ -264,7 +267,13 @@ def _may_be(block: Block, path: str) -> bool:
     )
 
 
-def record(tree: Path, recording: Recording, only: list[str]) -> Recording:
+def _is_recorded(name: str, text: str, releases: list[str]) -> bool:
+    """Whether one of the releases has this campaign file, apart from its comments."""
+    steps = (step for release in releases for step in load(release).examples.get(name, ()))
+    return any(tomllib.loads(step.files.get(name) or "") == tomllib.loads(text) for step in steps)
+
+
+def record(tree: Path, recording: Recording, only: list[str], earlier: list[str]) -> Recording:
     """Replaces the named examples in `recording`, or adds all of the release's examples."""
     pages = [tree / "README.md", *sorted(tree.glob("docs/**/*.md"))]
     files = sorted([*tree.glob("chaos/campaigns/**/*.toml"), *tree.glob("docs/examples/**/*.toml")])
@@ -275,10 +284,12 @@ def record(tree: Path, recording: Recording, only: list[str]) -> Recording:
         recording.examples[example.name] = []
         for lines in recording.left_out.values():
             lines[:] = [line for line in lines if not line.startswith(f"{example.name}: ")]
-        if file.suffix == ".toml":
-            record_campaign(file, example)
-        else:
+        if file.suffix != ".toml":
             record_page(file, example, shared)
+        elif _is_recorded(example.name, file.read_text(), earlier):
+            example.leave_out("unchanged", "runs as an example of an earlier release")
+        else:
+            record_campaign(file, example)
     examples, left_out = (
         {key: lines for key, lines in part.items() if lines} for part in (recording.examples, recording.left_out)
     )
@@ -291,4 +302,5 @@ if __name__ == "__main__":
         (released := Path(scratch, "release")).mkdir()
         archive = subprocess.run(["git", "-C", ROOT, "archive", commit_of(version)], check=True, stdout=subprocess.PIPE)
         subprocess.run(["tar", "-x", "-C", released], input=archive.stdout, check=True)
-        save(version, record(released, load(version) if names else Recording(), names))
+        before = list(takewhile(version.__ne__, versions()))
+        save(version, record(released, load(version) if names else Recording(), names, before))
