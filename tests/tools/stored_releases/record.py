@@ -80,6 +80,7 @@ class Example:
         program, *arguments = words_of(shlex.join(words), self.folder)
         env = environment(self.folder, *((tree or self.tree) / name for name in ("", "plugins", "chaos", "reports")))
         env["PATH"] = ""  # a status must not depend on the programs of this machine
+        env["KCONTROLLER_JAVA"] = "/no-java"  # the test of the examples starts no server, so a step must not need one
         command = [sys.executable, *MAIN[program], *arguments]
         return subprocess.run(command, cwd=self.folder, env=env, capture_output=True, text=True, check=False)
 
