@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import json
 import re
 import shlex
@@ -35,10 +36,19 @@ def essence(step: Step, files: dict[str, str | None]) -> str:
     return repr((sorted(parsed), step.status, files if "stored/" in step.command else uses_code and inputs))
 
 
+def statements(step: Step, files: dict[str, str | None]) -> set[str]:
+    """The top-level statements, if the step runs the only Python file as a whole and passes. Otherwise empty."""
+    match [path for path in files if path.endswith(".py")]:
+        case [path] if (step.command, step.status) == (f"pytest {path} --kc-backend=sim", 0):
+            return set(map(ast.dump, ast.parse(files[path] or "").body))
+    return set()
+
+
 def examples() -> Iterator[Any]:
     """A step that several examples share runs only in the first, unless a later step reads the run that it writes.
 
-    A mutant's campaign runs only with its `[[expected]]` entries, because that run shows the violation too.
+    A mutant's campaign runs only with its `[[expected]]` entries, because that run shows the violation too. A
+    test file does not run if earlier ones had all of its statements.
     """
     seen = set()
     for version in recording.versions():
@@ -50,8 +60,9 @@ def examples() -> Iterator[Any]:
                 is_read = re.search("campaign run|replay|shrink", step.command) and re.search("runs/|pack runs", later)
                 if step.status == 1 and EXPECTING in steps[-1].command and steps[-1].status == 0:
                     continue
-                if (key := essence(step, files)) not in seen or is_read:
-                    seen.add(key)
+                keys = statements(step, files) or {essence(step, files)}
+                if not keys <= seen or is_read:
+                    seen |= keys
                     new.append(replace(step, files=unwritten))
                     unwritten = {}
             if new:
