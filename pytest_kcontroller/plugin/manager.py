@@ -334,11 +334,17 @@ def _versions(modules: tuple[str, ...]) -> dict[str, str]:
     found = {}
     for name, point in _installed():
         found[name] = "unknown" if point.dist is None else f"{point.dist.name} {point.dist.version}"
-    distributions = importlib.metadata.packages_distributions() if modules else {}
     for name in modules:
-        owners = None if is_conftest(name) else distributions.get(name.partition(".")[0])
-        found[name] = f"{owners[0]} {importlib.metadata.version(owners[0])}" if owners else _version_of(name)
+        candidates = () if is_conftest(name) else importlib.metadata.distributions()
+        owner = next((dist for dist in candidates if _provides(dist, name.partition(".")[0])), None)
+        found[name] = f"{owner.name} {owner.version}" if owner else _version_of(name)
     return dict(sorted(found.items()))
+
+
+def _provides(dist: importlib.metadata.Distribution, top: str) -> bool:
+    """Like `packages_distributions`, which is ten times slower because it creates a path for each installed file."""
+    declared, files = (dist.read_text("top_level.txt") or "").split(), f"\n{dist.read_text('RECORD') or ''}"
+    return top in declared if declared else f"\n{top}/" in files or f"\n{top}.py," in files
 
 
 def _version_of(name: str) -> str:

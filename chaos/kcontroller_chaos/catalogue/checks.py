@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import re
+from functools import cache
 from typing import Any
 
 from kcontroller_chaos.catalogue.key import parameters
@@ -66,6 +67,7 @@ def fault_problem(offer: Any) -> str | None:
     return _attribute_problem(offer) or _method_problem(offer) or _parameter_problem(offer)
 
 
+@cache
 def _attribute_problem(offer: type[Fault]) -> str | None:
     """Checks the types of the class attributes. `(-9)` instead of `(-9,)` is an easy mistake."""
     for name, members in (("mode_aliases", str), ("exit_statuses", int), ("needs", Capability)):
@@ -79,6 +81,7 @@ def _attribute_problem(offer: type[Fault]) -> str | None:
     return None
 
 
+@cache
 def _method_problem(offer: type[Fault]) -> str | None:
     for name in ("inject", "observe", "verify_active", "heal", "within_s"):
         method = getattr(offer, name)
@@ -93,6 +96,7 @@ def _method_problem(offer: type[Fault]) -> str | None:
     return None
 
 
+@cache
 def _parameter_problem(offer: type[Fault]) -> str | None:
     try:
         names = [key.name for key in parameters(offer)]
