@@ -8,6 +8,8 @@ rewritten its topic without the reassignment, because the controller may or may 
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, Write, is_topic, writes
 from kcontroller_chaos.history.read import Event, History
@@ -74,7 +76,8 @@ def _problem(partition: Event, target: list[int] | None, in_progress: bool, live
 
 def _requested_targets(history: History) -> Targets:
     """Maps each partition to its last requested replicas, if that request is unambiguous and was not rejected."""
-    rejected = [(f"{e['topic']}-{e['partition']}", e["target"]) for e in history.of(ReassignmentFailed)]
+    failed = [e for e in history.of(ReassignmentFailed) if not _starts(history, e, e["target"], e["t_us"])]
+    rejected = [(f"{e['topic']}-{e['partition']}", e["target"]) for e in failed]
     written = _znode_requests(history)
     deleted_us = _deletion_times(history)
     requests: dict[str, Event] = {
@@ -138,19 +141,33 @@ def _started(history: History, request: Event) -> bool:
 
 
 def _started_after(history: History, request: Event, written_us: int, target: list[int]) -> bool:
-    """Whether the znode's entry started only after a request that had been waiting, and so replaced that request."""
-    starts = _starts(history, request, target, written_us)
-    return bool(starts) and min(event["t_us"] for event in starts) >= request["t_us"]
+    """Whether the znode's entry started only after a request that had been waiting, and so replaced that request.
+
+    An earlier move may have the same target. A write belongs to that move if it follows a request for the target, or
+    another write of it.
+    """
+    current = None
+    for event in _of_partition(history.of(ReassignmentRequested, ReplicasReassigned), request):
+        before, current = current, _target(event)
+        if event["kind"] == ReplicasReassigned.kind and current == target and event["t_us"] >= written_us:
+            if event["t_us"] >= request["t_us"]:
+                return True
+            if before != target:
+                return False
+    return False
 
 
 def _starts(history: History, request: Event, target: list[int], since_us: int) -> list[Event]:
-    return [
-        event
-        for event in history.of(ReplicasReassigned)
-        if (event["topic"], event["partition"]) == (request["topic"], request["partition"])
-        and event["t_us"] >= since_us
-        and [replica for replica in event["replicas"] if replica not in event["removing"]] == target
-    ]
+    events = _of_partition(history.of(ReplicasReassigned), request)
+    return [event for event in events if event["t_us"] >= since_us and _target(event) == target]
+
+
+def _of_partition(events: Iterable[Event], other: Event) -> list[Event]:
+    return [event for event in events if (event["topic"], event["partition"]) == (other["topic"], other["partition"])]
+
+
+def _target(event: Event) -> list[int]:
+    return event.get("target") or [replica for replica in event["replicas"] if replica not in event["removing"]]
 
 
 def _znode_requests(history: History) -> dict[str, tuple[int, list[int]]]:

@@ -247,6 +247,8 @@ BEGUN = node(7, "replicas.reassigned", topic="t", partition=0, epoch=2, replicas
 BEGUN |= {"t_us": 100_001}
 AGAIN = {**BEGUN, "seq": 90, "replicas": [1, 2], "t_us": 100_002}
 EARLIER = {**BEGUN, "seq": 91, "replicas": [1, 2], "t_us": 50_000}
+SAME_TARGET = {**REQUEST, "seq": 92, "target": [1, 2], "t_us": 40_000}
+REJECTED = {**REQUEST, "seq": 93, "kind": "reassignment.failed", "why": "no leader"}
 
 
 @pytest.mark.parametrize(
@@ -260,6 +262,14 @@ EARLIER = {**BEGUN, "seq": 91, "replicas": [1, 2], "t_us": 50_000}
         # The request waited while the znode was written, whose entry started afterwards, or restarted after a failover.
         ((REQUEST, BEGUN, AGAIN), "held"),
         ((EARLIER, REQUEST, BEGUN, AGAIN), "violated"),
+        # The earlier write belongs to another move with the entry's target: a request, or one that was under way.
+        ((SAME_TARGET, EARLIER, REQUEST, BEGUN, AGAIN), "held"),
+        (({**EARLIER, "seq": 94, "t_us": -1}, EARLIER, REQUEST, BEGUN, AGAIN), "held"),
+        (({**SAME_TARGET, "target": [2]}, EARLIER, REQUEST, BEGUN, AGAIN), "violated"),
+        ((SAME_TARGET, EARLIER, REQUEST, BEGUN), "violated"),
+        # A rejection voids only its own request, not a later one with the same target.
+        ((REQUEST, BEGUN, {**REJECTED, "t_us": 100_002}), "never exercised"),
+        (({**REJECTED, "t_us": 50_000}, REQUEST, BEGUN), "violated"),
         # The topic was deleted and recreated since.
         ((REQUEST, BEGUN, {**ended(6, "0xb", "/brokers/topics/t"), "t_us": 200_000}), "never exercised"),
         ((REQUEST, BEGUN, {**ended(6, "0xb", "/brokers/topics/t"), "t_us": -200_000}), "violated"),
