@@ -4,19 +4,47 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from collections.abc import Callable, Mapping
+from dataclasses import asdict, dataclass, field, fields
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import file_kinds
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, Address
 from pytest_kcontroller.model.kafka_config import find_invalid
+from pytest_kcontroller.model.shapes import (
+    ANY,
+    NUMBER,
+    Problem,
+    Shape,
+    integer,
+    mapping_of,
+    shape_of,
+)
 from pytest_kcontroller.model.text_files import parse_json, read_text
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.zookeeper.connect_string import ConnectString
 from pytest_kcontroller.zookeeper.session import CLOSE_GRACE_S
+
+
+def _parsed_by(parse: Callable[[str], object], name: str) -> Shape:
+    def content(text: str) -> Problem | None:
+        try:
+            parse(text)
+        except ValueError as error:
+            return Problem(f"must be {name}, not {json.dumps(text)}", hint="" if name in str(error) else str(error))
+        return None
+
+    return Shape(name, (str,), content)
+
+
+_ADDRESS = _parsed_by(Address.parse, "HOST:PORT")
+_LINKS = mapping_of(_ADDRESS).narrow(
+    'an object: "<target>/<plane>" -> HOST:PORT', lambda links: all("/" in key for key in links)
+)
+_Address = Annotated[str, _ADDRESS]
+_Seconds = Annotated[float, NUMBER.narrow("a number of seconds above 0", lambda value: 0 < value < math.inf)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,16 +55,16 @@ class NodeSettings:
     their registered address.
     """
 
-    node_id: int
-    zookeeper: str
+    node_id: Annotated[int, integer(0)]
+    zookeeper: Annotated[str, _parsed_by(ConnectString.parse, "HOST:PORT[,HOST:PORT...][/chroot]")]
     """HOST:PORT[/chroot]. `links["zookeeper/zk"]` overrides the host and port."""
-    listen: str = "127.0.0.1:0"
-    advertise: str | None = None
+    listen: _Address = "127.0.0.1:0"
+    advertise: _Address | None = None
     """The address to register in /brokers/ids, if it differs from the listener's."""
-    also_listen: tuple[str, ...] = ()
+    also_listen: tuple[_Address, ...] = ()
     """Further addresses that serve the same requests, and are not registered."""
     rack: str | None = None
-    session_timeout_ms: int = 3000
+    session_timeout_ms: Annotated[int, integer(1, MAX_SESSION_MS)] = 3000
     selectors: Mapping[str, Any] = field(default_factory=dict)
     """The leader selector for each election reason: offline, reassigned, preferred or controlled_shutdown.
 
@@ -46,12 +74,12 @@ class NodeSettings:
     """The assignment strategy. None: `rack-aware` while every live broker has a rack, and `striped` otherwise."""
     config: Mapping[str, Any] = field(default_factory=dict)
     """Kafka settings, by Kafka's names (model.kafka_config)."""
-    links: Mapping[str, str] = field(default_factory=dict)
+    links: Annotated[Mapping[str, str], _LINKS] = field(default_factory=dict)
     plugins: tuple[str, ...] = ()
     """Modules to load besides installed plugins, by import name."""
-    plugin_limit_s: float = LIMIT_S
+    plugin_limit_s: _Seconds = LIMIT_S
     """The real time that a plugin may take for one batch."""
-    close_grace_s: float = CLOSE_GRACE_S
+    close_grace_s: _Seconds = CLOSE_GRACE_S
     """The time to wait for ZooKeeper to close the session when the node stops."""
     mutant: str | None = None
     kafka_compat: tuple[str, ...] = ()
@@ -59,7 +87,7 @@ class NodeSettings:
     seed: int = 0
     directory: str = "."
     """The node's data directory."""
-    log_dirs: int = 1
+    log_dirs: Annotated[int, integer(1, MAX_LOG_DIRS)] = 1
     """The number of log directories in `directory` (Kafka: log.dirs). A single one is `directory` itself."""
     history: str | None = None
     """The path of the history file, or None to record nothing."""
@@ -67,42 +95,13 @@ class NodeSettings:
     """The path of the Unix control socket, or None for no socket."""
     run_start: str | None = None
     """The result of RunStart.encode(), or None if the run starts now."""
-    record_metadata: bool = False
+    record_metadata: Annotated[bool, ANY] = False
     """Whether to record each metadata update, which the timed invariants need."""
 
     def __post_init__(self) -> None:
         """Validates the settings. Raises a UsageError that names the invalid key."""
-        why = _connect_string_error(self.zookeeper)
-        milliseconds = f"an integer number of milliseconds from 1 to {MAX_SESSION_MS}"
-        for key, ok, expected in (
-            ("node_id", _is_integer(self.node_id, 0), "a non-negative integer"),
-            ("session_timeout_ms", _is_integer(self.session_timeout_ms, 1, MAX_SESSION_MS), milliseconds),
-            ("seed", _is_integer(self.seed, None), "an integer"),
-            ("log_dirs", _is_integer(self.log_dirs, 1, MAX_LOG_DIRS), f"an integer from 1 to {MAX_LOG_DIRS}"),
-            ("zookeeper", why is None, f"HOST:PORT[,HOST:PORT...][/chroot]: {why}"),
-            ("listen", _is_address(self.listen), "HOST:PORT"),
-            ("advertise", self.advertise is None or _is_address(self.advertise), "HOST:PORT"),
-            (
-                "also_listen",
-                _is_string_list(self.also_listen) and all(map(_is_address, self.also_listen)),
-                "a list of HOST:PORT",
-            ),
-            ("selectors", isinstance(self.selectors, Mapping), "a table: reason -> name"),
-            *(
-                (key, _is_duration(getattr(self, key)), "a number of seconds above 0")
-                for key in ("plugin_limit_s", "close_grace_s")
-            ),
-            ("config", isinstance(self.config, Mapping), "a table"),
-            ("links", _is_link_table(self.links), 'a table: "<target>/<plane>" -> HOST:PORT'),
-            *((key, _is_string_list(getattr(self, key)), "a list of names") for key in ("plugins", "kafka_compat")),
-            ("directory", isinstance(self.directory, str), "a string"),
-            *(
-                (key, isinstance(getattr(self, key), str | None), "a string")
-                for key in ("rack", "mutant", "history", "control", "run_start")
-            ),
-        ):
-            if not ok:
-                raise UsageError(f"{getattr(self, key)!r} is not {expected}", where=f"setting `{key}`")
+        if problem := _SHAPE.problem({one.name: getattr(self, one.name) for one in fields(self)}):
+            raise UsageError(problem.what, where=f"setting `{problem.path.removeprefix('.')}`", hint=problem.hint)
         if (wrong := find_invalid(self.config)) is not None:
             raise UsageError(wrong.what, where=f"setting `config`, {wrong.name}", hint=wrong.hint)
 
@@ -124,44 +123,11 @@ class NodeSettings:
     def _load(cls, path: Path) -> NodeSettings:
         value = parse_json(read_text(path), path)
         try:
-            for names in ("plugins", "kafka_compat", "also_listen"):
-                value[names] = tuple(value.get(names, ()))
-            return cls(**value)
+            settings: NodeSettings = _SHAPE.read(value, prefix="invalid node settings: ")
         except UsageError as error:
-            raise UsageError(error.what, where=f"{path}: {error.where}", hint=error.hint) from None
-        except (ValueError, TypeError, AttributeError) as error:
-            raise UsageError(f"invalid node settings: {error}", where=str(path)) from None
+            where = f"{path}: {error.where}" if error.where else str(path)
+            raise UsageError(error.what, where=where, hint=error.hint) from None
+        return settings
 
 
-def _is_integer(value: object, minimum: int | None, maximum: int | None = None) -> bool:
-    if not isinstance(value, int) or isinstance(value, bool):
-        return False
-    return (minimum is None or value >= minimum) and (maximum is None or value <= maximum)
-
-
-def _is_duration(value: object) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool) and 0 < value < math.inf
-
-
-def _is_address(value: object) -> bool:
-    try:
-        Address.parse(str(value))
-    except ValueError:
-        return False
-    return isinstance(value, str)
-
-
-def _connect_string_error(value: object) -> str | None:
-    try:
-        ConnectString.parse(str(value))
-    except ValueError as error:
-        return str(error)
-    return None if isinstance(value, str) else "expected a string"
-
-
-def _is_string_list(value: object) -> bool:
-    return isinstance(value, list | tuple) and all(isinstance(each, str) for each in value)
-
-
-def _is_link_table(value: object) -> bool:
-    return isinstance(value, Mapping) and all("/" in str(k) and _is_address(v) for k, v in value.items())
+_SHAPE = shape_of(NodeSettings, closed=True)

@@ -16,6 +16,16 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import default_to_reset
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.shapes import (
+    BOOLEAN,
+    INTEGER,
+    OBJECT,
+    STRING,
+    nullable,
+    one_of,
+    optional,
+    record,
+)
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
 
@@ -23,28 +33,27 @@ ADMIN = "admin"
 FAULT = "fault"
 
 
-_NONE = type(None)
-_ENTRY: dict[str, tuple[type, ...]] = {
-    "id": (str,),
-    "what": (str,),
-    "kind": (str,),
-    "stream": (str,),
-    "mode": (str, _NONE),
-    "target": (str, _NONE),
-    "at_us": (int, _NONE),
-    "when": (str, _NONE),
-    "after_us": (int,),
-    "still_us": (int,),
-    "duration_us": (int, _NONE),
-    "until": (str, _NONE),
-    "within_us": (int, _NONE),
-    "if_possible": (bool,),
-    "parameters": (dict,),
+_ENTRY = {
+    "id": STRING,
+    "what": one_of(FAULT, ADMIN),
+    "kind": STRING,
+    "stream": STRING,
+    "mode": nullable(STRING),
+    "target": optional(nullable(STRING)),
+    "at_us": optional(nullable(INTEGER)),
+    "when": optional(nullable(STRING)),
+    "after_us": optional(INTEGER),
+    "still_us": optional(INTEGER),
+    "duration_us": optional(nullable(INTEGER)),
+    "until": optional(nullable(STRING)),
+    "within_us": optional(nullable(INTEGER)),
+    "if_possible": optional(BOOLEAN),
+    "parameters": OBJECT,
 }
 """The keys of a schedule.jsonl entry, in order, and their types."""
 ATTRIBUTE_OF_KEY = {"still_us": "pause_us"}
 """The keys of an entry whose attribute has another name."""
-_REQUIRED = ("id", "what", "kind", "stream", "mode", "parameters")
+_SHAPE = record(_ENTRY, closed=True)
 
 
 @with_former_names
@@ -105,21 +114,12 @@ class Action:
     @classmethod
     def of_entry(cls, entry: Mapping[str, Any], catalogue: Catalogue) -> Action:
         """Parses a schedule.jsonl entry. Raises UsageError if it is invalid or names an unknown fault or action."""
-        for name in entry:
-            if name not in _ENTRY:
-                raise UsageError(f"unknown key `{name}`", hint=nearest(name, _ENTRY))
-        for name, kinds in _ENTRY.items():
-            if name not in entry and name in _REQUIRED:
-                raise UsageError(f"the key `{name}` is missing", hint="every action needs it")
-            if name in entry and type(entry[name]) not in kinds:
-                raise UsageError(f"`{name}` has the invalid value {json.dumps(entry[name])}")
+        _SHAPE.read(entry, hint="correct the line (docs/formats.md)")
         for name, points in (("when", POINTS), ("until", ())):
             if (trigger := entry.get(name)) is not None and not _is_trigger(trigger, points):
                 raise UsageError(f"unknown trigger {json.dumps(trigger)} in `{name}`", hint=nearest(trigger, TRIGGERS))
         keys = [key for key in entry if key not in ("what", "kind", "mode", "parameters")]
         rest = {ATTRIBUTE_OF_KEY.get(key, key): entry[key] for key in keys}
-        if entry["what"] not in (ADMIN, FAULT):
-            raise UsageError(f"`what` is {json.dumps(entry['what'])}", hint=f"expected {FAULT} or {ADMIN}")
         if entry["what"] == ADMIN:
             return cls(definition=action_of(entry["kind"], entry["parameters"]), **rest)
         fault = catalogue.kind(entry["kind"]).fault(entry["mode"], entry["parameters"])

@@ -13,7 +13,7 @@ from kcontroller_chaos.catalogue.workloads import RESERVED_KINDS
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.cluster.program import READY, READY_S, SIGNALS, STOP_S
 from pytest_kcontroller.cluster.program.definition import KILL_MODES
-from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
+from pytest_kcontroller.infra.limits import MAX_NODES, MAX_PLUGIN_LIMIT_S, MAX_SESSION_MS, MIN_PLUGIN_LIMIT_S
 from pytest_kcontroller.infra.zookeeper import ENSEMBLE_SIZES
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
 from pytest_kcontroller.model.text_files import MIB
@@ -128,8 +128,8 @@ CLUSTER = Section(
             "real-time limit for one batch of calls to a plugin's selector or strategy",
             LIMIT_S,
             "s",
-            minimum=0.01,
-            maximum=DAY_S,
+            minimum=MIN_PLUGIN_LIMIT_S,
+            maximum=MAX_PLUGIN_LIMIT_S,
         ),
         Key("kafka_compat", "names", "Kafka 3.9 bugs that the nodes should reproduce (docs/nodes.md)", []),
         Key(

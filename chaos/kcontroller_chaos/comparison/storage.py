@@ -4,17 +4,23 @@ from __future__ import annotations
 
 import sys
 import tempfile
-from dataclasses import MISSING, asdict, fields, is_dataclass
+from dataclasses import asdict
 from pathlib import Path
-from types import UnionType
-from typing import Any, get_args, get_origin, get_type_hints
+from typing import Any
 
 from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_chaos.history.rundir import read_json, write_json
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.shapes import (
+    Shape,
+    shape_of,
+)
 
 FILE = "comparison.json"
 SCHEMA = 1
+_FINITE = Shape("a number", (int, float, bool)).narrow(
+    "a finite number", lambda value: abs(value) <= sys.float_info.max
+)
 
 
 def to_document(comparison: Comparison) -> dict[str, Any]:
@@ -53,29 +59,11 @@ def read_comparison(path: Path) -> Comparison:
     document = read_json(path)
     if type(schema := document.get("schema")) is int and schema > SCHEMA:
         raise UsageError(f"has schema {schema}, which needs a newer pytest-kcontroller", where=str(path))
-    try:
-        comparison: Comparison = _parse(Comparison, document, "")
-        for index, figure in enumerate(comparison.figures):
-            if not 0 < len(figure.seeds) == len(figure.a) == len(figure.b):
-                raise ValueError(f".figures[{index}]")
-    except ValueError as error:
-        raise UsageError(f"is not a comparison: `{error}` is missing or invalid", where=str(path)) from None
+    prefix, hint = "is not a comparison: ", "restore the file, or run kcontroller compare again"
+    shape = shape_of(Comparison, number=_FINITE)
+    comparison: Comparison = shape.read(document, prefix=prefix, where=str(path), hint=hint)
+    for index, figure in enumerate(comparison.figures):
+        if not 0 < len(figure.seeds) == len(figure.a) == len(figure.b):
+            what = f"{prefix}`figures[{index}]` must have seeds, and a value of each variant for each"
+            raise UsageError(what, where=str(path), hint=hint)
     return comparison
-
-
-def _parse(hint: Any, value: Any, key: str) -> Any:
-    """Converts JSON to the type `hint`. Raises ValueError with the key of the first value that does not fit."""
-    origin, args = get_origin(hint) or hint, get_args(hint)
-    if origin is UnionType:
-        return None if value is None else _parse(args[0], value, key)
-    if isinstance(hint, type) and is_dataclass(hint) and isinstance(value, dict):
-        later = {one.name for one in fields(hint) if one.default is not MISSING} - value.keys()  # than the file
-        hints = {name: field for name, field in get_type_hints(hint).items() if name not in later}
-        return hint(**{name: _parse(field, value.get(name), f"{key}.{name}") for name, field in hints.items()})
-    if origin is tuple and isinstance(value, list) and (args[-1] is ... or len(value) == len(args)):
-        return tuple(_parse(args[0], item, f"{key}[{index}]") for index, item in enumerate(value))
-    if hint is float and isinstance(value, int | float) and abs(value) <= sys.float_info.max:  # not NaN or infinite
-        return value
-    if hint is not float and type(value) is origin:
-        return value
-    raise ValueError(key)

@@ -4,117 +4,103 @@ from __future__ import annotations
 
 import re
 import reprlib
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
+
+from pytest_kcontroller.model.shapes import (
+    ANY,
+    LIST,
+    OBJECT,
+    STRING,
+    Shape,
+    integer,
+    list_of,
+    mapping_of,
+    one_of,
+    optional,
+    record,
+    row,
+)
 
 FIRST_STUB, MAX_STUBS, MAX_STEPS = 101, 20, 1000
 
-Test = Callable[[Any], bool]
+_NUMBER = integer(0, 2**31 - 1)
+_REPLICAS = list_of(_NUMBER)
+_TOPIC = STRING.narrow("a topic name", re.compile(r"(?!\.\.?$)[A-Za-z0-9._-]{1,249}").fullmatch)
+_ASSIGNMENT = mapping_of(_REPLICAS)
+_TOPIC_ZNODE = record(
+    {"partitions": _ASSIGNMENT, "adding_replicas": optional(_ASSIGNMENT), "removing_replicas": optional(_ASSIGNMENT)}
+)
+_STATE_ZNODE = record({"leader": ANY, "isr": _REPLICAS})
+_RESULTS = {
+    "shutdown": list_of(row(STRING, _NUMBER)),
+    "move": list_of(row(STRING, _NUMBER, ANY)),
+    "alter": list_of(row(STRING, list_of(row(_NUMBER, *[ANY] * 6)))),
+}
 
 
-def _number(value: Any) -> bool:
-    return type(value) is int and 0 <= value < 2**31
+def _is_written(value: Any) -> bool:
+    return value == "deleted" or _STATE_ZNODE.accepts(value) or _TOPIC_ZNODE.accepts(value)
 
 
-def _text(value: Any) -> bool:
+def _is_response(value: Any) -> bool:
+    match value:
+        case [str(request), int(), results] if request in _RESULTS:
+            return _RESULTS[request].accepts(results)
     return isinstance(value, str)
 
 
-def _topic(value: Any) -> bool:
-    return _text(value) and re.fullmatch(r"(?!\.\.?$)[A-Za-z0-9._-]{1,249}", value) is not None
-
-
-def _anything(value: Any) -> bool:
-    return True
-
-
-def _list(test: Test) -> Test:
-    return lambda value: isinstance(value, list) and all(map(test, value))
-
-
-def _table(test: Test) -> Test:
-    return lambda value: isinstance(value, dict) and all(map(test, value.values()))
-
-
-def _row(*tests: Test) -> Test:
-    def matches(value: Any) -> bool:
-        same_length = isinstance(value, list) and len(value) == len(tests)
-        return same_length and all(test(each) for test, each in zip(tests, value, strict=True))
-
-    return matches
-
-
-def _fields(**tests: Test) -> Test:
-    return lambda value: isinstance(value, dict) and all(key in value and tests[key](value[key]) for key in tests)
-
-
-def _steps(stub: Test) -> Mapping[str, Test]:
-    """The test of each step's arguments."""
-    replicas = _list(_number)
-    tests = {
-        "create extend": _row(_topic, _list(replicas)),
-        "delete": _row(_topic),
-        "stop start bounce logdir shutdown": _row(stub),
-        "rack": _row(stub, _text),
-        "depose kill nothing": _row(),
-        "elect cancel": _row(_list(_row(_topic, _number))),
-        "reassign move": _row(_list(_row(_topic, _number, replicas))),
-        "unclean": _row(_topic, lambda value: value in ("true", "false")),
-        "isr alter": lambda value: len(value) <= 3 and _row(_topic, _number)(value[:2]),
+_WRITTEN = LIST.narrow("a list of states or assignments", lambda values: values and all(map(_is_written, values)))
+_ENTRY = record(
+    {
+        "ans": ANY.narrow("a response, the name of an error or null", _is_response),
+        "znodes": mapping_of(_WRITTEN),
+        "got": mapping_of(list_of(row(STRING, STRING, _NUMBER, OBJECT))),
+        "cache": mapping_of(mapping_of(OBJECT)),
+        "nodes": mapping_of(list_of(STRING)),
+        "brokers": optional(mapping_of(OBJECT)),
+        "plan": optional(OBJECT),
     }
-    return {name: test for names, test in tests.items() for name in names.split()}
+)
+_RECORDING = record(
+    {
+        "format": optional(integer(1)),
+        "stubs": integer(1, MAX_STUBS),
+        "racks": optional(mapping_of(STRING)),
+        "steps": list_of(LIST).narrow(f"a list of 1 to {MAX_STEPS} steps", lambda steps: 0 < len(steps) <= MAX_STEPS),
+        "log": list_of(_ENTRY),
+    }
+)
 
 
-def _written(value: Any) -> bool:
-    state = _fields(leader=_anything, isr=_list(_number))
-    replicas = _table(_list(_number))
-    if _fields(partitions=replicas)(value):
-        return all(replicas(value.get(key, {})) for key in ("adding_replicas", "removing_replicas"))
-    return value == "deleted" or state(value)
-
-
-def _response(value: Any) -> bool:
-    match value:
-        case ["shutdown", int(), remaining]:
-            return _list(_row(_text, _number))(remaining)
-        case ["move", int(), results]:
-            return _list(_row(_text, _number, _anything))(results)
-        case ["alter", int(), topics]:
-            return _list(_row(_text, _list(_row(_number, *[_anything] * 6))))(topics)
-    return value is None or _text(value)
-
-
-_ENTRY: Mapping[str, Test] = {
-    "ans": _response,
-    "znodes": _table(lambda values: bool(values) and _list(_written)(values)),
-    "got": _table(_list(_row(_text, _text, _number, _table(_anything)))),
-    "cache": _table(_table(_table(_anything))),
-    "nodes": _table(_list(_text)),
-}
-_OPTIONAL: Mapping[str, Test] = {"brokers": _table(_table(_anything)), "plan": _table(_anything)}
+def _arguments(stub: Shape) -> Mapping[str, Shape]:
+    """The shape of each step's arguments."""
+    partition = row(_TOPIC, _NUMBER)
+    shapes = {
+        "create extend": row(_TOPIC, list_of(_REPLICAS)),
+        "delete": row(_TOPIC),
+        "stop start bounce logdir shutdown": row(stub),
+        "rack": row(stub, STRING),
+        "depose kill nothing": row(),
+        "elect cancel": row(list_of(partition)),
+        "reassign move": row(list_of(row(_TOPIC, _NUMBER, _REPLICAS))),
+        "unclean": row(_TOPIC, one_of("true", "false")),
+        "isr alter": LIST.narrow("a partition", lambda value: len(value) <= 3 and partition.accepts(value[:2])),
+    }
+    return {name: shape for names, shape in shapes.items() for name in names.split()}
 
 
 def find_problem(value: Any) -> str | None:
     """Returns what is wrong with the JSON value of a recording, or None."""
-    if not _fields(stubs=_number, steps=_list(_list(_anything)), log=_list(_table(_anything)))(value):
-        return "it needs the number `stubs`, and the lists `steps` and `log`"
-    stubs, steps, log = value["stubs"], value["steps"], value["log"]
-    if not (0 < stubs <= MAX_STUBS and 0 < len(steps) <= MAX_STEPS):
-        return f"it must have 1 to {MAX_STUBS} stubs and 1 to {MAX_STEPS} steps"
-    if not (_number(version := value.get("format", 1)) and version > 0):
-        return "`format` must be a positive integer"
-    if not _table(_text)(value.get("racks", {})):
-        return "`racks` must map stubs to names"
-    tests = _steps(lambda stub: _number(stub) and 0 <= stub - FIRST_STUB < stubs)
+    if problem := _RECORDING.problem(value):
+        return str(problem)
+    steps, log = value["steps"], value["log"]
+    arguments = _arguments(integer(FIRST_STUB, FIRST_STUB + value["stubs"] - 1))
     for number, step in enumerate(steps):
-        if not (step and _text(step[0]) and step[0] in tests and tests[step[0]](step[1:])):
+        if not (step and isinstance(step[0], str) and step[0] in arguments and arguments[step[0]].accepts(step[1:])):
             return f"step {number} is unknown or has wrong arguments: {reprlib.repr(step)}"
     if len(log) > len(steps) or (len(log) < len(steps) and not (log and log[-1].get("restless"))):
         return f"it has {len(steps)} steps, but {len(log)} log entries"
     if any(entry.get("restless") for entry in log[:-1]):
         return "only the last log entry can be `restless`"
-    for number, entry in enumerate(log):
-        for key, test in (*_ENTRY.items(), *(pair for pair in _OPTIONAL.items() if pair[0] in entry)):
-            if key not in entry or not test(entry[key]):
-                return f"`{key}` of log entry {number} is missing or invalid"
     return None

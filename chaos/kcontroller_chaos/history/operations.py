@@ -44,6 +44,15 @@ from pathlib import Path
 from typing import Any, BinaryIO, cast
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.model.shapes import (
+    ANY,
+    BOOLEAN,
+    INTEGER,
+    LIST,
+    STRING,
+    one_of,
+    record,
+)
 
 Operation = Mapping[str, Any]
 """One step of an operation."""
@@ -66,24 +75,33 @@ ADMIN_CLIENT, ADMIN_REQUEST = "admin_client", "admin-request"
 PROBE = "probe"
 """The kind of the workload that sends unusual record requests, and the `f` of those requests."""
 
-_COMMON: Mapping[str, type] = {"id": int, "workload": str, "process": int, "type": str, "f": str, "t_us": int}
-_PARTITION: Mapping[str, type] = {"topic": str, "partition": int}
-_READ: Mapping[str, type] = {**_PARTITION, "offset": int}
-_FIELDS: Mapping[str, Mapping[str, type]] = {
-    PRODUCE: {**_PARTITION, "value": str, "acks": int, "idempotent": bool},
-    CLIENT_PRODUCE: {"topic": str, "value": str},
-    CLIENT_CONSUME: {"topic": str},
-    CONSUME: _READ,
-    FINAL_READ: _READ,
-    READ_REPLICA: {**_READ, "node": int},
+
+def _is_record(value: Any) -> bool:
+    """Faster than a `row`: a log may have millions of records."""
+    if not isinstance(value, list) or len(value) != 3:
+        return False
+    return type(value[0]) is int and type(value[1]) is int and isinstance(value[2], str | None)
+
+
+_TYPE = one_of(INVOKE, OK, FAIL, INFO)
+_COMMON = record({"id": INTEGER, "workload": STRING, "process": INTEGER, "type": _TYPE, "f": STRING, "t_us": INTEGER})
+_PARTITION = {"topic": STRING, "partition": INTEGER}
+_READ = {**_PARTITION, "offset": INTEGER}
+_FIELDS = {
+    PRODUCE: record({**_PARTITION, "value": STRING, "acks": INTEGER, "idempotent": BOOLEAN}),
+    CLIENT_PRODUCE: record({"topic": STRING, "value": STRING}),
+    CLIENT_CONSUME: record({"topic": STRING}),
+    CONSUME: record(_READ),
+    FINAL_READ: record(_READ),
+    READ_REPLICA: record({**_READ, "node": INTEGER}),
 }
-_OK_FIELDS: Mapping[str, Mapping[str, type]] = {
-    PRODUCE: {"offset": int},
-    CONSUME: {"records": list, "high_watermark": int},
-    FINAL_READ: {"records": list},
-    READ_REPLICA: {"records": list},
+_RECORDS = LIST.narrow("a list of [offset, leader_epoch, value]", lambda records: all(map(_is_record, records)))
+_OK_FIELDS = {
+    PRODUCE: record({"offset": INTEGER}),
+    CONSUME: record({"records": _RECORDS, "high_watermark": INTEGER}),
+    FINAL_READ: record({"records": _RECORDS}),
+    READ_REPLICA: record({"records": _RECORDS}),
 }
-_TYPE_NAMES = {int: "an integer", str: "a string", bool: "true or false", list: "a list"}
 _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 
 
@@ -91,31 +109,10 @@ def operation_problem(step: Any) -> str | None:
     """Returns why a step is invalid, or None. Only the common fields are checked for an `f` of a plugin."""
     if not isinstance(step, dict):
         return "the line is not a JSON object"
-    if problem := _field_problem(step, _COMMON):
-        return problem
-    if step["type"] not in (INVOKE, OK, FAIL, INFO):
-        return f"`type` is {step['type']!r}, not invoke, ok, fail or info"
-    if problem := _field_problem(step, _FIELDS.get(step["f"], {})):
-        return problem
-    required = _OK_FIELDS.get(step["f"], {}) if step["type"] == OK else {}
-    if problem := _field_problem(step, required):
-        return problem
-    if "records" in required and not all(map(_is_record, step["records"])):
-        return "`records` is not a list of [offset, leader_epoch, value]"
-    return None
-
-
-def _field_problem(step: Operation, fields: Mapping[str, type]) -> str | None:
-    for name, kind in fields.items():
-        if type(step.get(name)) is not kind:
-            return f"`{name}` is not {_TYPE_NAMES[kind]}" if name in step else f"`{name}` is missing"
-    return None
-
-
-def _is_record(record: Any) -> bool:
-    if not isinstance(record, list) or len(record) != 3:
-        return False
-    return type(record[0]) is int and type(record[1]) is int and isinstance(record[2], str | None)
+    problem = _COMMON.problem(step) or _FIELDS.get(step["f"], ANY).problem(step)
+    if problem is None and step["type"] == OK:
+        problem = _OK_FIELDS.get(step["f"], ANY).problem(step)
+    return None if problem is None else str(problem)
 
 
 @dataclass(frozen=True, slots=True)

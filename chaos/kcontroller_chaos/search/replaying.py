@@ -29,22 +29,36 @@ from kcontroller_chaos.search.executor import Executor, run
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, invariants_with
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.kafka import DIGEST_KEY, RELEASE_VARIABLE
+from pytest_kcontroller.model.shapes import (
+    ANY,
+    INTEGER,
+    OBJECT,
+    STRING,
+    Shape,
+    integer,
+    list_of,
+    nullable,
+    record,
+)
 from pytest_kcontroller.model.text import printable_lines
 from pytest_kcontroller.model.text_files import read_bytes, stored_size
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
-_REQUIRED_KEYS: dict[str, tuple[type, ...]] = {
-    "schema": (int,),
-    "campaign": (dict,),
-    "seed": (int,),
-    "backend": (str,),
-    "mutant": (str, type(None)),
-    "noop_fault": (str, type(None)),
-    "selectors": (dict,),
-    "assignment": (str, dict),
-    "plugins": (list,),
-    "zookeeper_image": (str, type(None)),
-}
+_METADATA = record(
+    {
+        "schema": INTEGER,
+        "campaign": record({"file": ANY}),
+        "seed": integer(0, MAX_SEED),
+        "backend": STRING,
+        "mutant": nullable(STRING),
+        "noop_fault": nullable(STRING),
+        "selectors": OBJECT,
+        "assignment": Shape("a string or an object", (str, dict)),
+        "plugins": list_of(STRING),
+        "zookeeper_image": nullable(STRING),
+    }
+)
+"""The keys of run.json that a replay needs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,17 +189,7 @@ def replay(path: str | Path, *, out: str | Path = "runs", executor: Executor | N
 
 
 def _check_metadata(metadata: Mapping[str, Any], file: Path) -> None:
-    for key, types in _REQUIRED_KEYS.items():
-        if key not in metadata:
-            raise UsageError(f"`{key}` is missing", where=str(file))
-        value = metadata[key]
-        if (
-            type(value) not in types
-            or (key == "campaign" and "file" not in value)
-            or (key == "seed" and not 0 <= value <= MAX_SEED)
-            or (key == "plugins" and not all(isinstance(module, str) for module in value))
-        ):
-            raise UsageError(f"`{key}` has the invalid value {json.dumps(value)}", where=str(file))
+    _METADATA.read(metadata, where=str(file), hint="restore the file, or correct the key (docs/formats.md)")
     _check_schema(metadata["schema"], file)
     if metadata["backend"] not in backends.NAMES:
         hint = f"use one of {', '.join(backends.NAMES)}"

@@ -29,9 +29,9 @@ def test_a_killed_run_keeps_every_complete_step(tmp_path: Path) -> None:
     ("line", "message"),
     [
         ('{"id":1,"work', "not a JSON object"),
-        ('{"id":"1"}', "`id` is not an integer"),
+        ('{"id":"1"}', "`id` must be an integer"),
         (HEAD + '"f":"produce"}', "`value` is missing"),
-        (HEAD + '"f":"final-read","records":[[0,"x"]]}', "`records` is not a list of"),
+        (HEAD + '"f":"final-read","records":[[0,"x"]]}', "`records` must be a list of"),
     ],
 )
 def test_a_damaged_line_is_reported_with_its_number(tmp_path: Path, line: str, message: str) -> None:

@@ -119,9 +119,9 @@ def test_help_names_the_commands_and_imports_nothing_heavy() -> None:
         (["--id", "0", "--set", "selectors.offline=oflfine"], "did you mean `offline`"),
         (["--id", "0", "--set", "mutant=KAFKA-1"], "unknown mutant 'KAFKA-1'"),
         (["--id", "0", "--set", 'plugins=["no_such"]'], "the plugin no_such cannot be imported"),
-        (["--id", "0", "--set", "plugins=5"], "setting `plugins`: 5 is not a list of names"),
-        (["--id", "0", "--port", "0", "--set", "directory=5"], "setting `directory`: 5 is not a string"),
-        (["--id", "0", "--set", "rack=1"], "setting `rack`: 1 is not a string"),
+        (["--id", "0", "--set", "plugins=5"], "setting `plugins`: must be a list, not 5"),
+        (["--id", "0", "--port", "0", "--set", "directory=5"], "setting `directory`: must be a string, not 5"),
+        (["--id", "0", "--set", "rack=1"], "setting `rack`: must be a string or null, not 1"),
         (["--id", "0", "--port", "0", "--set", "kafka_compat=KAFKA-1"], "'KAFKA-1'"),
     ],
 )
@@ -159,7 +159,7 @@ def test_rejects_invalid_option_values(capsys: pytest.CaptureFixture[str], argum
         ("node_id=5", "--set: 'node_id' has a dedicated option\n  -> use --id"),
         ("zookeeper=127.0.0.1:2", "--set: 'zookeeper' has a dedicated option\n  -> use --zookeeper"),
         ("listen=127.0.0.1:2", "--set: 'listen' has a dedicated option\n  -> use --host and --port"),
-        (f"log_dirs={'[' * 100_000}", "setting `log_dirs`: '[[["),
+        (f"log_dirs={'[' * 100_000}", 'setting `log_dirs`: must be an integer from 1 to 16, not "[[['),
     ],
 )
 def test_node_rejects_invalid_settings(capsys: pytest.CaptureFixture[str], setting: str, message: str) -> None:

@@ -30,17 +30,17 @@ def test_settings_round_trip(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("changed", "message"),
     [
-        ({"node_id": -1}, r"setting `node_id`: -1 is not a non-negative integer"),
-        ({"node_id": "0"}, r"setting `node_id`: '0' is not"),
-        ({"session_timeout_ms": 0}, r"setting `session_timeout_ms`: 0 is not"),
-        ({"session_timeout_ms": 2**31}, r"setting `session_timeout_ms`: 2147483648 is not an integer number of millis"),
-        ({"close_grace_s": 0}, r"setting `close_grace_s`: 0 is not a number of seconds above 0"),
-        ({"log_dirs": 0}, r"setting `log_dirs`: 0 is not an integer from 1 to 16"),
-        ({"log_dirs": 17}, r"setting `log_dirs`: 17 is not"),
-        ({"zookeeper": "localhost"}, r"setting `zookeeper`: 'localhost' is not HOST:PORT"),
-        ({"listen": "127.0.0.1:99999"}, r"setting `listen`: '127.0.0.1:99999' is not HOST:PORT"),
-        ({"links": {"zookeeper/zk": "nowhere"}}, r"setting `links`"),
-        ({"selectors": "offline"}, r"setting `selectors`: 'offline' is not a table"),
+        ({"node_id": -1}, r"`node_id` must be an integer of at least 0, not -1"),
+        ({"node_id": "0"}, r'`node_id` must be .*, not "0"'),
+        ({"session_timeout_ms": 0}, r"`session_timeout_ms` must be .*, not 0"),
+        ({"session_timeout_ms": 2**31}, r"`session_timeout_ms` must be an integer from 1 to \d+, not 2147483648"),
+        ({"close_grace_s": 0}, r"`close_grace_s` must be a number of seconds above 0, not 0"),
+        ({"log_dirs": 0}, r"`log_dirs` must be an integer from 1 to 16, not 0"),
+        ({"log_dirs": 17}, r"`log_dirs` must be .*, not 17"),
+        ({"zookeeper": "localhost"}, r'`zookeeper` must be HOST:PORT.*, not "localhost"'),
+        ({"listen": "127.0.0.1:99999"}, r'`listen` must be HOST:PORT, not "127.0.0.1:99999"'),
+        ({"links": {"zookeeper/zk": "nowhere"}}, r'`links\["zookeeper/zk"\]` must be HOST:PORT'),
+        ({"selectors": "offline"}, r'`selectors` must be an object, not "offline"'),
         (
             {"config": {"controller.socket.timeout": 5}},
             r"setting `config`, controller\.socket\.timeout: unknown Kafka setting .*\n"
