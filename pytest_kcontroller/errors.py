@@ -7,6 +7,7 @@
     └── EnvironmentFailure      6  a port, server, node or fault did not work
         ├── StartError          6  a process did not become ready; includes the tail of its log
         ├── WaitTimeoutError    6  a condition was not met in time; also a TimeoutError
+        ├── WorkloadError       6  a method of a workload failed
         └── BypassError         6  a program connected around zk_proxy, or around the proxy of a link
     InvariantError                 an invariant is violated; an AssertionError
 
@@ -143,6 +144,10 @@ class WaitTimeoutError(EnvironmentFailure, TimeoutError):
         """`what` is the condition, `seen` why it was false at the last poll, and `look_at` a path with more details."""
         hint = "" if look_at is None else f"see {look_at} for details"
         super().__init__(f"condition not met within {timeout_s:g} s: {what}: {seen}", hint=hint)
+
+
+class WorkloadError(EnvironmentFailure):
+    """A method of a workload failed."""
 
 
 class BypassError(EnvironmentFailure):

@@ -254,7 +254,7 @@ def ended_by_test(history: History, node: int) -> list[int]:
     return [
         int(action["t_us"])
         for action in history.of(TestAction)
-        if action["action"] in TERMINATING_ACTIONS and action["arguments"] == str(node)
+        if action["action"] in TERMINATING_ACTIONS and action["targets"] == [str(node)]
     ]
 
 

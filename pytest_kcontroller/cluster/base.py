@@ -42,6 +42,7 @@ from pytest_kcontroller.infra.timing import scale_timeout, scaled
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import Record, StrategyBadAnswer
+from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.model.toxics import Direction, cut_toxics, slow_toxics
@@ -589,23 +590,23 @@ class BaseCluster(Cluster):
             return f"nodes that are paused: {paused}"
         # A disconnected node's session may be about to expire, which the znodes do not show yet.
         if disconnected := [node for node in self.running if node not in sessions]:
-            return f"nodes that are not connected to ZooKeeper: {disconnected}"
+            return Reason(Unfinished.NODES, f"nodes that are not connected to ZooKeeper: {disconnected}")
         return None
 
     async def _check_reports(self, tree: Tree, sessions: Mapping[int, int]) -> str | None:
         reports = self.capability(REPORTS)
         statuses = dict(zip(sessions, await gather_all([reports.status(node) for node in sessions]), strict=True))
         if unresponsive := [node for node, status in statuses.items() if status is None]:
-            return f"nodes that do not respond: {unresponsive}"
+            return Reason(Unfinished.NODES, f"nodes that do not respond: {unresponsive}")
         if stale := [node for node, status in statuses.items() if status.session != sessions[node]]:
-            return f"nodes that do not report their latest session yet: {stale}"
+            return Reason(Unfinished.NODES, f"nodes that do not report their latest session yet: {stale}")
         metadata = dict(zip(sessions, await gather_all([reports.metadata(node) for node in sessions]), strict=True))
         active = {node: status.active for node, status in statuses.items()}
         if reason := report_mismatch(tree, active, metadata) or pending_work(statuses.values()):
             return reason
         last = {node: await reports.caught_up(node) for node, is_active in active.items() if is_active}
         if unresponsive := [node for node, status in last.items() if status is None]:
-            return f"nodes that do not respond: {unresponsive}"
+            return Reason(Unfinished.NODES, f"nodes that do not respond: {unresponsive}")
         return pending_work(status for status in last.values() if status is not None)
 
     async def not_ready_reason(self, node: int) -> str | None:

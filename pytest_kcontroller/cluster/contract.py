@@ -379,7 +379,7 @@ class Coordination(Protocol):
     async def unfinished(self) -> dict[str, str]:
         """Returns what keeps a cluster of brokers from converging now, without the work that is rightly waiting.
 
-        Maps a partition, or WHOLE_CLUSTER, to the reason.
+        Maps a partition, or WHOLE_CLUSTER, to the reason. A reason that has a code is a `Reason`.
         """
         ...
 

@@ -18,6 +18,7 @@ from pytest_kcontroller.model.cluster import (
     why_unavailable,
 )
 from pytest_kcontroller.model.history import ZkTree
+from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
 from pytest_kcontroller.zookeeper.session import (
@@ -91,7 +92,10 @@ class Tree:
         """Describes the pending preferred election, or returns None if there is none."""
         if not self.electing:
             return None
-        return f"the preferred election of {self.electing[0]} waits for the controller, node {self.controller}"
+        return Reason(
+            Unfinished.PREFERRED_ELECTION,
+            f"the preferred election of {self.electing[0]} waits for the controller, node {self.controller}",
+        )
 
     def leaderless(self, topic: str) -> str | None:
         """Describes a partition of the topic that has no leader, or returns None if all have one."""
@@ -130,26 +134,33 @@ class Tree:
             return f"the topic {topic!r} exists and is not marked for deletion: {dropped}" if replicas else None
         if offline := [replica for replica in replicas if replica not in self.brokers]:
             nodes = f"node{'s' if len(offline) > 1 else ''} {', '.join(map(str, offline))}"
-            return f"the deletion of {topic!r} waits for {nodes}: a broker with replicas of it is not registered"
+            return Reason(
+                Unfinished.DELETION,
+                f"the deletion of {topic!r} waits for {nodes}: a broker with replicas of it is not registered",
+            )
         if not replicas:
-            return f"the deletion of {topic!r} is almost done: its deletion marker still exists"
-        return f"the deletion of {topic!r} waits for {self._controller_name}"
+            return Reason(
+                Unfinished.DELETION, f"the deletion of {topic!r} is almost done: its deletion marker still exists"
+            )
+        return Reason(Unfinished.DELETION, f"the deletion of {topic!r} waits for {self._controller_name}")
 
     def being_reassigned(self, tp: TopicPartition) -> str | None:
         """Describes what the partition's reassignment is waiting for, or returns None if there is no reassignment."""
         info = self.partitions[tp]
         if not info.assignment.reassigning:
-            return (
-                None if tp not in self.requested else f"the request to reassign {tp} waits for {self._controller_name}"
-            )
+            message = f"the request to reassign {tp} waits for {self._controller_name}"
+            return Reason(Unfinished.REASSIGNMENT, message) if tp in self.requested else None
         target, isr = info.assignment.target, () if info.state is None else info.state.isr
         waits = f"the reassignment of {tp} to {list(target)} waits for"
         missing = next((replica for replica in target if replica not in isr), None)
         if missing is None:
-            return f"{waits} {self._controller_name}"
+            return Reason(Unfinished.REASSIGNMENT, f"{waits} {self._controller_name}")
         if missing in self.brokers and (info.state is None or info.state.leader == NO_LEADER):
-            return f"{waits} a leader{self.why_no_leader(tp)}"
-        return f"{waits} replica {missing}, which is not in sync{self._offline_suffix(missing)}"
+            return Reason(Unfinished.REASSIGNMENT, f"{waits} a leader{self.why_no_leader(tp)}")
+        return Reason(
+            Unfinished.TARGET_NOT_IN_SYNC,
+            f"{waits} replica {missing}, which is not in sync{self._offline_suffix(missing)}",
+        )
 
     def not_reassigned(self, tp: TopicPartition, target: tuple[int, ...]) -> str | None:
         """Describes why the partition's replicas are not `target` yet, or returns None if they are."""
@@ -348,7 +359,10 @@ def _check_members(tree: Tree, sessions: Mapping[int, int], external: Collection
     if reason := _check_controller(tree, sessions, external):
         return reason
     if sorted(tree.brokers) != sorted([*sessions, *external]):
-        return f"the registered brokers are {sorted(tree.brokers)}, but the running nodes are {sorted(sessions)}"
+        return Reason(
+            Unfinished.NODES,
+            f"the registered brokers are {sorted(tree.brokers)}, but the running nodes are {sorted(sessions)}",
+        )
     return None
 
 
@@ -356,10 +370,15 @@ def _check_controller(tree: Tree, sessions: Mapping[int, int], external: Collect
     if tree.controller in external:
         return None
     if tree.controller is None or tree.controller not in sessions:
-        return f"/controller names {tree.controller}, but the running nodes are {sorted(sessions)}"
+        return Reason(
+            Unfinished.CONTROLLER, f"/controller names {tree.controller}, but the running nodes are {sorted(sessions)}"
+        )
     own = sessions[tree.controller]
     if own != tree.controller_owner:
-        return f"/controller belongs to session {tree.controller_owner:#x}, node {tree.controller} has {own:#x}"
+        return Reason(
+            Unfinished.CONTROLLER,
+            f"/controller belongs to session {tree.controller_owner:#x}, node {tree.controller} has {own:#x}",
+        )
     return None
 
 
@@ -371,7 +390,10 @@ def report_mismatch(tree: Tree, active: Mapping[int, bool], metadata: Mapping[in
     """
     claimants = sorted(node for node, is_active in active.items() if is_active)
     if claimants != [node for node in active if node == tree.controller]:
-        return f"nodes that claim to be the controller: {claimants or 'none'}; /controller names {tree.controller}"
+        return Reason(
+            Unfinished.CONTROLLER,
+            f"nodes that claim to be the controller: {claimants or 'none'}; /controller names {tree.controller}",
+        )
     return _check_metadata(tree, metadata)
 
 
@@ -381,14 +403,14 @@ def _check_partition(
     """Checks that a partition has converged. Skips the ISR check if a replica is on an external broker."""
     live, info = [*running, *external], tree.partitions[tp]
     if info.state is None:
-        return f"{tp} has no state{tree.why_no_leader(tp) or ' yet'}"
+        return Reason(Unfinished.LEADER, f"{tp} has no state{tree.why_no_leader(tp) or ' yet'}")
     alive = [replica for replica in info.assignment.replicas if replica in live]
     if not any(replica in live for replica in info.state.isr):
         return None
     if info.state.leader not in live:
-        return f"{tp} is led by {info.state.leader}, which is not live"
+        return Reason(Unfinished.LEADER, f"{tp} is led by {info.state.leader}, which is not live")
     if sorted(info.state.isr) != sorted(alive) and not any(replica in external for replica in alive):
-        return f"{tp} has the ISR {list(info.state.isr)}, its live replicas are {alive}"
+        return Reason(Unfinished.ISR, f"{tp} has the ISR {list(info.state.isr)}, its live replicas are {alive}")
     return None
 
 
@@ -396,14 +418,17 @@ def _check_metadata(tree: Tree, metadata: Mapping[int, object]) -> str | None:
     known = sorted(metadata)
     for node in known:
         if metadata[node] is None:
-            return f"node {node} does not report its metadata"
+            return Reason(Unfinished.METADATA, f"node {node} does not report its metadata")
         if metadata[node] != metadata[known[0]]:
-            return f"nodes {known[0]} and {node} have different metadata"
+            return Reason(Unfinished.METADATA, f"nodes {known[0]} and {node} have different metadata")
         if node != known[0]:
             continue  # equal to the first node's metadata, which matches ZooKeeper
         for key, expected, actual in metadata_pairs(tree.event().fields(), metadata[node]):
             if actual != expected:
-                return f"the metadata of node {node} for {key} is {actual}, but ZooKeeper has {expected}"
+                return Reason(
+                    Unfinished.METADATA,
+                    f"the metadata of node {node} for {key} is {actual}, but ZooKeeper has {expected}",
+                )
     return None
 
 

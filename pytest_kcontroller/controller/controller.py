@@ -209,8 +209,9 @@ class Controller:
 
     def _record_failure(self, event: Event, error: Exception) -> None:
         if consequence(error).recorded:
-            self._runtime.record(ControllerEventFailed(event=event.name, error=safe_repr(error)))
-            record_if_bug(self._runtime.record, f"the controller event {event.name}", error)
+            record = self._runtime.record
+            record(ControllerEventFailed(event=event.name, error=safe_repr(error), exception=type(error).__name__))
+            record_if_bug(record, f"the controller event {event.name}", error, code=event.name)
             log_failure(event.name, error)
 
     # --- interface for events
@@ -251,7 +252,7 @@ class Controller:
         except Exception as error:
             if consequence(error).ends_failover:
                 self._failover_failed = True
-                self.resign(f"its failover failed: {safe_repr(error)}")
+                self.resign(f"its failover failed: {safe_repr(error)}", failover_error=safe_repr(error))
                 await step_down(store)
             raise
         self._phase = "active"
@@ -271,12 +272,12 @@ class Controller:
         resign_when_moved(self)
         return "none" if znode is None else "other"
 
-    def resign(self, reason: str) -> None:
+    def resign(self, reason: str, *, failover_error: str = "") -> None:
         if self._term is None:
             return
         term, self._term = self._term, None
         self._phase = "follower"
-        term.end(reason)
+        term.end(reason, failover_error)
 
     # --- channels to brokers
 

@@ -57,6 +57,7 @@ from pytest_kcontroller.controller.transitions import (
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition, next_epoch
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ReassignmentFailed, ReplicasReassigned
+from pytest_kcontroller.model.history.codes import Activity
 from pytest_kcontroller.model.internal_errors import record_if_bug
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
@@ -145,7 +146,7 @@ async def _advance_or_fail(term: Term, tp: TopicPartition, assignment: Assignmen
     except Exception as error:
         if consequence(error).ends_term:
             raise
-        record_if_bug(term.record, "a reassignment", error)
+        record_if_bug(term.record, "a reassignment", error, code=Activity.REASSIGNMENT.value)
         term.record(
             ReassignmentFailed(
                 topic=tp.topic, partition=tp.partition, target=list(assignment.target), why=safe_repr(error, str)

@@ -25,4 +25,4 @@ class Skipped:
     def _once(self, event: str, error: str, version: object) -> None:
         if (error, version) not in self._reported:
             self._reported.add((error, version))
-            self._record(ControllerEventFailed(event=event, error=error))
+            self._record(ControllerEventFailed(event=event, error=error, exception=""))

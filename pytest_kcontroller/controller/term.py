@@ -64,8 +64,8 @@ class Term:
         """Enqueues `event` after a delay, unless the controller resigns first. Only one may be scheduled at a time."""
         self._timer = asyncio.get_running_loop().call_later(seconds, self.put, event)
 
-    def end(self, reason: str) -> None:
+    def end(self, reason: str, failover_error: str) -> None:
         if self._timer is not None:
             self._timer.cancel()
         self.channels.close()
-        self.record(ControllerResigned(epoch=self.context.epoch, reason=reason))
+        self.record(ControllerResigned(epoch=self.context.epoch, reason=reason, failover_error=failover_error))

@@ -35,6 +35,7 @@ from pytest_kcontroller.model.history import (
     StrategyBadAnswer,
     ZkState,
 )
+from pytest_kcontroller.model.history.codes import Activity
 from pytest_kcontroller.model.internal_errors import record_if_bug
 from pytest_kcontroller.model.kafka_config import (
     CONTROLLER_SOCKET_TIMEOUT_MS,
@@ -148,7 +149,7 @@ class Node:
             await self.run(ready)
         except Exception as error:
             reason = exit_reason(error)
-            record_if_bug(self._runtime.record, "a task", error)
+            record_if_bug(self._runtime.record, "a task", error, code=Activity.TASK.value)
             raise
         finally:
             self._runtime.record(NodeStopping(node=self._settings.node_id, pid=pid, error=reason))
@@ -331,7 +332,7 @@ class Node:
                 with contextlib.suppress(LogDirFailedError):  # until_all_failed raises it too
                     await serve(stream, service)
             except Exception as error:
-                record_if_bug(self._runtime.record, "a request handler", error)
+                record_if_bug(self._runtime.record, "a request handler", error, code=Activity.REQUEST_HANDLER.value)
                 raise
 
         listening: list[ServerSocket] = []

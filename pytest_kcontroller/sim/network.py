@@ -20,6 +20,8 @@ from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
 from pytest_kcontroller.sim.link import Channel, Link
 from pytest_kcontroller.sim.tap import Tap
 
+CLOSED_LOCALLY = "closed locally"
+"""Why a connection ended at the end that closed it."""
 PROCESS = "network"
 """The name of the simulated process that runs the arrivals."""
 FIRST_FREE_PORT = 32768
@@ -279,7 +281,7 @@ class SimStream:
 
     def close(self) -> None:
         if self._ended is None:
-            self.end("closed locally")
+            self.end(CLOSED_LOCALLY)
             self._buffer.clear()
             self._out.send_close(self._notify_peer)
 

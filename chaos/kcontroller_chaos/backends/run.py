@@ -19,7 +19,7 @@ from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
 from pytest_kcontroller.cluster.nodes.logs import last_error
-from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError
+from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
     PROCESS_EXITED,
@@ -165,7 +165,7 @@ async def perform(run: Run, work: Callable[[Run], Coroutine[Any, Any, None]]) ->
         if (failure := run.fatal_failure) is not None:  # detected during shutdown
             raise failure
     except EnvironmentFailure as error:
-        run.record(RunFailed(error=str(error)))
+        run.record(RunFailed(error=str(error), of_workload=isinstance(error, WorkloadError)))
         raise
 
 
@@ -177,9 +177,9 @@ async def record_state(cluster: Cluster, record: Record) -> None:
     """
     if not cluster.has(BROKERS):
         for node in cluster.running:
-            record(NodeReady(node=node, why=await cluster.not_ready_reason(node) or ""))
+            record(NodeReady(node=node, why=await cluster.not_ready_reason(node) or "", exited=False))
         for node in cluster.crashed:
-            record(NodeReady(node=node, why=PROCESS_EXITED))
+            record(NodeReady(node=node, why=PROCESS_EXITED, exited=True))
         await cluster.drain_output()  # so that the invariants see everything printed so far
         for node in cluster.nodes:
             if summary := cluster.non_json_stdout(node):

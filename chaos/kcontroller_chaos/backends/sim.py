@@ -191,7 +191,7 @@ class Simulation:
             except (InterruptedRunError, CallAborted):
                 if guard.failure is None:
                     raise
-                self._run.record(RunFailed(error=str(guard.failure)))
+                self._run.record(RunFailed(error=str(guard.failure), of_workload=False))
                 raise guard.failure from None
             finally:
                 self._audit.finish()
@@ -209,7 +209,7 @@ class Simulation:
         if self._mutant is not None:
             self._run.record(MutantCounts(mutant=self._mutant.name, counts=self._counts()))
         if timeout is not None:
-            self._run.record(RunFailed(error=str(timeout)))
+            self._run.record(RunFailed(error=str(timeout), of_workload=False))
         return self._run.events
 
     def abort_on_timeout(self, running: ThreadedCall[RunStats], limit_s: float) -> EnvironmentFailure:

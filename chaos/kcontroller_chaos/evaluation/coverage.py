@@ -134,7 +134,7 @@ def describe_unsuccessful(entries: Sequence[Operation]) -> list[str]:
 
 
 def _skip_reason(fault: FaultRecord) -> str:
-    return next((text.removeprefix(f"{SKIPPED}: ") for text in fault.problems if text.startswith(SKIPPED)), SKIPPED)
+    return next((why for step, why in fault.problems if step == SKIPPED), SKIPPED)
 
 
 def _threshold_note(minimum: int) -> str:

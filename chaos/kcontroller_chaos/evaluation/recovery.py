@@ -41,13 +41,14 @@ class FaultRecord:
     status: str = ""
     begun_us: int | None = None
     """Like `applied_us`, but kept if the armed fault is skipped later: `late_ephemerals` has ended a session by then."""
-    problems: list[str] = field(default_factory=list)
+    problems: list[tuple[str, str]] = field(default_factory=list)
+    """Each step that failed or was skipped, with the reason."""
 
     def entry(self, state: list[str] | None) -> FaultEntry:
         return FaultEntry(
             id=self.id, kind=self.kind, mode=self.mode, target=self.target, node=self.node,
             asked_us=self.asked_us, applied_us=self.applied_us, observed_us=self.observed_us, healed_us=self.healed_us,
-            evidence=self.evidence, status=self.status, why="; ".join(self.problems), state=state,
+            evidence=self.evidence, status=self.status, why="; ".join(map(": ".join, self.problems)), state=state,
         )  # fmt: skip
 
 
@@ -70,7 +71,7 @@ def fault_records(history: History) -> list[FaultRecord]:
         if step == SKIPPED:
             record.applied_us = None  # at most it was armed
         if step == SKIPPED or step.startswith("not-"):
-            record.problems.append(f"{step}: {event.get('why', '')}")
+            record.problems.append((step, event.get("why", "")))
         record.evidence = event.get("evidence", record.evidence)
     return list(records.values())
 

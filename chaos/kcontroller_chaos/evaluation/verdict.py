@@ -249,7 +249,7 @@ def _explained_read_failure(history: History, errors: Sequence[str], entries: Se
 
     Any other failure of a workload aborts the run before `run.ended`.
     """
-    only_final_read = bool(history.of(RunEnded)) and len(errors) == 1 and errors[0].startswith("the workload ")
+    only_final_read = bool(history.of(RunEnded)) and [event["of_workload"] for event in history.of(RunFailed)] == [True]
     violated = any(entry["verdict"] == Outcome.VIOLATED for entry in entries)
     return errors[0].partition("\n")[0] if only_final_read and violated else ""
 
@@ -297,7 +297,7 @@ def _overrun_notes(history: History, plan: Plan) -> list[str]:
 
 def _injected_part(faults: Sequence[FaultRecord], plan: Plan | None, errors: Sequence[str]) -> Part:
     unrequested = [] if plan is None else [name for name in plan.faults if all(name != fault.id for fault in faults)]
-    part = _fault_part(faults, faults, lambda fault: fault.applied_us, ("asked", "not-applied"), unrequested)
+    part = _fault_part(faults, faults, lambda fault: fault.applied_us, ("not-applied",), unrequested)
     if plan is not None:
         part["of"] = len(set(plan.faults))
     if errors:
@@ -333,7 +333,7 @@ def _fault_part(
     missing = [*(fault.id for fault in due if step_us(fault) is None and fault.status != SKIPPED), *unrequested]
     kinds = {fault.id: f"{fault.kind}:{fault.mode}" if fault.mode else fault.kind for fault in faults}
     names = ", ".join(f"{name} ({kinds.get(name, 'never requested')})" for name in dict.fromkeys(missing))
-    problems = [text for fault in faults for text in fault.problems if text.startswith(failures)]
+    problems = [f"{step}: {why}" for fault in faults for step, why in fault.problems if step in failures]
     detail = "; ".join(filter(None, (names, *problems)))
     count, total = len({fault.id for fault in faults if step_us(fault) is not None}), len({fault.id for fault in due})
     return Part(verdict=Outcome.ENVIRONMENT if detail else Outcome.HELD, count=count, of=total, detail=detail)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.history.upgrade import upgrade_event
+from kcontroller_chaos.history.upgrade import upgrade_event, with_codes
 from kcontroller_chaos.history.validation import event_problem
 from pytest_kcontroller.errors import UsageError
 
@@ -36,8 +36,8 @@ def read_lines(path: Path, *, legacy: bool = False, validated: set[int] | None =
         if number == len(lines) and not isinstance(value, dict):
             found.cut = f"{path}:{number}" if line else None
             break
-        if legacy and isinstance(value, dict):
-            value = upgrade_event(value)
+        if isinstance(value, dict):
+            value = with_codes(upgrade_event(value) if legacy else value)
         if (validated is None or hash(line) not in validated) and (problem := event_problem(value)):
             hint = "restore the file, or correct the line (docs/formats.md)"
             found.invalid.append(UsageError(problem, where=f"{path}:{number}", hint=hint))

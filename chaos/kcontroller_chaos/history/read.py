@@ -15,7 +15,7 @@ from kcontroller_chaos.history.committed import read_all
 from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
-from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema
+from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema, with_codes
 from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, ZkTree, encoded
 from pytest_kcontroller.model.history.event import TOPICS, BatchLine, HistoryEvent, rows
 from pytest_kcontroller.runtime.real import RunStart
@@ -38,8 +38,14 @@ class History:
     log_error: str | None = None
     operation_source: Iterable[Operation] = field(default=(), repr=False)
     """What `operations` iterates over, once per call: a file reader, or a list in a test."""
-    schema: int = SCHEMA
-    """The schema in which the run was written, or 0 for 0.1.0. Events of a later schema are missing, whatever happened."""
+    schema: int = 6
+    """The schema in which the run was written, or 0 for 0.1.0. Events of a later schema are missing, whatever happened.
+
+    The default is the schema of 0.4.0, so that a newer invariant expects no newer events in a history that a test builds.
+    """
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "events", tuple(map(with_codes, self.events)))  # for events that a test built
 
     def operations(self) -> Iterator[Operation]:
         """Yields the steps of the client operations in order, without loading them all (docs/formats.md).
@@ -135,7 +141,7 @@ def build_history(
 ) -> History:
     """Builds a history from events in any order, as if they had been read from files."""
     ordered = (BatchLine(event) if TOPICS in event else event for event in sorted(events, key=_ORDER))
-    return History(tuple(ordered), cut, log_error, operations)
+    return History(tuple(ordered), cut, log_error, operations, SCHEMA)
 
 
 def import_txn_log(run: Path, start: RunStart) -> int:

@@ -4,8 +4,11 @@ This is the only module that knows older formats. Readers call it, and everythin
 upgraded in memory and never rewritten.
 
 Schema 1 covers two formats. Release 0.2.0 wrote what is now schema 2. Release 0.1.0 wrote the *legacy* format, which
-is recognised by the keys that it lacks. Schemas 3 to 6 only add keys and events. The functions here accept damaged input
+is recognised by the keys that it lacks. Schemas 3 to 7 only add keys and events. The functions here accept damaged input
 and leave it to their callers to reject.
+
+Schema 7 records a reason code beside each message on which a verdict depends. An event without its code gets it from
+the wording that schemas 1 to 6 used. This also applies to a history that a test builds in memory.
 
 In a legacy run:
 
@@ -28,14 +31,16 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import accumulate
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.history.codes import Activity, Unfinished
 from pytest_kcontroller.model.text import json_or_none
 
-SCHEMA = 6
+SCHEMA = 7
 
 Json = dict[str, Any]
+E = TypeVar("E", bound=Mapping[str, Any])
 
 _FIGURES_OF_SCHEMA_3 = (
     "leaderless_partition_s",
@@ -95,6 +100,33 @@ _LEGACY_INVARIANTS = (
     "selectors-answer",
     "state-epochs-grow",
 )
+_UNFINISHED = {
+    r"^the deletion of ": Unfinished.DELETION,
+    r"^the reassignment of .*not in sync": Unfinished.TARGET_NOT_IN_SYNC,
+    r"^the (request to reassign|reassignment of) ": Unfinished.REASSIGNMENT,
+    r"^the preferred election of ": Unfinished.PREFERRED_ELECTION,
+    r" has no state| is led by ": Unfinished.LEADER,
+    r" has the ISR ": Unfinished.ISR,
+    r"/controller ": Unfinished.CONTROLLER,
+    r" metadata": Unfinished.METADATA,
+    r"^the registered brokers |^nodes that (are not connected|do not) ": Unfinished.NODES,
+    r"": Unfinished.OTHER,
+}
+_ACTIVITIES = {
+    "a task": Activity.TASK,
+    "a request handler": Activity.REQUEST_HANDLER,
+    "a reassignment": Activity.REASSIGNMENT,
+}
+_CODES: Mapping[str, Callable[[Mapping[str, Any]], Json]] = {
+    "controller.event-failed": lambda event: {"exception": _group(r"(\w+)\(", event.get("error"))},
+    "controller.resigned": lambda event: {"failover_error": _group("its failover failed: (.+)", event.get("reason"))},
+    "node.internal-error": lambda event: {"code": _activity(str(event.get("doing")))},
+    "node.ready": lambda event: {"exited": event.get("why") == "its process has ended by itself"},
+    "run.failed": lambda event: {"of_workload": str(event.get("error")).startswith("the workload ")},
+    "run.recovery": lambda event: {"codes": _unfinished(event.get("unfinished"))},
+    "test.action": lambda event: _arguments(str(event.get("arguments", ""))),
+}
+"""Kind -> its fields of schema 7, derived from the messages as earlier schemas worded them. Never reword these."""
 
 
 class NewerSchemaError(UsageError):
@@ -194,6 +226,36 @@ def complete_events(events: Sequence[Json], history: Path) -> None:
             event["sessions"] = [sessions[writer] for writer in writers if writer in sessions]
             event["zxid"] = newest_zxid(event["t_us"] - 1)  # what has the same time may be the fault's effect
             event["parameters"] = parameters.get(event["fault"]) or {}
+
+
+def with_codes(event: E) -> E | Json:
+    """Returns the event, or a copy of it with the reason codes that it lacks."""
+    if (derive := _CODES.get(str(event.get("kind")))) is None:
+        return event
+    missing = {name: value for name, value in derive(event).items() if event.get(name) is None}
+    return {**event, **missing} if missing else event
+
+
+def _group(pattern: str, text: object) -> str:
+    return match[1] if (match := re.match(pattern, str(text), re.DOTALL)) else ""
+
+
+def _activity(doing: str) -> str:
+    return str(_ACTIVITIES.get(doing, doing.removeprefix("the controller event ")))
+
+
+def _unfinished(reasons: object) -> dict[str, str]:
+    return {
+        subject: next(code.value for words, code in _UNFINISHED.items() if re.search(words, str(why)))
+        for subject, why in (reasons.items() if isinstance(reasons, Mapping) else ())
+    }
+
+
+def _arguments(text: str) -> Json:
+    """Splits `0, zookeeper, direction=both` into its positional and keyword arguments."""
+    positional, *keywords = re.split(r"(?:^|, )(\w+)=", text)
+    options = dict(zip(keywords[::2], keywords[1::2], strict=True))
+    return {"targets": positional.split(", ") if positional else [], "options": options}
 
 
 def _run(run: Json, directory: Path) -> Json:

@@ -16,7 +16,6 @@ stay offline, and a replica in a failed log directory may stay out of its ISR.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.intervals import FOREVER
@@ -29,6 +28,7 @@ from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.invariants._znode_periods import periods
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, RunRecovery, SelectorNoLeader
+from pytest_kcontroller.model.history.codes import Unfinished
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.wire.errors import ErrorCode
 
@@ -42,16 +42,17 @@ _OUT_OF_SYNC = (
     *WRONG_WRITES,
 )
 _FOLLOWS_FROM = {
-    r"^the deletion of ": ("deleted-topics-are-gone",),
-    r"^the (request to reassign|reassignment of) ": ("reassignments-end-in-target", *_OUT_OF_SYNC),
-    r"^the preferred election of ": ("preferred-elections-end",),
-    r" has no state| is led by ": ("all-led-after-healing", *WRONG_WRITES),
-    r" has the ISR ": ("reassignments-end-in-target", *_OUT_OF_SYNC),
-    r"/controller ": ("one-controller-after-healing", "failovers-end"),
-    r" metadata": (METADATA,),
-    r"^the registered brokers |^nodes that (are not connected|do not) ": ("nodes-stay-up",),
+    Unfinished.DELETION: ("deleted-topics-are-gone",),
+    Unfinished.REASSIGNMENT: ("reassignments-end-in-target", *_OUT_OF_SYNC),
+    Unfinished.TARGET_NOT_IN_SYNC: ("reassignments-end-in-target", *_OUT_OF_SYNC),
+    Unfinished.PREFERRED_ELECTION: ("preferred-elections-end",),
+    Unfinished.LEADER: ("all-led-after-healing", *WRONG_WRITES),
+    Unfinished.ISR: ("reassignments-end-in-target", *_OUT_OF_SYNC),
+    Unfinished.CONTROLLER: ("one-controller-after-healing", "failovers-end"),
+    Unfinished.METADATA: (METADATA,),
+    Unfinished.NODES: ("nodes-stay-up",),
 }
-"""Maps the reasons of `Cluster.unfinished` to the invariants from whose violation each can follow."""
+"""Maps the code of a reason to the invariants from whose violation it can follow."""
 
 
 class ClusterRecovers(TimedInvariant):
@@ -109,8 +110,9 @@ def _unfinished(history: History, recovery: Event) -> Iterator[tuple[str, str, t
         for one in partitions
     }
     for subject, why in recovery["unfinished"].items():
-        causes = next((causes for words, causes in _FOLLOWS_FROM.items() if re.search(words, why)), ())
-        involved = nodes.get(subject, set()) - {None, NO_LEADER} if re.search(" has the ISR |not in sync", why) else ()
+        code = recovery["codes"][subject]
+        causes, out_of_sync = _FOLLOWS_FROM.get(code, ()), code in (Unfinished.ISR, Unfinished.TARGET_NOT_IN_SYNC)
+        involved = nodes.get(subject, set()) - {None, NO_LEADER} if out_of_sync else ()
         yield subject, why, tuple(sorted(involved)), (*causes, STALLED_CONTROLLER)
 
 

@@ -13,7 +13,6 @@ from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.invariants._failovers import FAILOVER_FAILED
 from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned
 
 MAX_CONSECUTIVE_FAILURES = 2
@@ -32,7 +31,7 @@ class FailoversComplete(Invariant):
             if term["kind"] == ControllerFailover.kind:
                 found += _violations(checks, failed, term["t_us"])
                 checks, failed = checks + 1, []
-            elif str(term["reason"]).startswith(FAILOVER_FAILED):
+            elif term["failover_error"]:
                 failed.append(term)
         return first_of([*found, *_violations(checks, failed, FOREVER)], checks)
 

@@ -10,28 +10,35 @@ ZooKeeper, the network, the disk or a corrupt znode do not count. The verdict na
 
 from __future__ import annotations
 
-import re
-
 from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._failovers import failover_errors
 from pytest_kcontroller.model.history import NodeInternalError, NodeStarted
+from pytest_kcontroller.model.history.codes import Activity
 
 FIRST_SCHEMA = 4
 EFFECT_US = 1_000_000
 """The time in which an exception makes its node exit, or its controller resign."""
+_OF_ONE_NODE = (Activity.TASK, Activity.REQUEST_HANDLER)
+"""The other activities are the controller's, which works for all nodes."""
 _LEFT_UNDONE = {
-    "a task": ("nodes-stay-up",),
-    "a request handler": ("replicas-hosted-after-healing", "metadata-agrees-after-healing"),
-    "[Rr]eassignment": ("reassignments-end-in-target",),
-    "TopicDeletion": ("deleted-topics-are-gone",),
-    "ReplicaElection|ReplicaLeaderElection": ("preferred-elections-end",),
-    "Broker(Change|Modifications)|TopicChange|PartitionModifications": (
-        *("all-led-after-healing", "replicas-hosted-after-healing", "metadata-agrees-after-healing"),
+    "task": ("nodes-stay-up",),
+    "request-handler": ("replicas-hosted-after-healing", "metadata-agrees-after-healing"),
+    **dict.fromkeys(
+        ("reassignment", "ApiPartitionReassignment", "ZkPartitionReassignment", "ListPartitionReassignments"),
+        ("reassignments-end-in-target",),
     ),
-    "Reelect|ControllerChange|Expire": ("one-controller-after-healing",),
+    **dict.fromkeys(("TopicDeletion", "TopicDeletionStopReplicaResponseReceived"), ("deleted-topics-are-gone",)),
+    **dict.fromkeys(("ReplicaLeaderElection", "AutoPreferredReplicaLeaderElection"), ("preferred-elections-end",)),
+    **dict.fromkeys(
+        ("BrokerChange", "BrokerModifications", "TopicChange", "PartitionModifications"),
+        ("all-led-after-healing", "replicas-hosted-after-healing", "metadata-agrees-after-healing"),
+    ),
+    **dict.fromkeys(
+        ("Reelect", "RegisterBrokerAndReelect", "ControllerChange", "Expire"), ("one-controller-after-healing",)
+    ),
 }
 """Maps what the node was doing to the invariants that report the same failure, as work that was left undone."""
 
@@ -48,16 +55,16 @@ class NoInternalErrors(Invariant):
         checks = len(history.of(NodeStarted))
         found, fatal = list[Verdict](), failover_errors(history)
         for event in history.of(NodeInternalError):
-            node, doing, t_us = node_of(event), event["doing"], event["t_us"]
+            node, code, t_us = node_of(event), event["code"], event["t_us"]
             found.append(
                 Violation(
                     checks=max(checks, 1),
-                    seen=f"{doing} raised {event['error']} on node {node}",
+                    seen=f"{event['doing']} raised {event['error']} on node {node}",
                     where=event["raised_at"],
                     witness={"node": node, "t_us": t_us, "error": event["error"]},
-                    follows_from=next((names for work, names in _LEFT_UNDONE.items() if re.search(work, doing)), ()),
+                    follows_from=_LEFT_UNDONE.get(code, ()),
                     same_as=("failovers-end",) if event["error"] in fatal else (),
-                    nodes=None if doing in ("a task", "a request handler") else (),  # a controller works for all nodes
+                    nodes=None if code in _OF_ONE_NODE else (),
                     onset=(t_us, t_us + EFFECT_US),
                 )
             )

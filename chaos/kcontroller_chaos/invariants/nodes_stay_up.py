@@ -18,7 +18,6 @@ from kcontroller_chaos.effects import Exit, Halt
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import (
-    PROCESS_EXITED,
     BrokerLogDirFailed,
     FaultNotHealed,
     NodeReady,
@@ -65,7 +64,8 @@ class NodesStayUp(Invariant):
         if unready := [event for event in last.values() if event["why"]]:
             seen = "; ".join(_not_ready(history, event) for event in unready)
             where = ", ".join(_files(history, event["node"]) for event in unready)
-            found.append(Verdict.violated(checks, seen=seen, where=where, witness=dict(unready[0])))
+            witness = {key: value for key, value in unready[0].items() if key != "exited"}
+            found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
         if tree is None:
             return first_of(found, checks)
         missing = [node for node in sorted(history.statuses) if node not in tree["brokers"]]
@@ -98,7 +98,7 @@ def _is_builtin(history: History, node: int) -> bool:
 def _is_relevant(history: History, ready: Event) -> bool:
     """Whether a readiness result counts: no test has ended the node since, and no active fault had ended it."""
     terminated = any(t_us > ready["t_us"] for t_us in ended_by_test(history, ready["node"]))
-    return not terminated and (ready["why"] != PROCESS_EXITED or not _fault_active(history, ready))
+    return not terminated and not (ready["exited"] and _fault_active(history, ready))
 
 
 def _fault_active(history: History, ready: Event) -> bool:
@@ -111,7 +111,7 @@ def _fault_active(history: History, ready: Event) -> bool:
 
 
 def _not_ready(history: History, event: Event) -> str:
-    if event["why"] == PROCESS_EXITED:
+    if event["exited"]:
         return f"node {event['node']} was restarted, then exited unexpectedly{_last_output(history, event)}"
     return f"node {event['node']} is running but did not become ready again: {event['why']}"
 

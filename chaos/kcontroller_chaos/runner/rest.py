@@ -8,6 +8,7 @@ from pytest_kcontroller.cluster.capabilities import BROKERS, DISKS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import INITIAL_DELAY_S
 from pytest_kcontroller.model.history import ControllerFailover, FaultHealed, Record, RunRecovery, RunTiming
+from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE, LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS
 from pytest_kcontroller.runtime.ports import Clock
 
@@ -33,7 +34,11 @@ async def record_recovery(cluster: Cluster, feed: Feed, clock: Clock, record: Re
         await clock.sleep_us(timing["bound_us"])
     else:
         unfinished = await cluster.unfinished()
-    record(RunRecovery(unfinished=unfinished, restless=last_zxid, stored=_stored(cluster)))
+    messages = {subject: str(why) for subject, why in unfinished.items()}
+    codes = {
+        subject: str(why.code if isinstance(why, Reason) else Unfinished.OTHER) for subject, why in unfinished.items()
+    }
+    record(RunRecovery(unfinished=messages, restless=last_zxid, stored=_stored(cluster), codes=codes))
 
 
 def _stored(cluster: Cluster) -> dict[str, list[str]]:

@@ -15,7 +15,7 @@ from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
 from kcontroller_chaos.workloads.workload import Workload, recorded_keys
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
+from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import Record, WorkloadStarted
 from pytest_kcontroller.runtime.nursery import Nursery, wait_done
@@ -158,14 +158,14 @@ async def _read(read: FinalRead) -> None:
 
 
 async def _call(spec: WorkloadSpec, name: str, method: Callable[[Process], Awaitable[None]], process: Process) -> None:
-    """Calls a method of the workload. Raises EnvironmentFailure, naming the plugin, for anything that it raises."""
+    """Calls a method of the workload. Raises WorkloadError, naming the plugin, for anything that it raises."""
     plugin = "" if isinstance(spec.workload, Command) else f" (plugin {spec.plugin})"
     failed = f"the workload {spec.id}{plugin} failed"
     try:
         await await_guarded(lambda: method(process), grace_s=scaled(CANCEL_GRACE_S))
     except CancellationIgnoredError as ignored:
-        raise EnvironmentFailure(f"{failed}: {name}() {ignored}") from None
+        raise WorkloadError(f"{failed}: {name}() {ignored}") from None
     except KControllerError as error:
-        raise EnvironmentFailure(f"{failed}: {error}") from error
+        raise WorkloadError(f"{failed}: {error}") from error
     except (Exception, SystemExit, CallAborted) as error:
-        raise EnvironmentFailure(f"{failed}: {describe_exception(name, error)}") from error
+        raise WorkloadError(f"{failed}: {describe_exception(name, error)}") from error

@@ -52,6 +52,7 @@ class ControllerResigned(HistoryEvent):
     text = "resigned as controller of epoch {epoch}: {reason}"
     epoch: Epoch
     reason: Why
+    failover_error: Annotated[str | None, About("the error that ended the failover; empty for another reason")] = None
 
 
 @event
@@ -89,6 +90,7 @@ class ControllerEventFailed(HistoryEvent):
     text = "the controller's event {event} failed: {error}"
     event: Annotated[str, About("the name of the controller's event")]
     error: Error
+    exception: Annotated[str | None, About("the class of the exception; empty for a skipped znode")] = None
 
 
 @event

@@ -65,6 +65,7 @@ class RunFailed(EngineEvent):
     kind = "run.failed"
     text = "the run failed: {error}"
     error: Error
+    of_workload: Annotated[bool | None, About("whether a workload raised the error")] = None
 
 
 @event
@@ -79,7 +80,7 @@ class SessionGranted(EngineEvent):
 
 
 PROCESS_EXITED = "its process has ended by itself"
-"""The `why` of a `node.ready` event for a node that exited on its own. Stored histories contain this exact string."""
+"""The `why` of a `node.ready` event for a node that exited on its own."""
 
 
 @event
@@ -89,6 +90,7 @@ class NodeReady(EngineEvent):
     kind = "node.ready"
     node: Node
     why: Annotated[str, About("why the node is not ready; empty if it is ready")]
+    exited: Annotated[bool | None, About("whether the node's process exited on its own")] = None
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         state = f"is not ready: {format_value(self.why)}" if self.why else "is ready"
@@ -330,6 +332,8 @@ class TestAction(EngineEvent):
     text = "the test: {action} {arguments}"
     action: Annotated[str, About("the method of `kcluster`")]
     arguments: Annotated[str, About("the formatted arguments")]
+    targets: Annotated[list[str] | None, About("the positional arguments, such as a node, as strings")] = None
+    options: Annotated[Mapping[str, str] | None, About("the keyword arguments, as strings")] = None
 
 
 # --- the final state
@@ -347,6 +351,7 @@ class RunRecovery(EngineEvent):
     ]
     restless: Annotated[int | None, About("the last zxid if ZooKeeper's transactions did not end; otherwise null")]
     stored: Annotated[Mapping[str, list[str]], About("running node -> the partitions in its checkpoint files")]
+    codes: Annotated[Mapping[str, str] | None, About("each key of `unfinished` -> the code of its reason")] = None
 
 
 @event

@@ -64,6 +64,9 @@ class NodeInternalError(HistoryEvent):
     doing: Annotated[str, About("the request handler, controller event or task that failed")]
     error: Error
     raised_at: Annotated[str, About("the module and function that raised the exception")]
+    code: Annotated[
+        str | None, About("`task`, `request-handler`, `reassignment` or the name of a controller event")
+    ] = None
 
 
 @event

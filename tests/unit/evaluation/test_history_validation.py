@@ -90,7 +90,7 @@ def test_every_field_of_a_real_event_is_checked(stored):
         assert event_problem(dict(event)) is None
         if event["kind"].startswith("admin."):
             continue  # the action's arguments are free-form
-        for name in event.keys() - {"ops", "effects", "error", "logged", "stray_logs"}:
+        for name in event.keys() - {"ops", "effects", "error", "logged", "stray_logs", "unchecked", "obligations"}:
             assert f"`{name}` is missing" in event_problem({key: event[key] for key in event if key != name})
             assert f"`{name}` must be" in event_problem({**event, name: "1.5" if type(event[name]) is float else 1.5})
 

@@ -20,6 +20,7 @@ from kcontroller_chaos.feed import Event
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import RunEnded, ZkState
 from pytest_kcontroller.model.kafka_config import REPLICA_FETCH_BACKOFF_MS, REPLICA_FETCH_WAIT_MAX_MS
+from pytest_kcontroller.sim.network import CLOSED_LOCALLY
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey
 from pytest_kcontroller.wire.records import split_batches
@@ -41,6 +42,7 @@ class _Wait:
     since_us: int
     allowed_us: int
     backoff_until_us: int = 0
+    after_error: bool = False
 
 
 class _Delay(NamedTuple):
@@ -122,10 +124,12 @@ class Fetchers(StorageAuditor):
         elif change.operation == "append" and self._unappended.pop(change.log, None) is not None:
             self._wait(change.log, "appending records", SLACK_US)
 
-    def _wait(self, log: StoredLog, after: str, allowed_us: int, *, backs_off: bool = False) -> None:
+    def _wait(
+        self, log: StoredLog, after: str, allowed_us: int, *, backs_off: bool = False, after_error: bool = False
+    ) -> None:
         if (wait := self._waits.get(log)) is not None:
             now_us = self.observed.now_us()
-            wait.after, wait.since_us, wait.allowed_us = after, now_us, allowed_us
+            wait.after, wait.after_error, wait.since_us, wait.allowed_us = after, after_error, now_us, allowed_us
             wait.backoff_until_us = now_us + self._backoff_us if backs_off else 0
 
     def _end_wait(self, log: StoredLog, t_us: int) -> _Wait | None:
@@ -174,7 +178,13 @@ class Fetchers(StorageAuditor):
     def received(self, exchange: Exchange) -> None:
         for log, result in self.current_results(exchange) if self._finish_request(exchange) else ():
             if result.error_code != ErrorCode.NONE:
-                self._wait(log, f"the error {ErrorCode(result.error_code).name}", self._retry_us, backs_off=True)
+                self._wait(
+                    log,
+                    f"the error {ErrorCode(result.error_code).name}",
+                    self._retry_us,
+                    backs_off=True,
+                    after_error=True,
+                )
             elif exchange.api == FETCH and result.records:
                 self._wait(log, "records that it did not append", self._retry_us)
                 if any(header.base_offset == log.end_offset for header, _ in islice(split_batches(result.records), 1)):
@@ -185,7 +195,7 @@ class Fetchers(StorageAuditor):
     def abandoned(self, exchange: Exchange) -> None:
         if (fetcher := self._finish_request(exchange)) is None:
             return
-        if is_lost := exchange.connection.client_end != "closed locally":
+        if is_lost := exchange.connection.client_end != CLOSED_LOCALLY:
             self._blocked_us[fetcher] = self.observed.now_us()
         for log, _ in self.current(exchange):
             if is_lost:
@@ -219,7 +229,7 @@ class Fetchers(StorageAuditor):
     def _announced(self, log: StoredLog) -> None:
         now_us = self._woken_us[log.node] = self.observed.now_us()
         if (wait := self._waits.get(log)) is not None:
-            if now_us < wait.backoff_until_us and wait.after.startswith("the error"):
+            if now_us < wait.backoff_until_us and wait.after_error:
                 self._wait(log, "its leader's announcement", SLACK_US)
             wait.backoff_until_us = 0
 

@@ -50,9 +50,11 @@ def request_znodes(facts: Facts) -> Iterator[Due]:
 def _defects(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
     """Recognises a request that raised an error on arrival, with which every later failover fails too."""
     arrival = range(request.start_us, request.start_us + facts.health.bound_us)
-    errors = [event["error"] for event in facts.history.of(ControllerEventFailed) if event["t_us"] in arrival]
-    fatal = bool(errors) and not failover_errors(facts.history).isdisjoint(errors)
-    no_leader = request.opened.path == PREFERRED_ELECTION and any("None.get" in error for error in errors)
+    failed = [event for event in facts.history.of(ControllerEventFailed) if event["t_us"] in arrival]
+    fatal = not failover_errors(facts.history).isdisjoint(event["error"] for event in failed)
+    no_leader = request.opened.path == PREFERRED_ELECTION and any(
+        event["exception"] == "NoSuchElementError" for event in failed
+    )
     return (*(["failovers-end"] if fatal else ()), *(["failovers-end:PREFERRED-ELECTION-LOOP"] if no_leader else ()))
 
 
