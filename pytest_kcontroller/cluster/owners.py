@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterable
 
 from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.wording import abridge
 from pytest_kcontroller.zookeeper.session import GetChildren, GetData, NoNodeError, UnexpectedZkError, ZkSession
 
 SEQUENCE = re.compile(r"\d{10}$")
@@ -49,8 +50,8 @@ async def describe_children(session: ZkSession, path: str) -> str:
             continue
         except UnexpectedZkError:  # for example, an ACL
             return f"{parent} is not readable"
-        more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
-        return f"{parent} has {', '.join(printable(name, 100) for name in names[:MAX_LISTED]) or 'no children'}{more}"
+        children = abridge([printable(name, 100) for name in names], limit=MAX_LISTED)
+        return f"{parent} has {children or 'no children'}"
 
 
 async def ephemeral_owner(session: ZkSession, path: str) -> int:

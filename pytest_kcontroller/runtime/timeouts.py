@@ -7,6 +7,7 @@ the task. After Ctrl-C, cleanup that waits for a process and then kills it would
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from types import TracebackType
 from typing import Any, Self
 
@@ -65,6 +66,17 @@ class Timeout:
 def within(seconds: float | None) -> Timeout:
     """`async with within(seconds):` raises TimeoutError after `seconds`. None sets no deadline until `reschedule`."""
     return Timeout(seconds)
+
+
+async def wait_while(condition: Callable[[], object], *, poll_s: float, timeout_s: float) -> bool:
+    """Polls a condition that has no event to await, until it is false. Returns False after `timeout_s`."""
+    try:
+        async with within(timeout_s):
+            while condition():  # noqa: ASYNC110
+                await asyncio.sleep(poll_s)
+    except TimeoutError:
+        return False
+    return True
 
 
 async def sleep_until_set(event: asyncio.Event, duration_us: int) -> None:

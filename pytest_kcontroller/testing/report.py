@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.testing.rules import Rules, Violation
 
 MAX_LISTED = 20
@@ -56,12 +57,16 @@ class Report:
         verdict, count = self.verdict(rule), self.evaluated.get(rule)
         if verdict not in (Verdict.PASSED, Verdict.FAILED) or not count:
             return verdict
-        return f"{verdict}  {count:>6,} input{'' if count == 1 else 's'}"
+        return f"{verdict}  {count:>6,} {inflect(count, 'input')}"
 
     def name_lines(self) -> list[str]:
         """Lists the user's names, unless the plugin stopped the check before they were reported."""
-        lines = [f"{kind} used: {_listed(names)}" for kind, names in self.used.items() if names]
-        lines += [f"{kind} in no input with a result: {_listed(names)}" for kind, names in self.unused.items() if names]
+        lines = [f"{kind} used: {abridge(names, limit=MAX_LISTED)}" for kind, names in self.used.items() if names]
+        lines += [
+            f"{kind} in no input with a result: {abridge(names, limit=MAX_LISTED)}"
+            for kind, names in self.unused.items()
+            if names
+        ]
         return lines or (["no broker ids or racks were found or given"] if self.inputs else [])
 
     def explain(self, rule: str, waiver: str = "") -> str:
@@ -76,8 +81,3 @@ class Report:
         """Describes a contract that checked nothing. `settings` are those with which the user gives names."""
         problem = f"nothing was checked: the plugin returned no result for any of {self.inputs:,} inputs"
         return f"{problem}\n  -> if it needs certain brokers, racks or topics, name them with {settings}"
-
-
-def _listed(names: Sequence[int | str]) -> str:
-    more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
-    return ", ".join(map(str, names[:MAX_LISTED])) + more

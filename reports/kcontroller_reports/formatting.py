@@ -45,7 +45,3 @@ def run_time(us: int | None) -> str:
 def capitalize_first(text: str) -> str:
     """Capitalises the first letter only, so that names keep their case."""
     return f"{text[:1].upper()}{text[1:]}"
-
-
-def pluralize(number: int, noun: str, plural: str = "") -> str:
-    return f"{number} {noun if number == 1 else plural or noun + 's'}"

@@ -21,7 +21,6 @@ from kcontroller_reports.aggregates.failures import with_cause
 from kcontroller_reports.aggregates.listing import Examples, all_remarks, all_runs, with_messages
 from kcontroller_reports.aggregates.summary import SHOWN_REMARKS, Run, StoreCounts, Summary
 from kcontroller_reports.destination import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES, check_output, local_file, replacing
-from kcontroller_reports.formatting import pluralize
 from kcontroller_reports.inputs.read import Sources, read_rows, reading_errors
 from kcontroller_reports.output.junit import write_junit
 from kcontroller_reports.output.markdown import report_md
@@ -32,6 +31,7 @@ from kcontroller_reports.spark.filesystem import Location
 from kcontroller_reports.spark.tuning import tune
 from kcontroller_reports.store import Store, merge
 from kcontroller_reports.tables import Tables, sorted_tables, with_run_columns, without_duplicates
+from pytest_kcontroller.model.wording import pluralize
 
 if TYPE_CHECKING:
     from kcontroller_reports.output.sections import Section

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from kcontroller_chaos.campaign.layout import Layout
-from kcontroller_chaos.campaign.listing import format_some
 from pytest_kcontroller.model.topic_config import NO_EFFECT, TOPIC_KEYS, find_invalid_topic_config
+from pytest_kcontroller.model.wording import abridge
 
 
 def select_configs(layout: Layout, *, apply: bool) -> tuple[dict[str, dict[str, str]], list[str]]:
@@ -31,4 +31,4 @@ def select_configs(layout: Layout, *, apply: bool) -> tuple[dict[str, dict[str, 
 
 
 def _note(what: str, names: list[str]) -> list[str]:
-    return [f"{what}: {format_some(names, len(TOPIC_KEYS))}"] if names else []
+    return [f"{what}: {abridge(names, limit=len(TOPIC_KEYS), count_format=',')}"] if names else []

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -11,6 +10,7 @@ from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import MIB, read_text
 from pytest_kcontroller.model.topic_names import RULE, topic_name_error
+from pytest_kcontroller.model.wording import abridge
 
 MAX_LISTING_BYTES = 16 * MIB
 MAX_REPLICAS = 1000
@@ -72,18 +72,15 @@ class Listing:
 
     @property
     def notes(self) -> tuple[str, ...]:
-        return tuple(f"{what}: {format_some(occurrences)}" for what, occurrences in self.omitted.items())
+        return tuple(
+            f"{what}: {abridge([*names], limit=MAX_NAMED, count_format=',')}" for what, names in self.omitted.items()
+        )
 
 
 def read_pasted(path: Path) -> str:
     """Reads a file without colour codes, invisible characters and chat quoting. All blanks become spaces."""
     text = _INVISIBLE.sub("", read_text(path, max_bytes=MAX_LISTING_BYTES))
     return _QUOTING.sub(lambda quote: " " * len(quote[0]), _SPACE.sub(" ", text))
-
-
-def format_some(names: Iterable[str], limit: int = MAX_NAMED) -> str:
-    listed = list(names)
-    return ", ".join(listed[:limit]) + (f" and {len(listed) - limit:,} more" if len(listed) > limit else "")
 
 
 def observers_error(name: str, observers: object, where: str) -> UsageError:

@@ -11,6 +11,7 @@ from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.comparison.result import ENDS_WORSE, Comparison, ExcludedRun, FigureComparison, Shortfall
 from kcontroller_chaos.compat.plain_names import plain_text
 from pytest_kcontroller.model.text import without_numbers
+from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
 COLUMNS = ("figure", "median A", "median B", "mean B - A", "95 % interval", "B wins/losses/ties", "conclusion")
 NARROW_COLUMNS = (
@@ -36,7 +37,7 @@ def pairs_line(comparison: Comparison) -> str:
     diverged = f"{len(comparison.diverged)} diverged" + (
         " (a fault affected different nodes)" if comparison.diverged else ""
     )
-    compared = f"{pairs} of {total} pair{'' if total == 1 else 's'} compared on {comparison.backend}"
+    compared = f"{pairs} of {pluralize(total, 'pair')} compared on {comparison.backend}"
     return f"{compared}, {total - pairs} excluded; {diverged}"
 
 
@@ -60,9 +61,8 @@ def shortfalls(comparison: Comparison) -> list[str]:
     lines = []
     for group in sorted(groups.values(), key=len, reverse=True)[:SHOWN_SHORTFALLS]:
         seeds = list(dict.fromkeys(one.seed for one in group))
-        listed = ", ".join(map(str, seeds[:SHOWN_SEEDS]))
-        listed += f" and {len(seeds) - SHOWN_SEEDS} more" if len(seeds) > SHOWN_SEEDS else ""
-        lines.append(f"{group[0].variant}, seed{'s' * (len(seeds) > 1)} {listed}: {plain_text(group[0].cause)}")
+        listed = abridge(seeds, limit=SHOWN_SEEDS)
+        lines.append(f"{group[0].variant}, {inflect(len(seeds), 'seed')} {listed}: {plain_text(group[0].cause)}")
     more = len(groups) - len(lines)
     return [*lines, *([f"and {more} more causes; --json and comparison.json list all"] if more else [])]
 

@@ -12,6 +12,7 @@ from kcontroller_chaos.conformance.causes import SETTLING
 from kcontroller_chaos.conformance.checking import Outcome, Result
 from kcontroller_chaos.conformance.differences import Difference
 from kcontroller_chaos.conformance.recordings import NO_RESPONSE, Step
+from pytest_kcontroller.model.wording import abridge
 
 NAMES = {
     "ce": "controller_epoch",
@@ -60,9 +61,7 @@ def detail_lines(result: Result) -> list[str]:
         if NO_RESPONSE in (first.recorded, first.actual):
             lines.append("one controller sent no valid response; an older release may lack this request")
         if others:
-            lines.append(
-                f"this step also differs in {others[0].what}{f' and {len(others) - 1} more' * (len(others) > 1)}"
-            )
+            lines.append(f"this step also differs in {abridge([one.what for one in others], limit=1)}")
     return lines + [f"logs: {result.directory}"] * (result.directory is not None)
 
 

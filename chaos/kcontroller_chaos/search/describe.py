@@ -17,6 +17,7 @@ from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.invariants import kcontroller_invariants
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
+from pytest_kcontroller.model.wording import inflect, pluralize
 from pytest_kcontroller.plugin.manager import shell_command
 
 GENERATED_ID_PREFIX = "drawn-"
@@ -108,7 +109,7 @@ def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[st
     for entry in entries:
         name, calls = entry["name"], entry["calls"]
         subject = f"selector {name} ({entry['reason']})" if entry["reason"] else f"assignment strategy {name}"
-        count = f"{calls:,} call{'' if calls == 1 else 's'}{scope}"
+        count = f"{calls:,} {inflect(calls, 'call')}{scope}"
         if not calls:
             count = f"{Outcome.NEVER_EXERCISED}, 0 calls{scope}"
         yield printable_lines(f"{subject}: {count}")
@@ -221,7 +222,7 @@ def _counted(names: Sequence[str]) -> str:
     builtin = {one.name for one in kcontroller_invariants()}
     own = [name for name in names if name not in builtin]
     count = len(names) - len(own)
-    others = f"{count} built-in invariant{'s' * (count > 1)} (-v lists them)" if count else ""
+    others = f"{pluralize(count, 'built-in invariant')} (-v lists them)" if count else ""
     return " and ".join(filter(None, (_listed(own), others)))
 
 

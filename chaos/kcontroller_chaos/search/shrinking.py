@@ -24,6 +24,7 @@ from kcontroller_chaos.search.replaying import StoredRun
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, schedule_of
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.wording import pluralize
 
 T = TypeVar("T")
 
@@ -145,7 +146,7 @@ class Shrink:
         count, unit = (len(set(tried)), "seed") if self.spec.simulated else (len(tried), "run")
         self.export_error = (
             f"no campaign file was written: seeds shift its times, and {self._shown} was not violated "
-            f"in {count} {unit}{'' if count == 1 else 's'}{cut_short}"
+            f"in {pluralize(count, unit)}{cut_short}"
         )
 
     def export_test(self, executor: Executor) -> None:

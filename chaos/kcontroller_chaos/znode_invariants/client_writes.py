@@ -17,6 +17,7 @@ from kcontroller_chaos.checking import SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter
+from pytest_kcontroller.model.wording import inflect
 
 MAX_GAP_S = 5.0
 _LISTED = 3
@@ -55,7 +56,7 @@ class NoLostWrites(ZnodeInvariant):
             f"{'the service' if node is None else f'node {node}'} acknowledged {len(writes):,} {_span(writes)}"
             for node, writes in by_node.items()
         ]
-        seen = f"{len(lost):,} of {analysis.compared:,} acknowledged writes {'is' if len(lost) == 1 else 'are'} lost: "
+        seen = f"{len(lost):,} of {analysis.compared:,} acknowledged writes {inflect(len(lost), 'is', 'are')} lost: "
         seen += f"{', '.join(parts)}, {describe_faults(history, first.end_us, lost[-1].end_us)}; "
         seen += f"the final read{'' if read.node is None else f' of node {read.node}'} lacks "
         seen += ", ".join([format_json(write.value) for write in lost if analysis.missing[write] is read][:_LISTED])

@@ -18,6 +18,7 @@ from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.model.wording import inflect
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import RunSpec
@@ -85,7 +86,7 @@ def run(args: argparse.Namespace) -> int:
             names = []
             for spec, seeds in failing:
                 print(f"to reproduce: {run_command(spec, seeds)}")
-                names.append(f"{spec.campaign_name} seed{'' if len(seeds) == 1 else 's'} {','.join(map(str, seeds))}")
+                names.append(f"{spec.campaign_name} {inflect(len(seeds), 'seed')} {','.join(map(str, seeds))}")
             print(f"did not hold: {'; '.join(names)}")
         return status
 

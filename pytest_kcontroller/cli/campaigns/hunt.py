@@ -18,6 +18,7 @@ from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen, duration
 from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
 from pytest_kcontroller.model.text import printable_lines
+from pytest_kcontroller.model.wording import pluralize
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import Hunt
@@ -117,7 +118,7 @@ def _hunt(hunt: Hunt, findings: list[Finding], args: argparse.Namespace, screen:
 def _speed(hunt: Hunt, seconds: float) -> str:
     simulated_s = hunt.simulated_us / 1e6
     speed = f"{hunt.runs / seconds:.1f} schedules/s, {simulated_s / seconds:.0f} times real time" if seconds else ""
-    runs = f"{hunt.runs} schedule{'' if hunt.runs == 1 else 's'}"
+    runs = pluralize(hunt.runs, "schedule")
     return f"{runs}, {simulated_s:,.0f} s of simulated time in {duration(seconds)}: {speed}"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli.output.text import labelled
+from pytest_kcontroller.model.wording import abridge
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search.coverage import Coverage
@@ -28,5 +29,4 @@ def coverage_document(coverage: Coverage) -> dict[str, Any]:
 
 
 def _shortened(names: list[str]) -> str:
-    more = f" and {len(names) - MAX_NAMES} more (see --json)" if len(names) > MAX_NAMES else ""
-    return ", ".join(names[:MAX_NAMES]) + more
+    return abridge(names, limit=MAX_NAMES) + (" (see --json)" if len(names) > MAX_NAMES else "")

@@ -11,6 +11,7 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
+from pytest_kcontroller.model.wording import pluralize
 
 HELP = "pack runs for an upload: one file for those that held, directories for the others"
 
@@ -37,7 +38,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _pack(args: argparse.Namespace, document: dict[str, Any]) -> int:
-    from kcontroller_reports.formatting import pluralize
     from kcontroller_reports.inputs.pack import pack
 
     result = pack(args.directories, args.out)

@@ -13,6 +13,7 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import columns
 from pytest_kcontroller.errors import ExitCode
+from pytest_kcontroller.model.wording import pluralize
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.actions import Action
@@ -66,7 +67,7 @@ def run(args: argparse.Namespace) -> int:
         print(f"  initial topic {topic.name}: {topic.partitions} partitions, {counts} replicas each")
     for one in schedule.workloads:
         keys = "".join(f" {key}={format_literal(value)}" for key, value in one.parameters.items())
-        print(f"  workload {one.id}: {one.processes} client{'' if one.processes == 1 else 's'}{keys and ','}{keys}")
+        print(f"  workload {one.id}: {pluralize(one.processes, 'client')}{keys and ','}{keys}")
     print()
     if schedule.actions:
         print("\n".join(table(schedule.actions)))

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
+from pytest_kcontroller.model.wording import pluralize
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.environment.leftovers import Found, Item
@@ -73,7 +74,7 @@ def _text(found: list[Found], failed: dict[Item, str], dry_run: bool) -> list[st
             lines.append(f"{'found' if dry_run else 'removed':<8} {line} (session {item.session} has exited)")
         orphans += not item.kept
     lines += [f"not checked: {each.kind}: {each.problem}" for each in found if each.problem]
-    count = f"{orphans} leftover{'' if orphans == 1 else 's'}"
+    count = pluralize(orphans, "leftover")
     if orphans and dry_run:
         count += "; kcontroller gc removes them"
     elif orphans:

@@ -22,6 +22,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.server import any_responds
 from pytest_kcontroller.model.cluster import Broker
+from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector
@@ -94,7 +95,7 @@ async def run_cluster(
     backend: Backend, settings: ClusterSettings, directory: Path, topics: list[Topic], emit: Emit
 ) -> None:
     """Runs the cluster until cancelled. Raises StartError, or EnvironmentFailure if ZooKeeper exits."""
-    print(f"starting ZooKeeper and {_nodes(settings.nodes)} ...", flush=True)
+    print(f"starting ZooKeeper and {pluralize(settings.nodes, 'node')} ...", flush=True)
     watcher = Watcher()
     run = backend.load().new_run(settings, directory)
     assert isinstance(run, ProcessRun)
@@ -200,20 +201,15 @@ def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str
         )
         for node, broker in sorted(tree.brokers.items())
     ]
-    verb = "is" if len(tree.brokers) == 1 else "are"
     if tree.controller in cluster.running and len(cluster.running) > 1:
         fields.append(
             ("try", f"kill -9 {cluster.process(tree.controller).pid}   (the controller: another node takes over)")
         )
     return [
-        f"{_nodes(len(tree.brokers))} {verb} up; Ctrl-C stops everything",
+        f"{pluralize(len(tree.brokers), 'node is', 'nodes are')} up; Ctrl-C stops everything",
         *labelled(fields, indent="  "),
         *columns(rows, indent="  "),
     ]
-
-
-def _nodes(count: int) -> str:
-    return f"{count} node{'' if count == 1 else 's'}"
 
 
 async def _watch(cluster: RealCluster, session: ZkSession, watcher: Watcher, emit: Emit) -> None:

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hint
+from pytest_kcontroller.model.wording import inflect
 from pytest_kcontroller.runtime.platforms import usable_cpus
 
 OK, MISSING, NOTE = "ok", "missing", "note"
@@ -273,7 +274,7 @@ def _package(name: str, *, module: str, distribution: str, extra: str) -> Findin
 
 
 def _not_installed(name: str, packages: Sequence[str], extra: str) -> Finding:
-    verb = "is" if len(packages) == 1 else "are"
+    verb = inflect(len(packages), "is", "are")
     return Finding(name, MISSING, f"{' and '.join(packages)} {verb} not installed", install_hint(extra))
 
 

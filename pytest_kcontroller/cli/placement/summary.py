@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.plugin.rebalancing import BrokerLoads, Sizes, Topics
 
 _MEASURES = {"replicas": "replicas", "leaders": "preferred leaders", "bytes": "bytes"}
@@ -78,7 +79,7 @@ def summary_lines(strategy: str, figures: Mapping[str, Any]) -> list[str]:
     moved, sized = figures["replicas_moved"], figures["bytes_moved"] is not None
     volume = f" ({_size(figures['bytes_moved'])})" if sized else ""
     lines = [
-        f"{strategy} moves {moved} replica{'' if moved == 1 else 's'}{volume} and changes"
+        f"{strategy} moves {pluralize(moved, 'replica')}{volume} and changes"
         f" {figures['partitions_changed']} of {figures['partitions']} partitions"
         f" ({figures['preferred_leaders_changed']} with a new preferred leader)"
     ]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -23,7 +22,7 @@ from pytest_kcontroller.cluster.usage_errors import not_responding
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.node.control import ControlClient, ControlError
 from pytest_kcontroller.node.settings import NodeSettings
-from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.timeouts import wait_while
 
 START_S = 15.0
 """Registration timeout, before KC_TIMEOUT_SCALE. The session timeout is added: a killed process may be registered."""
@@ -68,10 +67,10 @@ class BuiltinNode(SupervisedNode):
 
     async def _before_polling(self) -> None:
         """Waits briefly for the first log line, which reports readiness or a start-up error."""
-        with contextlib.suppress(TimeoutError, OSError):
-            async with within(FIRST_LINE_S):
-                while self.alive and not self.log.stat().st_size:  # noqa: ASYNC110 - there is no event
-                    await asyncio.sleep(FIRST_LINE_POLL_S)
+        with contextlib.suppress(OSError):
+            await wait_while(
+                lambda: self.alive and not self.log.stat().st_size, poll_s=FIRST_LINE_POLL_S, timeout_s=FIRST_LINE_S
+            )
 
     async def send_command(
         self, command: str, *, timeout_s: float | None = None, **arguments: str

@@ -19,7 +19,7 @@ from pytest_kcontroller.cluster.usage_errors import already_running, not_running
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.timeouts import wait_while, within
 
 POLL_S = 0.02
 PAUSE_S = 2.0
@@ -176,10 +176,9 @@ class SupervisedNode(ABC):
 
     async def _wait_paused(self, paused: bool) -> None:
         """Waits for a pause or resume to take effect, at most PAUSE_S: another signal may have reversed it."""
-        with contextlib.suppress(TimeoutError):
-            async with within(scaled(PAUSE_S)):
-                while self.alive and (self.state() == "T") is not paused:  # noqa: ASYNC110 - there is no event
-                    await asyncio.sleep(POLL_S)
+        await wait_while(
+            lambda: self.alive and (self.state() == "T") is not paused, poll_s=POLL_S, timeout_s=scaled(PAUSE_S)
+        )
 
     async def shut_down(self, timeout_s: float) -> None:
         """Resumes the process, sends `shutdown_signal`, kills it after `timeout_s`, and releases the machine."""

@@ -29,7 +29,7 @@ from pytest_kcontroller.infra.progress import report_progress
 from pytest_kcontroller.infra.supervision.directories import temporary_name
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.timeouts import wait_while, within
 
 CACHE_VARIABLE = "KCONTROLLER_KAFKA_CACHE"
 FETCH_TIMEOUT_S = 900.0
@@ -138,13 +138,9 @@ async def _fetch_lock(cache: Path, version: str) -> AsyncIterator[None]:
     with lock:
         if not _try_lock(lock.fileno()):
             report_progress(f"waiting for another process to fetch Kafka {version}")
-        try:
-            async with within(scaled(FETCH_TIMEOUT_S)):
-                while not _try_lock(lock.fileno()):  # noqa: ASYNC110 - a file lock has no event to await
-                    await asyncio.sleep(POLL_S)
-        except TimeoutError:
+        if not await wait_while(lambda: not _try_lock(lock.fileno()), poll_s=POLL_S, timeout_s=scaled(FETCH_TIMEOUT_S)):
             message = f"another process has been fetching Kafka {version} for {scaled(FETCH_TIMEOUT_S):g} s"
-            raise EnvironmentFailure(message, where=str(cache), hint="stop that process and try again") from None
+            raise EnvironmentFailure(message, where=str(cache), hint="stop that process and try again")
         yield
 
 

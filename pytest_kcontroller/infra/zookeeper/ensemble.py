@@ -7,7 +7,6 @@ have died before replicating a write, or may have missed some (see kcontroller_c
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import signal
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from pathlib import Path
@@ -30,7 +29,7 @@ from pytest_kcontroller.infra.zookeeper.source import make_zookeeper
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RunStart
-from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.timeouts import wait_while, within
 
 SIGNAL_TIMEOUT_S = 2.0
 
@@ -158,10 +157,11 @@ class Ensemble:
             raise UsageError(f"ZooKeeper server {number} is not running, so it cannot receive {number_sent.name}")
         self.needs_heal = self.ever_faulted = True
         await server.signal(number_sent)
-        with contextlib.suppress(TimeoutError):  # another signal may have undone this one; the state shows that
-            async with within(scaled(SIGNAL_TIMEOUT_S)):
-                while server.process_state() not in (expected_state, None):  # noqa: ASYNC110 - there is no event to await
-                    await asyncio.sleep(POLL_S)
+        await wait_while(  # after a timeout, the state shows whether another signal has undone this one
+            lambda: server.process_state() not in (expected_state, None),
+            poll_s=POLL_S,
+            timeout_s=scaled(SIGNAL_TIMEOUT_S),
+        )
 
     async def heal(self, numbers: Sequence[int] | None = None) -> None:
         """Resumes or restarts these servers (default: all). Raises StartError or EnvironmentFailure.

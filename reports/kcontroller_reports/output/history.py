@@ -9,10 +9,11 @@ from kcontroller_chaos.evaluation.cluster_states import STATES
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage
 from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.trends import FIGURES, Point, Trend
-from kcontroller_reports.formatting import capitalize_first, pluralize
+from kcontroller_reports.formatting import capitalize_first
 from kcontroller_reports.output.history_text import TITLES, change_text, count_text, figure_text, revision_text
 from kcontroller_reports.output.table import Cell, Column, Table, nonzero, number, shown
 from kcontroller_reports.output.trend_plot import trend_plot
+from pytest_kcontroller.model.wording import pluralize
 
 #: The number of trends on the page. summary.json has the others.
 SHOWN_TRENDS = 6

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Final
 
 from kcontroller_reports.aggregates.history_types import (
@@ -16,7 +16,8 @@ from kcontroller_reports.aggregates.history_types import (
     Revision,
 )
 from kcontroller_reports.aggregates.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
-from kcontroller_reports.formatting import milliseconds, pluralize, shorten
+from kcontroller_reports.formatting import milliseconds, shorten
+from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
 TITLES: Final = {"recovery_s": "recovery time", "leaderless_partition_s": "unavailability"}
 RULE: Final = (
@@ -95,7 +96,7 @@ def occurrence_text(one: Occurrence) -> str:
     name, more = shorten(one.campaign, 40), f" and {one.seeds_omitted} more" if one.seeds_omitted else ""
     if not one.seeds:
         return f"{name}: {pluralize(one.runs, 'run')}"
-    return f"{name}: {'seed' if len(one.seeds) == 1 else 'seeds'} {', '.join(map(str, one.seeds))}{more}"
+    return f"{name}: {inflect(len(one.seeds), 'seed')} {', '.join(map(str, one.seeds))}{more}"
 
 
 def night_text(night: Night) -> str:
@@ -112,7 +113,7 @@ def missing_label(runs: int) -> str:
 
 def missing_text(one: Missing) -> str:
     """Returns `2 of 4 planned runs are missing at commit ...: nothing arrived from shard 2/2; nightly, seeds 2, 4`."""
-    counted = f"{one.runs} of {one.planned} planned runs {'is' if one.runs == 1 else 'are'} missing"
+    counted = f"{one.runs} of {one.planned} planned runs {inflect(one.runs, 'is', 'are')} missing"
     return f"{counted} {revision_text(one.commit, one.day)}: {_gap(one)}"
 
 
@@ -128,13 +129,9 @@ def missing_lines(history: History) -> list[str]:
 def _gap(one: Missing) -> str:
     parts = [f"stopped by {shorten(reason, 80)}" for reason in one.stopped]
     if one.shards:
-        parts.insert(0, f"nothing arrived from shard {_some([f'{k}/{one.shard_count}' for k in one.shards])}")
+        parts.insert(0, f"nothing arrived from shard {abridge([f'{k}/{one.shard_count}' for k in one.shards])}")
     seeds = f"{'seed' if one.seeds.isdigit() else 'seeds'} {one.seeds}"
-    return "; ".join((*parts, f"{_some([shorten(name, 40) for name in one.campaigns])}, {seeds}"))
-
-
-def _some(names: Sequence[str], most: int = 4) -> str:
-    return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")
+    return "; ".join((*parts, f"{abridge([shorten(name, 40) for name in one.campaigns])}, {seeds}"))
 
 
 def figure_text(figure: str, value: float) -> str:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Seeds, Summary
-from kcontroller_reports.formatting import pluralize, seconds
+from kcontroller_reports.formatting import seconds
 from kcontroller_reports.output.commands import Reproduction, replay, reproduce
 from kcontroller_reports.output.history_text import occurrence_text, origin_label, origin_links
 from kcontroller_reports.output.screen import Block, fit, table, wrap
@@ -28,6 +28,7 @@ from kcontroller_reports.output.status import (
 )
 from kcontroller_reports.output.summary_tables import NO_END_NOTE, RECOVERY_ENDS, Tables
 from kcontroller_reports.output.table import Table
+from pytest_kcontroller.model.wording import inflect, pluralize
 
 #: With the five lines that list the report's files, the summary fills a screen of 30 lines.
 SCREEN_LINES = 25
@@ -184,8 +185,8 @@ def dates(starts: Iterable[str | None]) -> str:
 def _named(word: str, values: Iterable[str], plural: str = "") -> str:
     names = sorted(set(filter(None, values)))
     if len(names) > 4:
-        return f"{len(names)} {plural or word + 's'}"
-    return f"{word if len(names) == 1 else plural or word + 's'} {', '.join(names)}" if names else ""
+        return pluralize(len(names), word, plural)
+    return f"{inflect(len(names), word, plural)} {', '.join(names)}" if names else ""
 
 
 def _of_some(word: str, runs: Mapping[str, int], total: int, plural: str) -> str:

@@ -18,7 +18,7 @@ from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_chaos.evaluation.cluster_states import STATES
 from kcontroller_reports.aggregates.summary import DIFFERENCES, Recovery, Summary
 from kcontroller_reports.columns import VERDICTS
-from kcontroller_reports.formatting import milliseconds, pluralize
+from kcontroller_reports.formatting import milliseconds
 from kcontroller_reports.output import history, history_text, run_tables
 from kcontroller_reports.output.comparisons import comparisons_html
 from kcontroller_reports.output.descriptions import describe, descriptions
@@ -31,6 +31,7 @@ from kcontroller_reports.output.status import night_outcome
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table, text_table
 from kcontroller_reports.output.templating import render
+from pytest_kcontroller.model.wording import pluralize
 
 T = TypeVar("T")
 

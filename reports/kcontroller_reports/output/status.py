@@ -11,8 +11,9 @@ from kcontroller_chaos.checking import Outcome, plain_text
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import Night, Origin
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
-from kcontroller_reports.formatting import pluralize, shorten
+from kcontroller_reports.formatting import shorten
 from kcontroller_reports.output import history_text as words
+from pytest_kcontroller.model.wording import pluralize
 
 _PLUGINS = re.compile(r" · plugins .*")  # a failure stays the same when a plugin is edited
 _SHOWN_NEWS = 4  # of failures that appeared, and of those that are gone

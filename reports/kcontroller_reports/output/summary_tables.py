@@ -15,8 +15,9 @@ from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P9
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Setup, Summary
-from kcontroller_reports.formatting import milliseconds, pluralize, seconds
+from kcontroller_reports.formatting import milliseconds, seconds
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
+from pytest_kcontroller.model.wording import pluralize
 
 RECOVERY_ENDS = "ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr"
 NO_END_NOTE = (

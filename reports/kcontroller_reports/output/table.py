@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kcontroller_reports.formatting import pluralize, shorten
+from kcontroller_reports.formatting import shorten
+from pytest_kcontroller.model.wording import pluralize
 
 _CELL_LENGTH = 1_000
 

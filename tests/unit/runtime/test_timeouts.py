@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.timeouts import wait_while, within
 
 
 def test_timeout_works_in_a_task_that_is_being_cancelled() -> None:
@@ -60,3 +60,9 @@ def test_deadline_can_be_moved_only_inside_the_block() -> None:
             limit.reschedule(None)
 
     asyncio.run(main())
+
+
+def test_polling_reports_whether_the_condition_ended() -> None:
+    pending = [False, True, True]
+    assert asyncio.run(wait_while(pending.pop, poll_s=0, timeout_s=3600)) and not pending
+    assert not asyncio.run(wait_while(lambda: True, poll_s=3600, timeout_s=0))

@@ -1,0 +1,21 @@
+"""Plurals and abridged lists for messages."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+
+def inflect(number: int, singular: str, plural: str = "") -> str:
+    """Returns the form of a word that goes with `number`. By default, the plural adds an s."""
+    return singular if number == 1 else plural or f"{singular}s"
+
+
+def pluralize(number: int, noun: str, plural: str = "") -> str:
+    """Returns `1 run` or `2 runs`."""
+    return f"{number} {inflect(number, noun, plural)}"
+
+
+def abridge(items: Sequence[object], separator: str = ", ", *, limit: int = 4, count_format: str = "") -> str:
+    """Returns `a, b and 3 more`, with at most `limit` items."""
+    more = f" and {len(items) - limit:{count_format}} more" if len(items) > limit else ""
+    return separator.join(map(str, items[:limit])) + more
