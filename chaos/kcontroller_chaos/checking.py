@@ -81,6 +81,15 @@ TERMINATING_ACTIONS = ("kill", "stop")
 """The test actions that end a node's process."""
 
 
+class ObligationCounts(TypedDict):
+    """What became of an invariant's deadlines. `waived` maps the name of a fault to the number that it excused."""
+
+    met: int
+    violated: int
+    undecided: int
+    waived: dict[str, int]
+
+
 class InvariantEntry(TypedDict):
     """An invariant's entry in verdicts.json."""
 
@@ -96,6 +105,7 @@ class InvariantEntry(TypedDict):
     known: NotRequired[str]
     follows_from: NotRequired[list[str]]
     unchecked: NotRequired[list[str]]
+    obligations: NotRequired[ObligationCounts]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -111,6 +121,8 @@ class Verdict:
     witness: Mapping[str, Any] | None = None
     unchecked: Sequence[str] = ()
     """Each partition, node or period that the verdict does not cover, with the reason. The run's notes list them."""
+    obligations: ObligationCounts | None = None
+    """Built-in invariants with deadlines set it."""
 
     @classmethod
     def unknown(cls, why: str) -> Verdict:
@@ -147,6 +159,8 @@ class Verdict:
         }
         if self.unchecked:
             entry["unchecked"] = list(self.unchecked)
+        if self.obligations is not None:
+            entry["obligations"] = self.obligations
         return entry
 
 
@@ -166,6 +180,10 @@ class Write:
     version: int | None = None
     epoch: int
     own: int | None
+    t_us: int = 0
+    """The run time of the transaction."""
+    ephemeral: bool = False
+    """Whether the write created an ephemeral znode."""
 
     @property
     def json(self) -> Any:
@@ -205,6 +223,8 @@ def _writes(history: History) -> Iterator[Write]:
                 version=op.get("version"),
                 epoch=epoch,
                 own=own,
+                t_us=txn["t_us"],
+                ephemeral=bool(op.get("ephemeral")),
             )
 
 
@@ -267,20 +287,12 @@ def controller_id(data: Any) -> int | None:
 
 def partition_state(data: Any) -> dict[str, Any] | None:
     """Decodes a partition state as the controller does. Returns None if the controller could not read it."""
-    state = _cached_state(data) if isinstance(data, str) else _partition_state(data)
-    return None if state is None else {**state, "isr": state["isr"].copy()}
-
-
-def _partition_state(data: Any) -> dict[str, Any] | None:
     try:
         state = decode_state(TopicPartition("", 0), str(data).encode(), 0)
     except CorruptZnodeError:
         return None
     epochs = {"leader_epoch": state.leader_epoch, "controller_epoch": state.controller_epoch}
     return {**(json_or_none(data) or {}), "leader": state.leader, "isr": list(state.isr), **epochs}
-
-
-_cached_state = lru_cache(maxsize=4096)(_partition_state)  # many invariants decode the same writes
 
 
 def assigned_replicas(data: Any) -> dict[int, list[int]]:

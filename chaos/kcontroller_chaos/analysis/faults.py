@@ -11,6 +11,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple, TypeVar
 
 from kcontroller_chaos.analysis.actions import Action, disruptive_actions
+from kcontroller_chaos.analysis.health.tolerances import AFTERMATH_TIMEOUTS, RECORD_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, seconds
 from kcontroller_chaos.effects import (
     CLIENT,
@@ -35,11 +36,6 @@ from pytest_kcontroller.model.history import (
 )
 
 E = TypeVar("E", bound=Effect)
-
-AFTERMATH_TIMEOUTS = 2
-"""For how many session timeouts after its healing a fault can still cost a session. ZooKeeper rounds up to a tick."""
-_SLACK_US = 100_000
-"""How long after its record a test action can take effect, and how long before its record a healing can."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -76,13 +72,13 @@ class FaultPeriod:
     def certain(self) -> Span:
         """The period in which it was certainly in effect. It may end before it begins."""
         if self.fault is None:
-            return self.applied_us + _SLACK_US, self.to_us
-        return self.applied_us, self.to_us - _SLACK_US * (self.end_us < FOREVER)
+            return self.applied_us + RECORD_SLACK_US, self.to_us
+        return self.applied_us, self.to_us - RECORD_SLACK_US * (self.end_us < FOREVER)
 
     @property
     def possible(self) -> Span:
         """The period in which it may have been in effect."""
-        return self.asked_us, self.to_us + (_SLACK_US if self.fault is None else 0)
+        return self.asked_us, self.to_us + (RECORD_SLACK_US if self.fault is None else 0)
 
     def effects_of(self, kind: type[E]) -> list[E]:
         return [effect for effect in self.effects if isinstance(effect, kind)]
@@ -113,9 +109,14 @@ class FaultPeriod:
         request = self.request
         return str(request.get("action") or ":".join(filter(None, (request["fault_kind"], request.get("mode")))))
 
+    @property
+    def name(self) -> str:
+        """Identifies it in the counts of waived obligations."""
+        return f"{self.fault} ({self.kind})" if self.fault else f"the test's {self.kind}({self.request['arguments']})"
+
     def __str__(self) -> str:
         if self.fault is None:
-            name = f"the test's {self.kind}({self.request['arguments']})"
+            name = self.name
         else:
             nodes = ", ".join(map(str, self.nodes))
             target = f" on node{'s' if len(self.nodes) > 1 else ''} {nodes}" if nodes else ""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from kcontroller_chaos.history.read import History
@@ -50,6 +50,16 @@ class Slowdown(NamedTuple):
     start_us: int
     end_us: int
     extra_us: int
+    cause: str = ""
+
+
+class Block(NamedTuple):
+    """A period in which the fault `cause` prevents work or, unless `is_certain`, can be why it is prevented."""
+
+    start_us: int
+    end_us: int
+    cause: str
+    is_certain: bool = True
 
 
 class Overdue(NamedTuple):
@@ -65,18 +75,22 @@ class Stretches:
 
     spans: tuple[Span, ...] = ()
     slowdowns: tuple[Slowdown, ...] = ()
+    blocks: frozenset[Block] = frozenset()
+    """The faults behind the gaps."""
 
     @classmethod
     def joined(cls, parts: Iterable[Stretches]) -> Stretches:
         """Joins stretches that do not overlap. A slowdown applies only within the part that it came with."""
-        kept = [part for part in parts if part.spans]
+        parts = list(parts)
         slowdowns = [
-            Slowdown(max(start, part.spans[0][0]), min(end, part.spans[-1][1]), extra)
-            for part in kept
-            for start, end, extra in part.slowdowns
+            Slowdown(max(start, part.spans[0][0]), min(end, part.spans[-1][1]), extra, cause)
+            for part in parts
+            if part.spans
+            for start, end, extra, cause in part.slowdowns
         ]
-        spans = sorted(span for part in kept for span in part.spans)
-        return cls(tuple(spans), tuple(one for one in slowdowns if one.start_us < one.end_us))
+        spans = sorted(span for part in parts for span in part.spans)
+        blocks = frozenset(block for part in parts for block in part.blocks)
+        return cls(tuple(spans), tuple(one for one in slowdowns if one.start_us < one.end_us), blocks)
 
     def __and__(self, other: Stretches) -> Stretches:
         spans = [
@@ -85,7 +99,9 @@ class Stretches:
             for other_start, other_end in other.spans
             if other_start < end and start < other_end
         ]
-        return Stretches(tuple(spans), tuple(dict.fromkeys(self.slowdowns + other.slowdowns)))
+        return Stretches(
+            tuple(spans), tuple(dict.fromkeys(self.slowdowns + other.slowdowns)), self.blocks | other.blocks
+        )
 
     def within(self, spans: Iterable[Span]) -> Stretches:
         """Returns the parts that lie in `spans`, which must be disjoint."""
@@ -99,17 +115,65 @@ class Stretches:
             at = max(at, end)
         return self.within([*gaps, (at, FOREVER)]) if gaps else self
 
+    def blocked(self, blocks: Iterable[Block]) -> Stretches:
+        """Like `without`, for spans that have a cause."""
+        added = frozenset(blocks)
+        return replace(self.without(block[:2] for block in added), blocks=self.blocks | added)
+
     def covers(self, at_us: int) -> bool:
         return any(start <= at_us < end for start, end in self.spans)
 
-    def overdue(self, since_us: int, until_us: int, bound_us: int) -> Overdue | None:
-        """Returns the first deadline that work missed if it was due at `since_us` and not done before `until_us`."""
+    def overdue(self, since_us: int, until_us: int, bound_us: int, resume_us: int | None = None) -> Overdue | None:
+        """Returns the first deadline that work missed if it was due at `since_us` and not done before `until_us`.
+
+        With `resume_us`, the work is on a timer. Its bound does not start anew in a later stretch: it gets the rest, and at
+        least that time. Each slowdown adds its whole extra time, because it may affect only the step after the timer.
+        """
         if until_us - since_us <= bound_us:
             return None
         for start_us, end_us in self._parts(since_us, until_us):
-            if end_us - start_us > bound_us and (deadline_us := self._deadline(start_us, bound_us)) < end_us:
+            if resume_us is None:
+                deadline_us = self._deadline(start_us, bound_us) if end_us - start_us > bound_us else FOREVER
+            else:
+                deadline_us = max(since_us + bound_us, start_us + resume_us * (start_us > since_us))
+                deadline_us += sum(one.extra_us for one in self._slowdowns(since_us, until_us))
+            if deadline_us < end_us:
                 return Overdue(start_us, deadline_us)
         return None
+
+    def _slowdowns(self, since_us: int, until_us: int) -> list[Slowdown]:
+        return [one for one in self.slowdowns if one.start_us <= until_us and since_us <= one.end_us]
+
+    def hindrance(self, since_us: int, until_us: int) -> str:
+        """Names the fault behind the longest gap in this period that has one, or else the largest slowdown."""
+        ends = sorted({since_us, *(end_us for _, end_us in self._parts(since_us, until_us) if end_us < until_us)})
+        resumptions = [*(start_us for start_us, _ in self._parts(since_us, until_us)), until_us]
+        pauses = [(t_us, min(start_us for start_us in resumptions if start_us >= t_us)) for t_us in ends]
+        for from_us, to_us in sorted(pauses, key=lambda pause: pause[0] - pause[1]):
+            found = [one for one in self.blocks if one.start_us <= to_us and from_us <= one.end_us]
+            if found and (from_us < to_us or from_us > since_us):
+                return max(found, key=lambda one: (one.is_certain, one.start_us <= from_us, one)).cause
+        slow = self._slowdowns(since_us, until_us)
+        return max(slow, key=lambda one: one.extra_us).cause if slow else ""
+
+    def done_by(self, begun_us: int, work_us: int) -> int:
+        """Returns the time by which work that began at `begun_us` has had `work_us` without interruption."""
+        parts = self._parts(begun_us, FOREVER)
+        return next((start + work_us for start, end in parts if end - start >= work_us), FOREVER)
+
+    def begun_by(self, from_us: int, to_us: int, work_us: int) -> int | None:
+        """Returns the latest start of work that takes `work_us` and was complete within this period, if any."""
+        return max(
+            (end - work_us for start, end in self._parts(from_us, to_us) if end - start >= work_us), default=None
+        )
+
+    def delay_us(self, from_us: int, to_us: int) -> int:
+        """Returns how much of this period the slowdowns can have taken."""
+        return sum(max(0, min(extra, min(end, to_us) - max(start, from_us))) for start, end, extra, _ in self.slowdowns)
+
+    def free_us(self, from_us: int, to_us: int) -> int:
+        """Returns how much of this period was certainly available for work, in all stretches together."""
+        return max(0, sum(end - start for start, end in self._parts(from_us, to_us)) - self.delay_us(from_us, to_us))
 
     def _parts(self, since_us: int, until_us: int) -> Iterator[Span]:
         for start, end in self.spans:
@@ -121,7 +185,7 @@ class Stretches:
         edges = sorted({edge for one in self.slowdowns for edge in one[:2] if edge > start_us})
         at_us, left_us = start_us, bound_us
         for edge_us in edges:
-            stretched_us = bound_us + sum(extra for start, end, extra in self.slowdowns if start <= at_us < end)
+            stretched_us = bound_us + sum(extra for start, end, extra, _ in self.slowdowns if start <= at_us < end)
             done_us = (edge_us - at_us) * bound_us // stretched_us
             if done_us >= left_us:
                 return at_us + left_us * stretched_us // bound_us

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from kcontroller_chaos.analysis.clients.ledger import abridge
+from kcontroller_chaos.analysis.judge import Ruling
 from kcontroller_chaos.audit.exchanges import Exchange
 from kcontroller_chaos.audit.logs import LogChange, Logs
 from kcontroller_chaos.audit.roles import Roles
@@ -52,6 +53,8 @@ class Findings:
     def __init__(self, now_us: Callable[[], int]) -> None:
         self.checks = 0
         self.found: list[Mapping[str, Any]] = []
+        self.excused: list[Ruling] = []
+        """The rulings on delayed steps that are no finding."""
         self.error = ""
         self._now_us, self._counts = now_us, Counter[tuple[str, int]]()
         self._skipped: defaultdict[Skip, Counter[str]] = defaultdict(Counter)

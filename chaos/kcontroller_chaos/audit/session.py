@@ -11,6 +11,7 @@ from functools import cache, partial
 from operator import itemgetter
 from typing import Any
 
+from kcontroller_chaos.analysis.judge import count
 from kcontroller_chaos.audit import auditors
 from kcontroller_chaos.audit.auditor import Auditor, Findings, Observed
 from kcontroller_chaos.audit.exchanges import Connection, Exchange, Stage
@@ -128,6 +129,7 @@ class Audit:
                 findings=one.found.copy(),
                 error=one.error or unfinished,
                 unchecked=one.unchecked(),
+                obligations=count(one.excused) if one.excused else {},
             )
             for name in self._invariants
             for one in [self._findings[name]]

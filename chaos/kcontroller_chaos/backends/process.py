@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any, Self
 
-from kcontroller_chaos.analysis.liveness.timing import record_timing
+from kcontroller_chaos.analysis.health.timing import record_timing
 from kcontroller_chaos.backends.run import ENGINE, RealRun, Run, perform, run_timeout_error
 from kcontroller_chaos.feed import Feed, Tail
 from kcontroller_chaos.history.read import History, import_txn_log, read_history

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.analysis.liveness.timing import record_timing
+from kcontroller_chaos.analysis.health.timing import record_timing
 from kcontroller_chaos.audit.session import Audit
 from kcontroller_chaos.backends.livelock import LivelockGuard
 from kcontroller_chaos.backends.run import ENGINE, Run, perform, run_timeout_error

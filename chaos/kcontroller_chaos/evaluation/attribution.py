@@ -1,6 +1,6 @@
 """Finds the violations that only repeat a known failure under another name (docs/verdicts.md).
 
-A violation names its possible causes in `follows_from`, and the defects that it shows directly in `same_as`.
+analysis/consequences.py has the possible causes of each violation, and the defects that it shows directly.
 """
 
 from __future__ import annotations
@@ -10,8 +10,9 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM, SAME_AS, STALLED_CONTROLLER, related
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, Violation, as_violation
+from kcontroller_chaos.analysis.violations import Violation, as_violation
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.subjects import Subject, subjects_of
 from kcontroller_chaos.history.read import History
@@ -43,6 +44,14 @@ class _Finding:
     known: str = ""
     """The invariant of the known failure, if this is that failure or follows from it."""
 
+    @property
+    def follows_from(self) -> tuple[str, ...]:
+        return (*related(FOLLOWS_FROM, self.name, self.violation), *self.violation.follows_from)
+
+    @property
+    def same_as(self) -> tuple[str, ...]:
+        return (*related(SAME_AS, self.name, self.violation), *self.violation.same_as)
+
 
 def attribute(
     history: History,
@@ -69,15 +78,10 @@ def attribute(
     new = [finding for name in known for finding in findings.pop(name, ())]
     for finding in new:
         finding.known = finding.name
-    pending = [
-        finding
-        for own in findings.values()
-        for finding in own
-        if finding.violation.follows_from or finding.violation.same_as
-    ]
+    pending = [finding for own in findings.values() for finding in own if finding.follows_from or finding.same_as]
     defects = {f"{name}:{bug}": name for name in known for bug in bugs}
     for finding in pending:
-        finding.known = next((defects[label] for label in finding.violation.same_as if label in defects), "")
+        finding.known = next((defects[label] for label in finding.same_as if label in defects), "")
     new, pending = [*new, *(one for one in pending if one.known)], [one for one in pending if not one.known]
     while new:
         causes = _Causes(new)
@@ -151,9 +155,9 @@ class _Causes:
 
     def of(self, finding: _Finding) -> Iterator[_Finding]:
         """Yields the findings from which this one follows."""
-        declared, own = finding.violation.follows_from, finding.subjects[0]
+        declared, own = finding.follows_from, finding.subjects[0]
         onset = finding.violation.onset or finding.span
-        for label in finding.violation.same_as:
+        for label in finding.same_as:
             yield from (cause for pairs in self._index[label].values() for _, cause in pairs)
         if STALLED_CONTROLLER in declared:
             yield from (cause for stall, cause in self._stalls if _coincide(stall, onset))
@@ -162,8 +166,8 @@ class _Causes:
             near = places if own.partition is None else [(own.topic, own.partition), (own.topic, None), (None, None)]
             for subject, cause in (pair for place in near for pair in places.get(place, ())):
                 # Without a declaration, the cause must name the whole subject. With one, only a topic needs a link.
-                related = subject.covers(own) if cause.by_user else own.topic is None or subject.overlaps(own)
-                if related and not subject.conflicts_with(own) and _coincide(cause.span, onset):
+                is_related = subject.covers(own) if cause.by_user else own.topic is None or subject.overlaps(own)
+                if is_related and not subject.conflicts_with(own) and _coincide(cause.span, onset):
                     yield cause
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
-from kcontroller_chaos.analysis.ownership.outages import session_timeout_us
+from kcontroller_chaos.analysis.health.programs import session_timeout_us
 from kcontroller_chaos.effects import ZooKeeperDown
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.history.read import History

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from kcontroller_chaos.analysis.liveness.violations import Violation
+from kcontroller_chaos.analysis.violations import Violation
 
 _PARTITION = re.compile(r"([\w.-]+)-(\d{1,9})\b")
 _NODE = re.compile(r"(?:node-)?(\d{1,10})(?:\.\d+)?")

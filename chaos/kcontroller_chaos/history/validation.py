@@ -104,7 +104,7 @@ _REFINED: Mapping[type[HistoryEvent], Mapping[str, Shape]] = {
     NodeStatus: {"stray_logs": optional(list_of(STRING))},  # since schema 4
     NodeStopping: {"error": optional(STRING)},  # since schema 5
     ProcessExited: {"logged": optional(STRING)},  # since schema 5
-    RunAudited: {"unchecked": optional(list_of(STRING))},
+    RunAudited: {"unchecked": optional(list_of(STRING)), "obligations": optional(OBJECT)},  # the latter since schema 7
     ZkTree: {"partitions": list_of(_TREE_PARTITION)},
     NodeMetadata: {
         "metadata": record(

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from abc import abstractmethod
+from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth, health
 from kcontroller_chaos.analysis.intervals import end_us, seconds
-from kcontroller_chaos.analysis.liveness.health import health
+from kcontroller_chaos.analysis.judge import Obligation, judge
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
@@ -13,6 +14,8 @@ from pytest_kcontroller.model.history import RunTiming
 
 
 class TimedInvariant(Invariant):
+    """A subclass defines `obligations`, or overrides `check_timed` if it has no deadlines."""
+
     timed = True
 
     def check(self, history: History) -> Verdict:
@@ -26,6 +29,10 @@ class TimedInvariant(Invariant):
         why = "when another client changed /controller_epoch or deleted a parent znode"
         return verdict.except_for([f"the time after {seconds(tampered_us)}, {why}"])
 
-    @abstractmethod
     def check_timed(self, history: History) -> Verdict:
         """Checks a history that has a `run.timing` event."""
+        return judge(self.obligations(history, health(history)), health(history).end_us)
+
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
+        """Yields each piece of work that became due, whether or not it was done or could be done."""
+        raise NotImplementedError

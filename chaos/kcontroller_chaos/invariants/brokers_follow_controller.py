@@ -6,19 +6,8 @@ Metadata and DescribeCluster must return what the broker was last sent.
 
 from __future__ import annotations
 
-from dataclasses import replace
-
-from kcontroller_chaos.analysis.liveness.violations import Violation
 from kcontroller_chaos.checking import SAFETY
-from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants._audited import AuditedInvariant, Finding
-
-_SAME_AS = {
-    "broker-epoch": ("orders-of-this-life", "orders-of-this-life:KAFKA-7235-broker"),
-    "stop": ("removed-replicas-are-gone", "replicas-hosted-after-healing", "removed-replicas-are-gone:KAFKA-13972"),
-    "metadata": ("metadata-agrees-after-healing",),
-}
-"""Maps a rule to the invariants that report the damage of the same defect."""
+from kcontroller_chaos.invariants._audited import AuditedInvariant
 
 
 class BrokersFollowController(AuditedInvariant):
@@ -26,6 +15,3 @@ class BrokersFollowController(AuditedInvariant):
     kind = SAFETY
     expected = "a broker rejects exactly the stale controller requests, and its metadata is what it was last sent"
     source = "KIP-380, KIP-570, kafka.server.ReplicaManager, kafka.server.metadata.ZkMetadataCache"
-
-    def violation(self, history: History, finding: Finding, checks: int) -> Violation:
-        return replace(super().violation(history, finding, checks), same_as=_SAME_AS.get(finding["rule"], ()))

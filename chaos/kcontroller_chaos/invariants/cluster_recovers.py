@@ -18,14 +18,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.consequences import STALLED_CONTROLLER, WRONG_WRITES
+from kcontroller_chaos.analysis.facts.partitions import timelines
+from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.analysis.liveness.health import health
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES, Violation, first_of
+from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._hosting import hosted, with_failed_log_dirs
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.invariants._znode_periods import periods
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, RunRecovery, SelectorNoLeader
 from pytest_kcontroller.model.history.codes import Unfinished
@@ -120,7 +121,7 @@ def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:
     """Yields (partition, node, reason) where a node's metadata has the wrong replicas, or a live one as offline."""
     live = history.tree["brokers"] if history.tree else []
     end_us = history.tree["t_us"] if history.tree else 0
-    for last in periods(history).each_partition():
+    for last in timelines(history).each_partition():
         if not last.start_us <= end_us < last.end_us:  # the nodes go on writing while they are stopped
             continue
         if last.exempt or last.assignment is None or last.state is None or last.state.leader not in live:
@@ -141,7 +142,7 @@ def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:
 
 def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, int, str]]:
     """Yields (partition, node, reason) where a broker stores a replica, a checkpoint after it confirmed its deletion."""
-    model, replayed = health(history), periods(history)
+    model, replayed = health(history), timelines(history)
     checkpoint_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(model.config) * 1000 + model.bound_us
     for row in history.rows(BrokerStopReplica):
         if not row["delete"] or row["refused"] != ErrorCode.NONE or (node := node_of(row)) is None:
@@ -165,7 +166,7 @@ def _unrecoverable(history: History) -> dict[str, str]:
     A topic's first partition also stands for the topic's deletion, which waits for such a replica. A partition that
     a selector has left offline is listed too, because `offline-selector-elects` reports that.
     """
-    replayed, failed, tree = periods(history), with_failed_log_dirs(history), history.tree
+    replayed, failed, tree = timelines(history), with_failed_log_dirs(history), history.tree
     names: dict[str, str] = {}
     for info in tree["partitions"] if tree else ():
         tp = TopicPartition(info["topic"], info["partition"])

@@ -5,17 +5,16 @@ Detects a cluster that stays without a controller until some node restarts, and 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from kcontroller_chaos.analysis.facts.periods import Tenure
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
-from kcontroller_chaos.analysis.liveness.health import Health, health
-from kcontroller_chaos.analysis.liveness.tenures import Tenure
-from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
+from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from pytest_kcontroller.model.history import ControllerElected, ControllerFailover
-
-ONE_CONTROLLER = "one-controller-after-healing"
-FOLLOWS_FROM = (f"{ONE_CONTROLLER}:none", "failovers-end")
 
 
 class ControllerInTime(TimedInvariant):
@@ -24,32 +23,23 @@ class ControllerInTime(TimedInvariant):
     expected = "a healthy node becomes the controller in time when there is none, and finishes its failover in time"
     source = "kafka.controller.KafkaController.elect, onControllerFailover"
 
-    def check_timed(self, history: History) -> Verdict:
-        model = health(history)
-        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
         vacant = ALWAYS.without((one.start_us, one.end_us) for one in model.controllers)
         unwatched = _deleted_during_failover(history, model)
         won = {(event["session"], event["epoch"]) for event in history.of(ControllerElected)}
         for node in model.nodes:
             candidate = model.responsive(node) & model.registered(node)
+            seen = f"there is no controller, and node {node} is not elected"
             for span in vacant.spans:
-                same_as = (f"{ONE_CONTROLLER}:UNWATCHED-CONTROLLER",) if span[0] in unwatched else ()
-                deadlines.check(
-                    candidate,
-                    *span,
-                    f"there is no controller, and node {node} is not elected",
-                    same_as=same_as,
-                    stalls=ALWAYS.spans,
-                    node=node,
+                signs = ("unwatched-deletion",) if span[0] in unwatched else ()
+                yield Obligation(
+                    span, candidate, model.bound_us, seen, {"node": node}, stalls=ALWAYS.spans, signs=signs
                 )
         for term in model.terms:
-            done_us = _failover_us(history, term)
+            span, able = (term.start_us, _failover_us(history, term)), model.in_term(term)
             seen = f"node {term.node} owns /controller, but has not finished its failover"
-            same_as = () if (term.session, term.epoch) in won else (f"{ONE_CONTROLLER}:KAFKA-13407",)
-            deadlines.check(
-                model.in_term(term), term.start_us, done_us, seen, same_as=same_as, stalls=ALWAYS.spans, node=term.node
-            )
-        return deadlines.verdict()
+            signs = () if (term.session, term.epoch) in won else ("unnoticed-election",)
+            yield Obligation(span, able, model.bound_us, seen, {"node": term.node}, stalls=ALWAYS.spans, signs=signs)
 
 
 def _failover_us(history: History, term: Tenure) -> int:
@@ -57,7 +47,7 @@ def _failover_us(history: History, term: Tenure) -> int:
     return next((int(event["t_us"]) for event in failovers), FOREVER)
 
 
-def _deleted_during_failover(history: History, model: Health) -> list[int]:
+def _deleted_during_failover(history: History, model: ClusterHealth) -> list[int]:
     """Returns the times at which a client deleted /controller before its owner had set the watch again."""
     ends = {term.end_us for term in model.terms if term.end_us < _failover_us(history, term) + model.bound_us}
     txns = (txn for txn in history.txns if txn["t_us"] in ends and txn["type"] != "close-session")

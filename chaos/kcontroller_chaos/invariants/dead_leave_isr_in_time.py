@@ -6,19 +6,17 @@ A dead member of an ISR blocks every produce request with `acks=all`.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
 from functools import partial
 from itertools import pairwise
 from operator import attrgetter
 
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
-from kcontroller_chaos.analysis.liveness.health import health
-from kcontroller_chaos.analysis.liveness.partitions import Life, Phase, partition_lives
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
-from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.analysis.facts.partitions import Life, Phase, timelines
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth
+from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-
-FOLLOWS_FROM = ("dead-leave-isr-at-failover", "all-led-after-healing", STALLED_CONTROLLER, *WRONG_WRITES)
 
 
 class DeadLeaveIsrInTime(TimedInvariant):
@@ -27,21 +25,19 @@ class DeadLeaveIsrInTime(TimedInvariant):
     expected = "a dead broker stops being a leader in time, and leaves every ISR that has another member"
     source = "kafka.controller.KafkaController.onBrokerFailure"
 
-    def check_timed(self, history: History) -> Verdict:
-        model = health(history)
-        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
-        lives = partition_lives(history)
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
+        lives = timelines(history).lives
         for broker in sorted({broker for life in lives for broker in life.brokers}):
             absent = model.absent(broker)
-            deadlines.checks += len(absent.spans) - 1  # the first span precedes the broker's first registration
-            if not any(model.controller.overdue(*span, model.bound_us) for span in absent.spans):
-                continue
-            for life in (life for life in lives if broker in life.brokers):
+            # The first span precedes the broker's first registration.
+            for life in (
+                one for one in lives if one.phases[0].start_us < absent.spans[-1][1] and broker in one.brokers
+            ):
                 seen = f"the dead broker {broker} is still the leader or in the ISR of {life.tp}"
                 for span in absent.within(life.spans(partial(_must_leave, broker))).spans:
-                    same_as = ("relieved-stay-out-of-isr",) if _rejoined(life, broker, span[0]) else ()
-                    deadlines.check(model.controller, *span, seen, same_as=same_as, broker=broker, **life.witness)
-        return deadlines.verdict()
+                    signs = ("rejoined",) if _rejoined(life, broker, span[0]) else ()
+                    witness = {"broker": broker, **life.witness}
+                    yield Obligation(span, model.controller, model.bound_us, seen, witness, signs=signs)
 
 
 def _rejoined(life: Life, broker: int, t_us: int) -> bool:

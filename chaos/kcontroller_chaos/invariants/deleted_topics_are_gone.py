@@ -12,13 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
-from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, assigned_replicas, is_topic, writes
+from kcontroller_chaos.analysis.facts.changes import MarkerChange
+from kcontroller_chaos.analysis.facts.replay import Facts, facts_of
+from kcontroller_chaos.analysis.violations import first_of
+from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path
-from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, delete_topic_path, topic_path
 
 
 class DeletedTopicsAreGone(Invariant):
@@ -30,9 +31,10 @@ class DeletedTopicsAreGone(Invariant):
     def check(self, history: History) -> Verdict:
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
-        deleted = _deleted(history)
-        configs = _leftover_configs(history, deleted)
-        abandoned = [topic for topic in configs if _is_abandoned(history, topic, deleted[topic])]
+        facts = facts_of(history)
+        deleted = {change.name: change.write.zxid for change in facts.topics if change.deleted}
+        configs = _leftover_configs(facts, deleted)
+        abandoned = _abandoned(facts, {topic: deleted[topic] for topic in configs})
         leftovers = _undeleted(tree) | {topic: seen for topic, seen in configs.items() if topic not in abandoned}
         leftovers |= _leftover_replicas(history, tree, deleted)
         checks = len(deleted.keys() | dict.fromkeys(tree["deleting"]).keys())
@@ -44,48 +46,33 @@ class DeletedTopicsAreGone(Invariant):
         return first_of(found, checks).except_for(f"the config of {topic}, {why}" for topic in abandoned)
 
 
-def _deleted(history: History) -> dict[str, int]:
-    """Maps each deleted topic to the zxid of its last deletion."""
+def _undeleted(tree: Event) -> dict[str, str]:
+    brokers = {topic: set[int]() for topic in tree["deleting"]}
+    for state in tree["partitions"]:
+        brokers.get(state["topic"], set()).update(state["replicas"])
     return {
-        write.path.rpartition("/")[2]: write.zxid
-        for write in writes(history)
-        if is_topic(write.path) and write.type == "delete"
+        topic: f"{topic} is still marked for deletion, although all its brokers are running: {sorted(replicas)}"
+        for topic, replicas in brokers.items()
+        if replicas.issubset(tree["brokers"])
     }
 
 
-def _undeleted(tree: Event) -> dict[str, str]:
+def _leftover_configs(facts: Facts, deleted: Mapping[str, int]) -> dict[str, str]:
+    """Finds configs older than their topic's deletion. A newer one may be from a failed attempt to recreate the topic."""
     leftovers: dict[str, str] = {}
-    for topic in tree["deleting"]:
-        replicas = {replica for state in tree["partitions"] if state["topic"] == topic for replica in state["replicas"]}
-        if all(replica in tree["brokers"] for replica in replicas):
-            leftovers[topic] = (
-                f"{topic} is still marked for deletion, although all its brokers are running: {sorted(replicas)}"
-            )
+    for topic, zxid in deleted.items():
+        path = config_path(TOPIC_CONFIGS, topic)
+        changes = [one for one in facts.configs.get(path, ()) if not one.notified and one.write.type != "set"]
+        if changes and changes[-1].created and changes[-1].write.zxid < zxid and facts.last_topics[topic].deleted:
+            leftovers[topic] = f"{path} remains after the deletion of {topic}"
     return leftovers
 
 
-def _leftover_configs(history: History, deleted: Mapping[str, int]) -> dict[str, str]:
-    """Finds configs older than their topic's deletion. A newer one may be from a failed attempt to recreate the topic."""
-    created: dict[str, int] = {}
-    for write in writes(history):
-        if write.type == "delete":
-            created.pop(write.path, None)
-        elif write.type != "set":
-            created[write.path] = write.zxid
-    return {
-        topic: f"{path} remains after the deletion of {topic}"
-        for topic, zxid in deleted.items()
-        if created.get(path := config_path(TOPIC_CONFIGS, topic), zxid) < zxid and topic_path(topic) not in created
-    }
-
-
-def _is_abandoned(history: History, topic: str, deleted_zxid: int) -> bool:
-    """Whether a later controller had no marker from which to resume. Kafka also deletes the config in a separate step."""
-    marker = next((write for write in reversed(writes(history)) if write.path == delete_topic_path(topic)), None)
-    is_withdrawn = marker is not None and marker.type == "delete" and marker.own is None
-    return is_withdrawn and any(
-        write.path == CONTROLLER_EPOCH and write.zxid > deleted_zxid for write in writes(history)
-    )
+def _abandoned(facts: Facts, deleted: Mapping[str, int]) -> list[str]:
+    """Finds the deletions that a later controller had no marker to resume. Kafka also deletes the config separately."""
+    markers = {change.name: change for change in facts.changes if isinstance(change, MarkerChange)}
+    withdrawn = {name for name, marker in markers.items() if marker.deleted and marker.write.own is None}
+    return [topic for topic, zxid in deleted.items() if topic in withdrawn and max(facts.epochs, default=0) > zxid]
 
 
 def _leftover_replicas(history: History, tree: Event, deleted: Mapping[str, int]) -> dict[str, str]:
@@ -101,11 +88,10 @@ def _leftover_replicas(history: History, tree: Event, deleted: Mapping[str, int]
     return leftovers
 
 
-def _last_assignments(history: History) -> dict[str, list[int]]:
+def _last_assignments(history: History) -> dict[str, tuple[int, ...]]:
     """Maps each partition to its replicas in the last write of its topic, even if the topic was deleted since."""
     return {
-        f"{write.path.rpartition('/')[2]}-{number}": replicas
-        for write in writes(history)
-        if is_topic(write.path) and write.type in WRITES
-        for number, replicas in assigned_replicas(write.data).items()
+        f"{change.name}-{number}": assignment.replicas
+        for change in facts_of(history).topics
+        for number, assignment in change.partitions.items()
     }

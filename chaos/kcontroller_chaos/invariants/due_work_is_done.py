@@ -6,11 +6,11 @@ notifications, failed log directories, controlled shutdowns and the operations o
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Iterator
 
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER
-from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth
+from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties import DUTIES
 from kcontroller_chaos.invariants._duties.facts import Facts
@@ -23,28 +23,16 @@ class DueWorkIsDone(TimedInvariant):
     expected = "requested and periodic work is done in time whenever the controller and the nodes involved are healthy"
     source = "kafka.controller.KafkaController (its events and timers); KIP-112, KIP-455, KIP-460, KIP-497"
 
-    def check_timed(self, history: History) -> Verdict:
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
         facts = Facts(history)
-        deadlines = Deadlines(bound_us := facts.health.bound_us)
-        deadlines.checks = sum(map(len, facts.periods.partitions.values())) + len(facts.periods.requests)
-        for duty, follows_from in DUTIES.items():
+        for duty in DUTIES:
             for due in duty(facts):
                 (start_us, end_us), subject = due.span, due.subject
-                deadlines.bound_us = end_us - start_us - 1 if due.wait_us is None else bound_us + due.wait_us
-                where: dict[str, Any] = (
-                    {"path": subject}
-                    if isinstance(subject, str)
-                    else {"topic": subject.topic, "partition": subject.partition}
+                bound_us = end_us - start_us - 1 if due.wait_us is None else model.bound_us + due.wait_us
+                if end_us - start_us <= bound_us and not due.needs.covers(end_us - 1):
+                    continue  # something other than this work changed the state
+                where = {"path": subject} if isinstance(subject, str) else subject._asdict()
+                seen, witness = f"{due.what} was not done", {"duty": duty.__name__, **where}
+                yield Obligation(
+                    due.span, due.needs, bound_us, seen, witness, aspect=duty.__name__, signs=due.signs, nodes=due.nodes
                 )
-                deadlines.follows_from = (*follows_from, *due.follows_from, STALLED_CONTROLLER)
-                deadlines.check(
-                    due.needs,
-                    start_us,
-                    end_us,
-                    f"{due.what} was not done",
-                    nodes=due.nodes,
-                    same_as=due.same_as,
-                    duty=duty.__name__,
-                    **where,
-                )
-        return deadlines.verdict()

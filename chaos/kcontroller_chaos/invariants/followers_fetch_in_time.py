@@ -17,4 +17,3 @@ class FollowersFetchInTime(AuditedInvariant):
     source = "kafka.server.AbstractFetcherThread"
     needs_records = True
     timed = True
-    follows_from = ("nodes-stay-up", "no-internal-errors")

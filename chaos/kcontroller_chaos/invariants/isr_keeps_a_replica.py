@@ -7,16 +7,15 @@ get a leader without data loss.
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Iterator
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
-from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, Write, assigned_replicas, is_topic, writes
+from kcontroller_chaos.analysis.facts.changes import StateChange, TopicChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.violations import first_of
+from kcontroller_chaos.checking import SAFETY, Verdict, Write
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from pytest_kcontroller.zookeeper.znodes import parse_state_path
-
-Replicas = dict[str, list[int]]
-"""Broker ids by partition name."""
+from pytest_kcontroller.model.cluster import Assignment, TopicPartition
 
 
 class IsrKeepsAReplica(Invariant):
@@ -26,37 +25,30 @@ class IsrKeepsAReplica(Invariant):
     source = "KAFKA-14424 (open)"
 
     def check(self, history: History) -> Verdict:
-        assigned, in_sync = Replicas(), Replicas()
         checks = 0
         found: list[Verdict] = []
-        for write in writes(history):
-            for name in _apply(write, assigned, in_sync):
-                replicas, isr = assigned.get(name), in_sync.get(name)
-                if not replicas or not isr:
-                    continue
-                checks += 1
-                if not any(member in replicas for member in isr):
-                    witness = write.witness(partition=name, isr=isr, assignment=replicas)
-                    seen = f"{name} is assigned to {replicas}, but its ISR is {isr}"
-                    found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
+        for write, tp, assignment, isr in _affected(history):
+            if assignment is None or not assignment.replicas or not isr:
+                continue
+            checks += 1
+            if not any(member in assignment.replicas for member in isr):
+                witness = write.witness(partition=str(tp), isr=list(isr), assignment=list(assignment.replicas))
+                seen = f"{tp} is assigned to {list(assignment.replicas)}, but its ISR is {list(isr)}"
+                found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
         return first_of(found, checks)
 
 
-def _apply(write: Write, assigned: Replicas, in_sync: Replicas) -> list[str]:
-    """Applies a write to `assigned` and `in_sync`, and returns the partitions that it affects."""
-    if (tp := parse_state_path(write.path)) is not None:
-        state = write.state if write.type in WRITES else None
-        return _update(in_sync, {str(tp): [] if state is None else state["isr"]})
-    if not is_topic(write.path):
-        return []
-    topic = write.path.rpartition("/")[2]
-    if write.type not in WRITES:
-        return _update(assigned, {name: [] for name in assigned if name.rpartition("-")[0] == topic})
-    return _update(
-        assigned, {f"{topic}-{number}": replicas for number, replicas in assigned_replicas(write.data).items()}
-    )
-
-
-def _update(known: Replicas, changed: dict[str, Any]) -> list[str]:
-    known |= changed
-    return list(changed)
+def _affected(history: History) -> Iterator[tuple[Write, TopicPartition, Assignment | None, tuple[int, ...]]]:
+    """Yields each write with each partition that it affects, that partition's last readable assignment, and its ISR."""
+    assigned: dict[str, dict[int, Assignment]] = {}
+    in_sync: dict[TopicPartition, tuple[int, ...]] = {}
+    for change in facts_of(history).changes:
+        if isinstance(change, StateChange):
+            tp = change.tp
+            in_sync[tp] = () if change.state is None else change.state.isr
+            yield change.write, tp, assigned.get(tp.topic, {}).get(tp.partition), in_sync[tp]
+        elif isinstance(change, TopicChange):
+            assigned[change.name] = {} if change.deleted else {**assigned.get(change.name, {}), **change.partitions}
+            for number, assignment in change.partitions.items():
+                tp = TopicPartition(change.name, number)
+                yield change.write, tp, assignment, in_sync.get(tp, ())

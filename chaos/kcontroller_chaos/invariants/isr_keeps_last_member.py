@@ -5,8 +5,9 @@ That member alone is known to have every record.
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
-from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_state, writes
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.violations import first_of
+from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 
@@ -20,11 +21,11 @@ class IsrKeepsLastMember(Invariant):
     def check(self, history: History) -> Verdict:
         checks = 0
         found: list[Verdict] = []
-        for write in writes(history):
-            if write.type not in WRITES or not is_state(write.path) or (state := write.state) is None:
+        for change in facts_of(history).states:
+            if change.state is None:
                 continue
             checks += 1
-            if not state["isr"]:
-                seen, witness = "an empty ISR", write.witness(leader=state["leader"], isr=[])
-                found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
+            if not change.state.isr:
+                witness = change.write.witness(leader=change.state.leader, isr=[])
+                found.append(Verdict.violated(checks, seen="an empty ISR", where=change.write.where, witness=witness))
         return first_of(found, checks)

@@ -12,17 +12,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.clients.settings import Settings
-from kcontroller_chaos.analysis.liveness.violations import WRONG_WRITES, Violation, first_of
-from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, assigned_replicas, is_topic, writes
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.violations import Violation, first_of
+from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.history import NodeStarted, RunStarted
 from pytest_kcontroller.model.text import format_item, format_value
-from pytest_kcontroller.zookeeper.znodes import parse_state_path
-
-LOSSES = ("acknowledged-records-survive", "monotonic-reads", "one-value-per-offset", "replicas-equal-after-healing")
-"""The invariants that report the harm of a forbidden election. Each names only its first partition."""
 
 
 class LeaderInIsr(Invariant):
@@ -32,23 +29,16 @@ class LeaderInIsr(Invariant):
     source = "kafka.controller.PartitionLeaderElectionAlgorithms; KIP-497 for changes of the ISR"
 
     def check(self, history: History) -> Verdict:
-        assigned: dict[str, dict[int, list[int]]] = {}
-        in_sync: dict[tuple[str, int], list[int]] = {}
         checks = 0
         found: list[Verdict] = []
-        for write in writes(history):
-            if write.type not in WRITES:
-                in_sync.pop(parse_state_path(write.path) or ("", 0), None)
-                continue
-            if is_topic(write.path):
-                assigned[write.path.rpartition("/")[2]] = assigned_replicas(write.data)
-            if (tp := parse_state_path(write.path)) is None or (state := write.state) is None:
+        for change in facts_of(history).states:
+            if change.state is None:
                 continue
             checks += 1
-            leader, isr = state["leader"], state["isr"]
-            known = assigned.get(tp.topic)  # empty if the topic znode is unreadable
-            replicas = known.get(tp.partition, []) if known else isr
-            before, in_sync[tp] = in_sync.get(tp, []), isr
+            write, leader, isr = change.write, change.state.leader, list(change.state.isr)
+            assignment, last = change.assignments.get(change.tp.partition), change.last_readable
+            replicas = list(assignment.replicas if assignment else ()) if change.assignments else isr
+            before = last.state.isr if last and last.state else ()
             if (leader != NO_LEADER and leader not in isr) or any(r not in replicas and r not in before for r in isr):
                 seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, assignment {format_item(replicas)}"
                 witness = write.witness(leader=leader, isr=isr, assignment=replicas)
@@ -59,23 +49,18 @@ class LeaderInIsr(Invariant):
 def _forbidden_elections(history: History, checks: int) -> Iterator[Violation]:
     if not history.of(RunStarted) or not history.of(NodeStarted):
         return
-    settings, times = Settings(history), {txn["zxid"]: txn["t_us"] for txn in history.txns}
-    in_sync: dict[str, list[int]] = {}
-    for write in writes(history):
-        if (tp := parse_state_path(write.path)) is None:
+    settings = Settings(history)
+    for change in facts_of(history).states:
+        if change.state is None or change.before is None:
             continue
-        before = in_sync.pop(write.path, None)
-        if write.type not in WRITES or (state := write.state) is None:
-            continue
-        leader, in_sync[write.path] = state["leader"], state["isr"]
-        is_unclean = before is not None and write.type == "set" and leader not in (NO_LEADER, *before)
-        if is_unclean and write.own is not None and not settings.allows_unclean_election(tp.topic, times[write.zxid]):
+        write, leader, before = change.write, change.state.leader, list(change.before.isr)
+        is_unclean = write.type == "set" and leader not in (NO_LEADER, *before)
+        if is_unclean and write.own is not None and not settings.allows_unclean_election(change.tp.topic, write.t_us):
             yield Violation(
                 checks=checks,
                 seen=f"broker {leader} was elected from outside the ISR {format_item(before)}, "
                 "which neither the config nor a request allowed",
                 where=write.where,
                 witness=write.witness(leader=leader, isr=before),
-                follows_from=WRONG_WRITES,
-                same_as=LOSSES,
+                aspect="forbidden-election",
             )

@@ -8,18 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.facts.partitions import Life, Phase, timelines
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span, Stretches
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
-from kcontroller_chaos.analysis.liveness.health import Health, health
-from kcontroller_chaos.analysis.liveness.partitions import Life, Phase, partition_lives
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
-from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
-
-FOLLOWS_FROM = ("all-led-after-healing", "dead-leave-isr-in-time", STALLED_CONTROLLER, *WRONG_WRITES)
 
 
 class LeadersInTime(TimedInvariant):
@@ -28,29 +25,26 @@ class LeadersInTime(TimedInvariant):
     expected = "a partition with a live replica that may lead gets a live leader in time"
     source = "kafka.controller.PartitionStateMachine.triggerOnlinePartitionStateChange"
 
-    def check_timed(self, history: History) -> Verdict:
-        model = health(history)
-        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
         # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.
         declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
         default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
         settings, unclean = Settings(history), dict[str, Stretches]()
-        for life in partition_lives(history):
+        for life in timelines(history).lives:
             for since_us, until_us in _leaderless(model, life):
-                deadlines.checks += 1
                 until_us = min([until_us, *(t_us for t_us in declined if t_us >= since_us)])
-                if model.controller.overdue(since_us, until_us, model.bound_us) is None:
+                if until_us - since_us <= model.bound_us:  # whichever replica may lead
+                    yield Obligation((since_us, until_us), model.controller, model.bound_us)
                     continue
                 if default_selector and life.tp.topic not in unclean:
                     unclean[life.tp.topic] = settings.certainly_enabled(UNCLEAN_LEADER_ELECTION, life.tp.topic)
                 offline = ALWAYS.within([(since_us, until_us)])
                 for node in life.brokers:
                     if node in model.nodes:
-                        _check_candidate(deadlines, model, life, node, offline, unclean.get(life.tp.topic, Stretches()))
-        return deadlines.verdict()
+                        yield from _as_candidate(model, life, node, offline, unclean.get(life.tp.topic, Stretches()))
 
 
-def _leaderless(model: Health, life: Life) -> Iterator[Span]:
+def _leaderless(model: ClusterHealth, life: Life) -> Iterator[Span]:
     """Yields the spans in which the partition has no state, no leader, or a leader that is not registered."""
     led: list[Span] = []
     for leader in sorted({phase.state.leader for phase in life.phases if phase.state is not None}):
@@ -61,9 +55,9 @@ def _leaderless(model: Health, life: Life) -> Iterator[Span]:
     yield from whole.without(span for span in led if span[0] < span[1]).spans
 
 
-def _check_candidate(
-    deadlines: Deadlines, model: Health, life: Life, node: int, offline: Stretches, unclean: Stretches
-) -> None:
+def _as_candidate(
+    model: ClusterHealth, life: Life, node: int, offline: Stretches, unclean: Stretches
+) -> Iterator[Obligation]:
     def is_in_sync(phase: Phase) -> bool:
         return node in phase.assignment.replicas and (phase.state is None or node in phase.state.isr)
 
@@ -80,6 +74,6 @@ def _check_candidate(
         for start_us, end_us in may_lead.spans:
             since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
             seen = f"{life.tp} {reason} {node}, but no live leader"
-            deadlines.check(
-                model.controller, since_us, end_us, seen, nodes=tuple(life.brokers), broker=node, **life.witness
-            )
+            if since_us < end_us:
+                witness, nodes = {"broker": node, **life.witness}, tuple(life.brokers)
+                yield Obligation((since_us, end_us), model.controller, model.bound_us, seen, witness, nodes=nodes)

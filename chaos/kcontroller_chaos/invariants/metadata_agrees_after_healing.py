@@ -6,7 +6,7 @@ partition's leader, leader epoch, ISR and version.
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
+from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant

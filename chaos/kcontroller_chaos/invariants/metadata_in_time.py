@@ -6,21 +6,19 @@ Compares the controller, the live brokers, and each partition's leader, leader e
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from kcontroller_chaos.analysis.facts.partitions import Life, timelines
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
-from kcontroller_chaos.analysis.liveness.health import Health, health
-from kcontroller_chaos.analysis.liveness.lag import Step, check_lag
-from kcontroller_chaos.analysis.liveness.partitions import Life, partition_lives
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
-from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
+from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants._lag import NEVER, Step, lags
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from pytest_kcontroller.model.history import BrokerMetadata
 
 _STATE = "(leader, leader epoch, ISR, version)"
-FOLLOWS_FROM = ("metadata-agrees-after-healing", STALLED_CONTROLLER, *WRONG_WRITES)
-"""For the state of a partition."""
-CLUSTER_FOLLOWS_FROM = ("metadata-agrees-after-healing:cluster", STALLED_CONTROLLER)
 
 
 class MetadataInTime(TimedInvariant):
@@ -29,41 +27,30 @@ class MetadataInTime(TimedInvariant):
     expected = "a reachable broker's metadata catches up with each change in ZooKeeper in time"
     source = "kafka.controller.ControllerBrokerRequestBatch (UpdateMetadata to every live broker)"
 
-    def check_timed(self, history: History) -> Verdict:
-        model = health(history)
-        deadlines = Deadlines(model.bound_us)
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
         # The controller may skip a registration that another client wrote.
         own = [n for n in model.nodes if all(r.node == n and r.edited_us == FOREVER for r in model.brokers.get(n, ()))]
         truths = {"controller": [(term.start_us, [term.node]) for term in model.terms], "brokers": _live(model, own)}
-        states = [(life, _states(life)) for life in partition_lives(history)]
+        states = [(life, _states(life)) for life in timelines(history).lives]
         views = _views(history, own)
         for node in model.nodes:
             able, starts = model.to_broker(node), [(process.start_us, None) for process in model.processes[node]]
-            deadlines.follows_from = CLUSTER_FOLLOWS_FROM
             for what, truth in truths.items():
                 seen = f"node {node} has {{view}} as the {what}, but ZooKeeper has {{truth}}"
-                view = starts + views.get((node, what, -1), [])
                 # A controller whose own broker has the wrong brokers has not handled the change itself.
-                stalls = [term for term in model.terms if term.node == node and what == "brokers"]
-                check_lag(
-                    deadlines,
-                    able,
-                    truth,
-                    view,
-                    seen,
-                    stalls=[(one.start_us, one.end_us) for one in stalls],
-                    node=node,
-                    what=what,
-                )
-            deadlines.follows_from = FOLLOWS_FROM
+                stalls = [(one.start_us, one.end_us) for one in model.terms if one.node == node and what == "brokers"]
+                witness = {"node": node, "what": what}
+                catch_up = Obligation(NEVER, able, model.bound_us, seen, witness, stalls=stalls, aspect="cluster")
+                yield from lags(catch_up, truth, starts + views.get((node, what, -1), []))
             for life, steps in states:
                 seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
-                view = starts + views.get((node, life.tp.topic, life.tp.partition), [])
-                check_lag(deadlines, able, steps, view, seen, node=node, **life.witness)
-        return deadlines.verdict()
+                catch_up = Obligation(
+                    NEVER, able, model.bound_us, seen, {"node": node, **life.witness}, aspect="partition"
+                )
+                yield from lags(catch_up, steps, starts + views.get((node, life.tp.topic, life.tp.partition), []))
 
 
-def _live(model: Health, nodes: list[int]) -> list[Step]:
+def _live(model: ClusterHealth, nodes: list[int]) -> list[Step]:
     edges = sorted({t_us for node in nodes for one in model.registrations[node] for t_us in (one.start_us, one.end_us)})
     return [(t_us, [node for node in nodes if not model.absent(node).covers(t_us)]) for t_us in edges if t_us < FOREVER]
 

@@ -10,7 +10,7 @@ ZooKeeper, the network, the disk or a corrupt znode do not count. The verdict na
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
+from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant

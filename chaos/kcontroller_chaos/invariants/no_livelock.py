@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES, Violation
+from kcontroller_chaos.analysis.violations import Violation
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._audited import AuditedInvariant, Finding
@@ -20,8 +20,7 @@ class NoLivelock(AuditedInvariant):
     kind = SAFETY  # the loop is a finite witness, and it counts although the run was stopped
     expected = "no node repeats a step, request or ZooKeeper operation endlessly without progress"
     source = "this project: a loop without backoff starves a real broker, its peers and ZooKeeper"
-    follows_from = (STALLED_CONTROLLER, "replicas-hosted-after-healing", "metadata-agrees-after-healing", *WRONG_WRITES)
 
     def violation(self, history: History, finding: Finding, checks: int) -> Violation:
         is_election = finding.get("path") in (CONTROLLER, CONTROLLER_EPOCH)
-        return replace(super().violation(history, finding, checks), same_as=("failovers-end",) if is_election else ())
+        return replace(super().violation(history, finding, checks), signs=("election",) if is_election else ())

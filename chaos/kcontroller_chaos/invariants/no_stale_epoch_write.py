@@ -10,12 +10,12 @@ witness is the transaction.
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import (
     SAFETY,
     Verdict,
     Write,
-    assigned_replicas,
     is_request_znode,
     is_state,
     is_topic,
@@ -36,13 +36,13 @@ class NoStaleEpochWrite(Invariant):
     source = "KAFKA-6082 (fixed in Kafka 2.1)"
 
     def check(self, history: History) -> Verdict:
-        checks, sizes = 0, dict[str, int]()
+        checks = 0
         found: list[Verdict] = []
-        by_leaders = leader_writes(history)
+        # Only ZkAdminManager creates or extends a topic.
+        extensions = (one.write for one in facts_of(history).topics if len(one.partitions) > len(one.before))
+        unfenced = leader_writes(history) | {(write.zxid, write.path) for write in extensions}
         for write in writes(history):
-            if _adds_partitions(write, sizes) or write.own is None or not _is_controller_write(write):
-                continue
-            if (write.zxid, write.path) in by_leaders:
+            if write.own is None or not _is_controller_write(write) or (write.zxid, write.path) in unfenced:
                 continue
             checks += 1
             if write.own < write.epoch:
@@ -59,14 +59,6 @@ class NoStaleEpochWrite(Invariant):
                     Verdict.violated(checks, seen=seen, where=f"zxid {zxid}, {CONTROLLER_EPOCH}", witness=witness)
                 )
         return first_of(found, checks)
-
-
-def _adds_partitions(write: Write, sizes: dict[str, int]) -> bool:
-    """Whether a write creates or extends a topic, as only ZkAdminManager does. Keeps each topic's size in `sizes`."""
-    if not is_topic(write.path):
-        return False
-    before, sizes[write.path] = sizes.get(write.path, 0), len(assigned_replicas(write.data))
-    return sizes[write.path] > before
 
 
 def _is_controller_write(write: Write) -> bool:

@@ -12,7 +12,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
-from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
+from kcontroller_chaos.analysis.health.tolerances import DEFAULT_SESSION_TIMEOUT_US
+from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test, node_of
 from kcontroller_chaos.effects import Exit, Halt
 from kcontroller_chaos.history.read import Event, History
@@ -36,8 +37,6 @@ SIGKILLED = -9
 KILL = "kill"
 """The only fault that ends a process in old histories, which lack `ends_process` and `statuses`."""
 
-DEFAULT_TIMEOUT_US = 3_000_000
-"""Stands for the session timeout of a built-in node, whose history does not have it."""
 HALT_STATUS = 1
 """The exit status of a broker that halts."""
 
@@ -188,7 +187,7 @@ def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
     if any(effect.graceful for effect in period.effects_of(Exit)):
         return first
     timeouts_us = [one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == exited["node"]]
-    soon = period.reaches(exited["t_us"], max(timeouts_us, default=DEFAULT_TIMEOUT_US))
+    soon = period.reaches(exited["t_us"], max(timeouts_us, default=DEFAULT_SESSION_TIMEOUT_US))
     return bool(exited["t_us"] <= period.end_us) or (first and soon)
 
 

@@ -10,7 +10,7 @@ in a campaign, add an `[[expected]]` entry with `invariant = "offline-selector-e
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
+from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
@@ -18,7 +18,6 @@ from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import SelectorCalled, SelectorNoLeader
 
 FIRST_SCHEMA = 3
-FOLLOWS_FROM = ("all-led-after-healing", "dead-leave-isr-at-failover")
 
 
 class OfflineSelectorElects(Invariant):
@@ -41,5 +40,5 @@ class OfflineSelectorElects(Invariant):
             )
             witness = {key: event[key] for key in ("plugin", "topic", "partition", "candidate", "t_us", "writer")}
             where = f"{partition}, on {event['writer']}"
-            found.append(Violation(checks=checks, seen=seen, where=where, witness=witness, follows_from=FOLLOWS_FROM))
+            found.append(Violation(checks=checks, seen=seen, where=where, witness=witness))
         return first_of(found, checks)

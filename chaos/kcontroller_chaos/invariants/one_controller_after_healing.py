@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
+from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant

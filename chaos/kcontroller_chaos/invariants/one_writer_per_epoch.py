@@ -6,12 +6,13 @@ write it. Before Kafka 2.7, a partition's leader writes ISR changes, which are n
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
-from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_state, writes
+from kcontroller_chaos.analysis.facts.changes import EpochChange, StateChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.violations import first_of
+from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._leader_writes import leader_writes
-from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH
 
 
 class OneWriterPerEpoch(Invariant):
@@ -25,15 +26,14 @@ class OneWriterPerEpoch(Invariant):
         checks = 0
         found: list[Verdict] = []
         by_leaders = leader_writes(history)
-        for write in writes(history):
-            if write.path == CONTROLLER_EPOCH and write.own is not None:
+        for change in facts_of(history).changes:
+            write = change.write
+            if isinstance(change, EpochChange) and write.own is not None:
                 owner.setdefault(write.epoch, write.session)
-            if not is_state(write.path) or write.type not in WRITES or (state := write.state) is None:
-                continue
-            if (write.zxid, write.path) in by_leaders:
+            if not isinstance(change, StateChange) or change.state is None or (write.zxid, write.path) in by_leaders:
                 continue
             checks += 1
-            epoch = state["controller_epoch"]
+            epoch = change.state.controller_epoch
             if owner.get(epoch) != write.session:
                 seen = f"epoch {epoch} belongs to {owner.get(epoch, 'no session')}, but {write.session} wrote with it"
                 witness = write.witness(epoch=epoch, owner=owner.get(epoch))

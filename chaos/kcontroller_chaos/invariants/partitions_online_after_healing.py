@@ -5,7 +5,7 @@ As in Kafka, a partition with no live in-sync replica may stay offline.
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
+from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
+from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, Write, is_topic, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant

@@ -5,13 +5,13 @@ Checked with the timed invariants, because it needs the settings that they recor
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import seconds
-from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.invariants._znode_periods import periods
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import AdminInvoke, LeaderElected, RunRecovery, WorkloadStarted
 from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE
@@ -36,7 +36,7 @@ class RebalanceOnlyIfEnabled(TimedInvariant):
             return Verdict.of(0, "the requests of a test or of a user's client are not recorded")
         if AUTO_LEADER_REBALANCE.of(health(history).config):
             return Verdict.of(0, "automatic rebalancing is enabled")
-        requests = [one for one in periods(history).requests if one.opened.path == PREFERRED_ELECTION]
+        requests = [one for one in facts_of(history).requests if one.opened.path == PREFERRED_ELECTION]
         for event in history.of(LeaderElected):
             t_us = event["t_us"]
             if event["reason"] != ElectionReason.PREFERRED:

@@ -5,14 +5,14 @@ The time counts from when ZooKeeper removes the previous registration, or from t
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
-from kcontroller_chaos.analysis.liveness.health import health
-from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-
-FOLLOWS_FROM = ("nodes-stay-up",)
 
 
 class RegisteredInTime(TimedInvariant):
@@ -21,15 +21,13 @@ class RegisteredInTime(TimedInvariant):
     expected = "a healthy node whose id is free registers in time"
     source = "kafka.controller.KafkaController.processRegisterBrokerAndReelect; KAFKA-7165 (fixed in Kafka 2.2)"
 
-    def check_timed(self, history: History) -> Verdict:
-        model = health(history)
-        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
         for node in model.nodes:
             # As in Kafka, a broker does not notice that another client has deleted its registration.
             registrations = model.registrations[node]
             following = [one.start_us for one in registrations[1:]] + [FOREVER]
             edits = [(one.edited_us, until_us) for one, until_us in zip(registrations, following, strict=False)]
             able = model.responsive(node).without(span for span in edits if span[0] < span[1])
-            for span in model.absent(node).spans:
-                deadlines.check(able, *span, f"node {node} is not registered", node=node)
-        return deadlines.verdict()
+            started_us = model.processes[node][0].start_us
+            for span in model.absent(node).within([(started_us, FOREVER)]).spans:
+                yield Obligation(span, able, model.bound_us, f"node {node} is not registered", {"node": node})

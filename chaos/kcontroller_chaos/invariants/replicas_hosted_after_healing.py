@@ -9,7 +9,7 @@ Detects a broker whose restart went unnoticed, or that obeyed a delayed request 
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import first_of
+from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant

@@ -5,24 +5,18 @@ Detects a LeaderAndIsr request that was lost or ignored, even if a later one rep
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from kcontroller_chaos.analysis.facts.partitions import Life, timelines
+from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
-from kcontroller_chaos.analysis.liveness.health import Health, health
-from kcontroller_chaos.analysis.liveness.lag import Step, check_lag
-from kcontroller_chaos.analysis.liveness.partitions import Life, partition_lives
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
-from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
+from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants._lag import NEVER, Step, lags
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, BrokerStopReplica
 from pytest_kcontroller.wire.errors import ErrorCode
-
-FOLLOWS_FROM = (
-    "replicas-hosted-after-healing",
-    "metadata-agrees-after-healing:cluster",
-    STALLED_CONTROLLER,
-    *WRONG_WRITES,
-)
 
 
 class RolesInTime(TimedInvariant):
@@ -31,11 +25,10 @@ class RolesInTime(TimedInvariant):
     expected = "a reachable broker takes the role and leader epoch that ZooKeeper has for each of its replicas in time"
     source = "kafka.controller.ControllerBrokerRequestBatch (LeaderAndIsr to every live replica); KAFKA-7235"
 
-    def check_timed(self, history: History) -> Verdict:
-        model, views = health(history), _views(history)
-        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
+    def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
+        views = _views(history)
         able: dict[tuple[int, tuple[Span, ...]], Stretches] = {}
-        for life in partition_lives(history):
+        for life in timelines(history).lives:
             for node in life.brokers:
                 if node not in model.nodes or node in life.leftovers:
                     continue
@@ -48,11 +41,11 @@ class RolesInTime(TimedInvariant):
                 eligible = model.eligible_for(node, life.tp)
                 if (key := (node, eligible.spans)) not in able:
                     able[key] = model.to_broker(node) & eligible
-                check_lag(deadlines, able[key], _roles(model, life, node), view, seen, node=node, **life.witness)
-        return deadlines.verdict()
+                catch_up = Obligation(NEVER, able[key], model.bound_us, seen, {"node": node, **life.witness})
+                yield from lags(catch_up, _roles(model, life, node), view)
 
 
-def _roles(model: Health, life: Life, node: int) -> list[Step]:
+def _roles(model: ClusterHealth, life: Life, node: int) -> list[Step]:
     """As in Kafka, a broker follows only a leader that is registered."""
     steps: list[Step] = []
     last_us = min(life.end_us, life.new_id_us)

@@ -7,12 +7,12 @@ controller epoch that no election has written yet.
 
 from __future__ import annotations
 
-from typing import Any
-
-from kcontroller_chaos.analysis.liveness.violations import first_of
-from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_state, writes
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.violations import first_of
+from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller.model.cluster import LeaderAndIsr
 
 
 class StateEpochsGrow(Invariant):
@@ -22,33 +22,27 @@ class StateEpochsGrow(Invariant):
     source = "kafka.controller.PartitionStateMachine.doElectLeaderForPartitions, kafka.api.LeaderAndIsr"
 
     def check(self, history: History) -> Verdict:
-        before: dict[str, dict[str, Any]] = {}
         checks = 0
         found: list[Verdict] = []
-        for write in writes(history):
-            if not is_state(write.path):
-                continue
-            if write.type not in WRITES:
-                before.pop(write.path, None)  # a recreated partition starts again
-                continue
-            if (now := write.state) is None:
+        for change in facts_of(history).states:
+            if change.state is None:
                 continue
             checks += 1
-            if (seen := _problem(before.get(write.path), now, write.epoch)) is not None:
-                witness = write.witness(before=before.get(write.path), now=now, newest_epoch=write.epoch)
+            write, last = change.write, change.last_readable
+            if (seen := _problem(last.state if last else None, change.state, write.epoch)) is not None:
+                witness = write.witness(before=last and last.write.state, now=write.state, newest_epoch=write.epoch)
                 found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
-            before[write.path] = now
         return first_of(found, checks)
 
 
-def _problem(before: dict[str, Any] | None, now: dict[str, Any], newest_epoch: int) -> str | None:
-    if now["controller_epoch"] > newest_epoch:
-        return f"controller epoch {now['controller_epoch']}, but the latest election wrote {newest_epoch}"
+def _problem(before: LeaderAndIsr | None, now: LeaderAndIsr, newest_epoch: int) -> str | None:
+    if now.controller_epoch > newest_epoch:
+        return f"controller epoch {now.controller_epoch}, but the latest election wrote {newest_epoch}"
     if before is None:
         return None
     for name in ("leader_epoch", "controller_epoch"):
-        if now[name] < before[name]:
-            return f"{name} {now[name]} after {before[name]}"
-    if now["leader"] != before["leader"] and now["leader_epoch"] == before["leader_epoch"]:
-        return f"leader {now['leader']} after {before['leader']}, both with leader epoch {now['leader_epoch']}"
+        if getattr(now, name) < getattr(before, name):
+            return f"{name} {getattr(now, name)} after {getattr(before, name)}"
+    if now.leader != before.leader and now.leader_epoch == before.leader_epoch:
+        return f"leader {now.leader} after {before.leader}, both with leader epoch {now.leader_epoch}"
     return None

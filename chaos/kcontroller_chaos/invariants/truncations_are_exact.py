@@ -6,11 +6,8 @@ deleted for a StopReplica or a new topic id.
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.liveness.violations import WRONG_WRITES
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._audited import AuditedInvariant
-
-_LOST_OR_DIFFERENT = ("acknowledged-records-survive", "one-value-per-offset", "replicas-equal-after-healing")
 
 
 class TruncationsAreExact(AuditedInvariant):
@@ -19,5 +16,3 @@ class TruncationsAreExact(AuditedInvariant):
     expected = "a broker removes exactly the records that are torn, deleted or missing on its leader"
     source = "KIP-101, KIP-279, KIP-516"
     needs_records = True
-    follows_from = (*WRONG_WRITES, *_LOST_OR_DIFFERENT)
-    finds = ("EMPTIED-LOGS", "KAFKA-6361", "KAFKA-6880")

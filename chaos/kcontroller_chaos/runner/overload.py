@@ -8,18 +8,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from kcontroller_chaos.analysis.faults import AFTERMATH_TIMEOUTS, FaultPeriod, attempts
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
+from kcontroller_chaos.analysis.health.tolerances import AFTERMATH_TIMEOUTS, IN_FLIGHT_US, SESSION_REQUEST
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import ZOOKEEPER, Exit, Halt, LinkDelay, SessionEnd
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import ProcessExited
-
-IN_FLIGHT_US = 1_000_000
-"""How long after it was sent ZooKeeper may log a request for a session."""
-_MESSAGE_BYTES = 100_000
-"""What a slow link may have to carry ahead of that request."""
 
 
 class SessionOwner(NamedTuple):
@@ -98,4 +94,4 @@ def _delay_us(period: FaultPeriod, node: int | None) -> int:
     """Returns by how much a fault can postpone an expiry, or the request that opens a session."""
     linger_us = sum(round(effect.linger_ms * 1000) for effect in period.effects_of(SessionEnd))
     slow = [one for one in period.effects_of(LinkDelay) if one.link == ZOOKEEPER and node in (None, *period.nodes)]
-    return linger_us + sum(one.round_trip_us(_MESSAGE_BYTES) for one in slow)
+    return linger_us + sum(one.round_trip_us(SESSION_REQUEST.message_bytes) for one in slow)

@@ -144,6 +144,7 @@ def _coverage_lines(run: RunSummary, details: Verdicts) -> Iterator[str]:
     yield f"checked: {', '.join(counts)}; {details['transactions']} transactions"
     skipped = Counter(fault["why"] for fault in details["faults"] if fault["status"] == "skipped")
     yield from (f"{text} ({count} times)" if count > 1 else text for text, count in skipped.most_common())
+    yield from _obligation_lines(run)
     yield from map(_failover_line, details.get("failovers", ()))
     for entry in run.invariants:
         if entry["verdict"] == Outcome.HELD and entry["seen"]:
@@ -151,6 +152,17 @@ def _coverage_lines(run: RunSummary, details: Verdicts) -> Iterator[str]:
     notes = never_exercised_notes(run)
     if names := [name for name in run.never_exercised if not any(name in note for note in notes)]:
         yield f"{Outcome.NEVER_EXERCISED}: {_listed(names)}"
+
+
+def _obligation_lines(run: RunSummary) -> Iterator[str]:
+    """Shows what each invariant left unenforced, and which faults excused the most."""
+    for entry in run.invariants:
+        if (counts := entry.get("obligations")) and ((waived := Counter(counts["waived"])) or counts["undecided"]):
+            faults = ", ".join(f"{number:,} by {fault}" for fault, number in waived.most_common(3))
+            yield (
+                f"{plain_name(entry['name'])}: {counts['met']:,} met, {counts['violated']:,} violated, "
+                f"{counts['undecided']:,} undecided, {waived.total():,} waived{faults and f', of them {faults}'}"
+            )
 
 
 def _listed(names: Iterable[str]) -> str:

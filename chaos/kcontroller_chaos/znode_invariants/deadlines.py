@@ -8,10 +8,10 @@ from itertools import takewhile
 
 from kcontroller_chaos.analysis.clients.writes import Call, format_json, write_analysis
 from kcontroller_chaos.analysis.faults import FaultPeriod, describe_faults, fault_periods
+from kcontroller_chaos.analysis.health.programs import able, pauses, session_timeout_us, without_zookeeper
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, gaps, merged, seconds, time_outside
 from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims, silent_owners
-from kcontroller_chaos.analysis.ownership.outages import hindrances, pauses, session_timeout_us, without_zookeeper
 from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, by_lock, ownerships
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.operations import OK
@@ -119,21 +119,21 @@ class FailoverWithin(ZnodeInvariant):
 
 def _vacancies(history: History, pattern: Pattern, within_s: float) -> Iterator[_Vacancy]:
     measured, claimed = failovers(history, pattern), by_lock(claims(history, pattern))
-    hindered = {node: hindrances(history, node) for node in sorted({*nodes_of_sessions(history).values()})}
+    healthy = {node: able(history, node) for node in sorted({*nodes_of_sessions(history).values()})}
 
     def vacancy(term: _Term, from_us: int, to_us: int, successor: int | None, filled: bool) -> _Vacancy:
         # While a successor that has the znode is hindered itself, no other node can take over.
         blocked, delay_us = list[Span](), 0
         for node, owned in takewhile(lambda one: one[1].from_us < to_us, term.later):
             since_us, until_us = owned.from_us, min(to_us, owned.to_us or to_us)
-            spans = [(since_us, until_us)] if node is None else hindered[node].blocked
+            spans = [(since_us, until_us)] if node is None else [one[:2] for one in healthy[node].blocks]
             blocked += [(max(a, since_us), min(b, until_us)) for a, b in spans if b > since_us and a <= until_us]
-            delay_us += 0 if node is None else hindered[node].delay_us(since_us, until_us)
+            delay_us += 0 if node is None else healthy[node].delay_us(since_us, until_us)
         stretches = [
             (end - start - max(delay_us, own.delay_us(start, end)), node, (start, end))
-            for node, own in hindered.items()
+            for node, own in healthy.items()
             if node != term.node
-            for start, end in gaps([*own.blocked, *blocked], from_us, to_us)
+            for start, end in own.without(blocked).within([(from_us, to_us)]).spans
         ]
         waited_us, candidate, waited = max(stretches, key=lambda one: one[0], default=(0, None, (from_us, from_us)))
         return _Vacancy(

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.analysis.faults import fault_periods
-from kcontroller_chaos.analysis.intervals import Span, end_us, seconds
-from kcontroller_chaos.analysis.ownership.outages import Hindrances, hindrances
+from kcontroller_chaos.analysis.health.programs import able
+from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Span, Stretches, end_us, seconds
 from kcontroller_chaos.analysis.ownership.znodes import (
     CLOSED,
     DELETED,
@@ -159,29 +159,26 @@ class EphemeralBackWithin(ZnodeInvariant):
         pattern, nodes, last_us = Pattern(self.path), nodes_of_sessions(history), end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
         lost = [(znode, znode.to_us) for znode in matching if znode.to_us is not None and znode.end != DELETED]
-        by_node = {
-            node: _hindrances(history, node) for node in dict.fromkeys(nodes.get(znode.session) for znode, _ in lost)
-        }
+        by_node = {node: _able(history, node) for node in dict.fromkeys(nodes.get(znode.session) for znode, _ in lost)}
         renamed = _first_of_their_name(matching)
         for znode, lost_us in sorted(lost, key=lambda one: one[1]):
-            hindered = by_node[node := nodes.get(znode.session)]
+            healthy = by_node[node := nodes.get(znode.session)]
             own = [one for one in renamed if node is not None and nodes.get(one.session) == node]
             new = next((one for one in matching if one.path == znode.path and _outlives(one, znode)), None)
             if new is None:
-                disruptions = _disruptions(history, node, hindered)
+                disruptions = _disruptions(history, node, healthy)
                 new = next((one for one in own if _outlives(one, znode) and _succeeds(one, znode, disruptions)), None)
                 if new is not None and znode.sequence is None:  # a retry can leave a session two sequential znodes
                     renamed.remove(new)
             back_us = None if new is None else max(new.from_us, lost_us)
-            took_us = hindered.free_us(lost_us, last_us if back_us is None else back_us)
-            yield znode, back_us, took_us, any(end >= last_us for _, end in hindered.blocked)
+            took_us = healthy.free_us(lost_us, last_us if back_us is None else back_us)
+            yield znode, back_us, took_us, any(one.end_us >= last_us for one in healthy.blocks)
 
 
-def _hindrances(history: History, node: int | None) -> Hindrances:
+def _able(history: History, node: int | None) -> Stretches:
     """Any fault may affect a session of no known node, and a fault that declares no effects may affect any node."""
-    result = Hindrances([], []) if node is None else hindrances(history, node)
-    result.blocked.extend(one.possible for one in fault_periods(history) if node is None or not one.declared)
-    return result
+    unknown = (Block(*one.possible, one.name) for one in fault_periods(history) if node is None or not one.declared)
+    return (ALWAYS if node is None else able(history, node)).blocked(unknown)
 
 
 def _first_of_their_name(znodes: Sequence[Lifetime]) -> list[Lifetime]:
@@ -192,12 +189,12 @@ def _outlives(new: Lifetime, old: Lifetime) -> bool:
     return new.session != old.session and (new.to_zxid is None or new.to_zxid > (old.to_zxid or 0))
 
 
-def _disruptions(history: History, node: int | None, hindered: Hindrances) -> list[Span]:
+def _disruptions(history: History, node: int | None, healthy: Stretches) -> list[Span]:
     """Returns when the node may have abandoned a session: as it became blocked, or at any time on a faulty connection."""
     own = (one for one in fault_periods(history) if node in one.nodes)
     links = [one.possible for one in own if any(effect.link != CLIENT for effect in one.effects_of(LinkEffect))]
-    slow = [(from_us, to_us) for from_us, to_us, _ in hindered.slowdowns]
-    return [*((from_us, from_us) for from_us, _ in hindered.blocked), *links, *slow]
+    slow = [one[:2] for one in healthy.slowdowns]
+    return [*((one.start_us, one.start_us) for one in healthy.blocks), *links, *slow]
 
 
 def _succeeds(new: Lifetime, old: Lifetime, disruptions: Sequence[Span]) -> bool:

@@ -145,6 +145,9 @@ class RunAudited(EngineEvent):
     unchecked: Annotated[list[str], About("what the checks left out, each with a count and the reason")] = field(
         default_factory=list
     )
+    obligations: Annotated[
+        Mapping[str, Any], About("the counts of delayed steps that are no finding, as in verdicts.json; may be empty")
+    ] = field(default_factory=dict)
 
 
 @event

@@ -2,22 +2,33 @@
 
 import pytest
 
-from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, Violation, first_of
+from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM, SAME_AS, STALLED_CONTROLLER
+from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS
+from kcontroller_chaos.evaluation import attribution
 from kcontroller_chaos.evaluation.attribution import attribute
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants import Invariant, kcontroller_invariants
 
 A0 = {"topic": "a", "partition": 0}
 BUILTIN, PLUGIN = "kcontroller_chaos.invariants.example", "mine"
 
 
-def on(witness, **fields):
-    return Violation(checks=1, witness=witness, **fields)
+@pytest.fixture(autouse=True)
+def tables(monkeypatch):
+    """The sign `after NAME` gives a violation that cause, and `as NAME` makes it the same defect."""
+    names = ("old", "old:x", "old:y", "old:BUG-1", "new", "another", STALLED_CONTROLLER)
+    for table, word in (("FOLLOWS_FROM", "after"), ("SAME_AS", "as")):
+        rows = {f"{one}:{word} {name}": (name,) for one in ("new", "next") for name in names}
+        monkeypatch.setattr(attribution, table, rows)
+
+
+def on(witness, same_as=(), signs=(), **fields):
+    return Violation(checks=1, witness=witness, signs=(*signs, *(f"as {name}" for name in same_as)), **fields)
 
 
 def after(witness, *causes, **fields):
-    return on(witness, follows_from=causes or ("old",), **fields)
+    return on(witness, signs=[f"after {name}" for name in causes or ("old",)], **fields)
 
 
 def attributions(violations, module=BUILTIN, bugs=()):
@@ -97,3 +108,9 @@ def test_the_symptom_of_a_bug_needs_that_bug_to_be_enabled():
     violations = {"new": [on(A0, same_as=("old:BUG-1",))]}
     assert attributions(violations, bugs=["BUG-1"]) == {"new": (["old"], 1, None)}
     assert attributions(violations, bugs=["BUG-2"]) == {}
+
+
+def test_the_tables_name_only_built_in_invariants():
+    named = {name for table in (FOLLOWS_FROM, SAME_AS) for key, row in table.items() for name in (key, *row)}
+    stored = {cls.name for cls in kcontroller_invariants()}
+    assert {name.partition(":")[0] for name in named} - stored == {STALLED_CONTROLLER}

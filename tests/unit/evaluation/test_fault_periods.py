@@ -4,8 +4,8 @@ import pytest
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.analysis.faults import attempts, fault_periods
+from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.effects import DataLoss, Exit, LinkCut, LinkDelay, Pause, SessionEnd, ZooKeeperDown
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.verdict import evaluate_history

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.health.backlogs import backlogs
+from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import ALWAYS, Slowdown, Stretches
-from kcontroller_chaos.analysis.liveness.backlogs import backlogs
-from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.history.read import build_history
 
 

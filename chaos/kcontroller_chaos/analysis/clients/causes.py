@@ -13,10 +13,8 @@ from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
-from typing import Any
 
 from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, Delays, step_us
 from kcontroller_chaos.analysis.clients.ledger import PartitionLedger
 from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
 from kcontroller_chaos.analysis.clients.terms import (
@@ -27,30 +25,29 @@ from kcontroller_chaos.analysis.clients.terms import (
     Leadership,
     Term,
 )
+from kcontroller_chaos.analysis.facts.changes import (
+    Change,
+    ControllerChange,
+    EpochChange,
+    MarkerChange,
+    RegistrationChange,
+    StateChange,
+    TopicChange,
+)
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
-from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.health.model import step_us, undisturbed
+from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
+from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
 from kcontroller_chaos.checking import (
-    WRITES,
-    accepted,
-    assigned_replicas,
+    Write,
     controller_id,
-    is_topic,
-    partition_state,
-    writes,
 )
 from kcontroller_chaos.effects import DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
-from kcontroller_chaos.history.read import Event, History
-from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.cluster import NO_LEADER, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC, MIN_INSYNC_REPLICAS, REPLICA_LAG_TIME_MAX_MS
 from pytest_kcontroller.wire.errors import ErrorCode
-from pytest_kcontroller.zookeeper.znodes import (
-    BROKER_IDS,
-    CONTROLLER,
-    CONTROLLER_EPOCH,
-    DELETE_TOPICS,
-    broker_of,
-    parse_state_path,
-)
 
 
 class _Run:
@@ -59,13 +56,13 @@ class _Run:
     def __init__(self, history: History) -> None:
         self.faults = attempts(history)
         self.step_us = step_us(history)
-        self.settings, self.delays = Settings(history), Delays(self.faults, self.step_us)
+        self.settings, self._undisturbed = Settings(history), undisturbed(self.faults)
         self.max_lag_us = self.settings.static(REPLICA_LAG_TIME_MAX_MS) * 1500 + self.step_us
         """How far a member of the ISR can be behind. The leader checks at intervals of half the limit."""
-        elections = {one.zxid for one in writes(history) if one.path == CONTROLLER_EPOCH and one.epoch > 1}
-        self._failovers_us = [txn["t_us"] for txn in history.txns if txn["zxid"] in elections]
-        claims = ((op, txn["t_us"]) for txn in history.txns for op in accepted(txn) if op["path"] == CONTROLLER)
-        self._controllers = [(controller_id(op["data"]), t_us) for op, t_us in claims if op["type"] in WRITES]
+        changes = facts_of(history).changes
+        self._failovers_us = [one.write.t_us for one in changes if isinstance(one, EpochChange) and one.write.epoch > 1]
+        claims = (one.write for one in changes if isinstance(one, ControllerChange) and not one.deleted)
+        self._controllers = [(controller_id(write.data), write.t_us) for write in claims]
         self._confined = {fault for fault in self.faults if self._is_confined(fault)}
 
     def _is_confined(self, fault: FaultPeriod) -> bool:
@@ -77,20 +74,22 @@ class _Run:
             and not any(node in fault.nodes and t_us <= fault.to_us for node, t_us in self._controllers)
         )
 
-    def shrink_delays(self, isr: list[int]) -> Delays:
-        """Returns what can keep a leader from removing a follower from this ISR."""
-        return Delays(
-            (one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr)), self.step_us
-        )
+    def done_by(self, begun_us: int) -> int:
+        """Returns the time by which a step that began at `begun_us` is complete, whichever nodes it needs."""
+        return self._undisturbed.done_by(begun_us, self.step_us)
+
+    def can_shrink(self, isr: list[int]) -> Stretches:
+        """Returns when nothing keeps a leader from removing a follower from this ISR."""
+        return undisturbed(one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr))
 
     def known_by(self, written_us: int) -> int:
         """Returns when a leader has learnt of a state. A node that was killed earlier cannot have written that state."""
         faults = (one for one in self.faults if can_delay(one) or one.applied_us > written_us - CLOCK_SLACK_US)
-        return Delays(faults, self.step_us).done_by(written_us)
+        return undisturbed(faults).done_by(written_us, self.step_us)
 
     def is_failing_over(self, t_us: int) -> bool:
         """Whether a new controller may have read the brokers first, before any controller handled a change at `t_us`."""
-        done_by = self.delays.done_by
+        done_by = self.done_by
         return any(elected_us <= done_by(t_us) and t_us <= done_by(elected_us) for elected_us in self._failovers_us)
 
 
@@ -118,14 +117,14 @@ class _Partition:
         self.leadership = Leadership(rewinds=rewinds)
         self._tp, self._ledger, self._run = tp, ledger, run
         self._replicas = defaultdict[int, _Replica](_Replica)
-        self._assigned: list[int] = []
+        self._assigned: tuple[int, ...] = ()
         self._fewest_replicas = sys.maxsize
-        self._state: dict[str, Any] = {"leader": NO_LEADER, "leader_epoch": -1, "isr": []}
+        self._state = LeaderAndIsr(leader=NO_LEADER, leader_epoch=-1, isr=(), controller_epoch=-1)
         self.written_us = self._epoch_us = -FOREVER
 
-    def assign(self, replicas: list[int]) -> None:
+    def assign(self, replicas: tuple[int, ...]) -> None:
         for broker in replicas:
-            if broker not in self._assigned and broker not in self._state["isr"]:
+            if broker not in self._assigned and broker not in self._state.isr:
                 self._replicas.pop(broker, None)  # its former log was deleted
         self._assigned, self._fewest_replicas = replicas, min(self._fewest_replicas, len(replicas))
 
@@ -134,7 +133,7 @@ class _Partition:
         know that it has restarted.
         """
         state, broker, replica = self._state, loss.node, self._replicas[loss.node]
-        had_until_us = min(loss.fault.asked_us, FOREVER if broker in state["isr"] else replica.left_us) - CLOCK_SLACK_US
+        had_until_us = min(loss.fault.asked_us, FOREVER if broker in state.isr else replica.left_us) - CLOCK_SLACK_US
         had = (one for one in self._ledger.acknowledgements() if one.committed or one.node == broker)
         damage = Damage(
             loss=loss,
@@ -148,27 +147,27 @@ class _Partition:
             return
         replica.damages.append(damage)
         replica.returned_us = t_us
-        unnoticed = broker in state["isr"] and self._run.is_failing_over(t_us)
+        unnoticed = broker in state.isr and self._run.is_failing_over(t_us)
         if unnoticed:
             replica.in_isr_by = RESTART_DURING_FAILOVER
-        if unnoticed and state["leader"] == broker:
-            cause = self._cause(broker, state["isr"])
-            term = Term(t_us=t_us, leader=broker, leader_epoch=state["leader_epoch"], cause=cause, damages=(damage,))
+        if unnoticed and state.leader == broker:
+            cause = self._cause(broker, state.isr)
+            term = Term(t_us=t_us, leader=broker, leader_epoch=state.leader_epoch, cause=cause, damages=(damage,))
             self.leadership.terms.append(term)
             self.leadership.diverged.append(term)
 
-    def write(self, state: dict[str, Any], t_us: int) -> bool:
+    def write(self, state: LeaderAndIsr, t_us: int) -> bool:
         """Applies a partition state. Returns whether the leader shrank the ISR, which keeps the leader epoch."""
         self._replicate(t_us)
         self._check_min_isr(t_us)
-        before, new_epoch = self._state, state["leader_epoch"] != self._state["leader_epoch"]
-        isr = before["isr"] if before["leader_epoch"] >= 0 else state["isr"]
-        if new_epoch and state["leader"] != NO_LEADER:
+        before, new_epoch = self._state, state.leader_epoch != self._state.leader_epoch
+        isr = before.isr if before.leader_epoch >= 0 else state.isr
+        if new_epoch and state.leader != NO_LEADER:
             self._elect(state, isr, t_us)
-        for broker in state["isr"]:
+        for broker in state.isr:
             if broker not in isr:
                 self._join(self._replicas[broker], t_us)
-        left = [broker for broker in isr if broker not in state["isr"]]
+        left = [broker for broker in isr if broker not in state.isr]
         for broker in left:
             self._replicas[broker].left_us, self._replicas[broker].in_isr_by = t_us, None
         self._state, self.written_us, self._epoch_us = state, t_us, t_us if new_epoch else self._epoch_us
@@ -177,17 +176,17 @@ class _Partition:
     def _check_min_isr(self, until_us: int) -> None:
         """Notes if the last state had too small an ISR. Kafka caps the minimum at the number of replicas."""
         minimum = min(self._run.settings.possible(MIN_INSYNC_REPLICAS, self._tp.topic, self.written_us, until_us))
-        if self._state["leader"] != NO_LEADER and len(self._state["isr"]) < min(minimum, self._fewest_replicas):
+        if self._state.leader != NO_LEADER and len(self._state.isr) < min(minimum, self._fewest_replicas):
             period = self._run.known_by(self.written_us), until_us - CLOCK_SLACK_US
-            self.leadership.under_min_isr.append((self._state["leader"], period))
+            self.leadership.under_min_isr.append((self._state.leader, period))
 
     def _replicate(self, until_us: int) -> None:
         """Notes what the followers in the ISR must have copied since the last state was written."""
-        if (leader := self._state["leader"]) == NO_LEADER:
+        if (leader := self._state.leader) == NO_LEADER:
             return
-        delays = self._run.shrink_delays(self._state["isr"])
-        copied_us = delays.begun_by(self.written_us, until_us, self._run.max_lag_us)
-        for replica in (self._replicas[broker] for broker in self._state["isr"] if broker != leader):
+        shrinking = self._run.can_shrink(self._state.isr)
+        copied_us = shrinking.begun_by(self.written_us, until_us, self._run.max_lag_us)
+        for replica in (self._replicas[broker] for broker in self._state.isr if broker != leader):
             if copied_us is not None:
                 replica.copied_until_us = copied_us
             since_us = max(self.written_us, replica.returned_us) + CLOCK_SLACK_US
@@ -197,16 +196,16 @@ class _Partition:
             ):
                 replica.damages, replica.in_isr_by, replica.joined_us = [], None, until_us
 
-    def _elect(self, state: dict[str, Any], isr: list[int], t_us: int) -> None:
-        leader, replica = state["leader"], self._replicas[state["leader"]]
+    def _elect(self, state: LeaderAndIsr, isr: tuple[int, ...], t_us: int) -> None:
+        leader, replica = state.leader, self._replicas[state.leader]
         unclean = leader not in isr
         forbidden = unclean and not self._run.settings.allows_unclean_election(self._tp.topic, t_us)
         cause = None if forbidden else UNCLEAN_ELECTION if unclean else self._cause(leader, isr)
         term = Term(
             t_us=t_us,
             leader=leader,
-            leader_epoch=state["leader_epoch"],
-            known_us=self._run.delays.done_by(t_us),
+            leader_epoch=state.leader_epoch,
+            known_us=self._run.done_by(t_us),
             cause=cause,
             forbidden=forbidden,
             in_sync_until_us=replica.left_us,
@@ -217,12 +216,12 @@ class _Partition:
         if cause is not None:  # its log is now the reference
             replica.damages, replica.in_isr_by = [], None
 
-    def _cause(self, broker: int, isr: list[int]) -> str | None:
+    def _cause(self, broker: int, isr: tuple[int, ...]) -> str | None:
         """Returns why a member of the ISR may lead although it has lost data."""
         replica = self._replicas[broker]
         if not replica.damages:
             return None
-        return LAST_REPLICA_LOST_DATA if isr == [broker] else replica.in_isr_by
+        return LAST_REPLICA_LOST_DATA if isr == (broker,) else replica.in_isr_by
 
     def _join(self, replica: _Replica, t_us: int) -> None:
         """A replica that joins has caught up, unless the leader's request is older than its loss of data (KIP-903)."""
@@ -232,8 +231,10 @@ class _Partition:
 
     def _may_predate(self, loss: DiskLoss, t_us: int) -> bool:
         """Whether an ISR change at `t_us` can rest on a fetch from before the loss. A new leader epoch fences both."""
-        delays = Delays((fault for fault in self._run.faults if fault is not loss.fault), self._run.step_us)
-        return self._epoch_us <= loss.until_us + CLOCK_SLACK_US and t_us <= delays.done_by(loss.until_us)
+        others = undisturbed(fault for fault in self._run.faults if fault is not loss.fault)
+        return self._epoch_us <= loss.until_us + CLOCK_SLACK_US and t_us <= others.done_by(
+            loss.until_us, self._run.step_us
+        )
 
 
 class Causes:
@@ -251,13 +252,14 @@ class Causes:
         """The registered brokers and the state of each partition at the end of the run."""
         self._step_us = run.step_us
         self._deletes = run.settings.static(DELETE_TOPIC)
-        self._topics = {tp.topic for tp in ledgers}
+        self._topics: dict[str, list[TopicPartition]] = {}
+        for tp in ledgers:
+            self._topics.setdefault(tp.topic, []).append(tp)
         self._partitions = {tp: _Partition(tp, ledger, run) for tp, ledger in ledgers.items()}
         self._losses = disk_losses(history)
         self._returned: set[DiskLoss] = set()
-        for txn in history.txns:
-            for op in accepted(txn):
-                self._apply(op, txn)
+        for change in facts_of(history).changes:
+            self._apply(change)
 
     def of(self, tp: TopicPartition) -> Leadership:
         return self._partitions[tp].leadership
@@ -287,30 +289,28 @@ class Causes:
         """Returns when the brokers knew the partition's last leader and ISR."""
         return self._partitions[tp].written_us + self._step_us
 
-    def _apply(self, op: Event, txn: Event) -> None:
-        path, written = op["path"], op["type"] in WRITES
-        parent, _, name = path.rpartition("/")
-        if parent == BROKER_IDS and written and op["type"] != "set":
-            self._register(broker_of(name), txn)
-        elif (parent == DELETE_TOPICS and written and self._deletes) or (is_topic(path) and not written):
-            self.deleted_topics[name] = txn["t_us"]
-            for each in self._ledgers if not written else ():  # a new topic of that name starts at leader epoch 0
-                if each.topic == name:
-                    self._partitions[each] = _Partition(each, self._ledgers[each], self._run)
-        elif is_topic(path) and name in self._topics:
-            for number, replicas in assigned_replicas(op["data"]).items():
-                if (partition := self._partitions.get(TopicPartition(name, number))) is not None:
-                    partition.assign(replicas)
-        elif written and (tp := parse_state_path(path)) is not None and tp in self._partitions:
-            state = partition_state(op["data"])
-            self.isr_shrinks += state is not None and self._partitions[tp].write(state, txn["t_us"])
+    def _apply(self, change: Change) -> None:
+        if isinstance(change, StateChange) and change.state is not None and change.tp in self._partitions:
+            self.isr_shrinks += self._partitions[change.tp].write(change.state, change.write.t_us)
+        elif isinstance(change, RegistrationChange) and change.created:
+            self._register(change.broker, change.write)
+        elif isinstance(change, MarkerChange) and not change.deleted and self._deletes:
+            self.deleted_topics[change.name] = change.write.t_us
+        elif isinstance(change, TopicChange) and change.deleted:
+            self.deleted_topics[change.name] = change.write.t_us
+            for tp in self._topics.get(change.name, ()):  # a new topic of that name starts at leader epoch 0
+                self._partitions[tp] = _Partition(tp, self._ledgers[tp], self._run)
+        elif isinstance(change, TopicChange):
+            for tp in self._topics.get(change.name, ()):
+                if tp.partition in change.partitions:
+                    self._partitions[tp].assign(change.partitions[tp.partition].replicas)
 
-    def _register(self, broker: int | None, txn: Event) -> None:
+    def _register(self, broker: int, write: Write) -> None:
         """A broker is damaged at its first registration after the fault began, and at each one until it is healed."""
         for loss in self._losses:
-            if loss.node != broker or txn["zxid"] <= loss.fault.request["zxid"]:
+            if loss.node != broker or write.zxid <= loss.fault.request["zxid"]:
                 continue
-            if loss not in self._returned or txn["t_us"] <= loss.fault.end_us + CLOCK_SLACK_US:
+            if loss not in self._returned or write.t_us <= loss.fault.end_us + CLOCK_SLACK_US:
                 self._returned.add(loss)
                 for partition in self._partitions.values():
-                    partition.damage(loss, txn["t_us"])
+                    partition.damage(loss, write.t_us)

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.clients.ledger import Sighting
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
+from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.effects import DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
 from kcontroller_chaos.history.read import History

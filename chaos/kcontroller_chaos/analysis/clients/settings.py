@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from functools import partial
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US, Delays, step_us
+from kcontroller_chaos.analysis.facts.replay import BROKER_CONFIG_PREFIX, facts_of
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
+from kcontroller_chaos.analysis.health.model import step_us, undisturbed
+from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, merged
-from kcontroller_chaos.checking import WRITES, accepted, is_topic
 from kcontroller_chaos.effects import DATA, DataLoss, Exit, Halt, LinkEffect, LogDirOffline
 from kcontroller_chaos.history.operations import ADMIN_CLIENT, CONSUME, PROBE, PRODUCE
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import (
     AdminFail,
     AdminInfo,
@@ -28,33 +30,19 @@ from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION, Kafka
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS
 from pytest_kcontroller.zookeeper.config_znodes import (
     BROKER_CONFIGS,
-    CONFIG,
-    CONFIG_CHANGES,
     DEFAULT,
     TOPIC_CONFIGS,
     config_path,
-    decode_config,
-    decode_config_change,
 )
-from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
 ELECT_UNCLEAN = "elect_unclean"
 FIRST_SCHEMA = 5
 """Earlier runs have their static settings only if the timed invariants were on."""
 _TOPIC_NAMES = {key.synonym: name for name, key in TOPIC_KEYS.items()}
 _DEFAULT_PATH = config_path(BROKER_CONFIGS, DEFAULT)
-_BROKER_PREFIX = _DEFAULT_PATH.removesuffix(DEFAULT)
 
 _Znodes = Mapping[str, Mapping[str, str]]
 """Path -> the values in that config znode."""
-
-
-class _Change(NamedTuple):
-    """A write of a config znode, without `values` if it is corrupt, or a notification that names brokers."""
-
-    t_us: int
-    path: str
-    values: Mapping[str, str] | None
 
 
 class _Step(NamedTuple):
@@ -74,26 +62,10 @@ class Settings:
         recorded = history.of(RunConfig, RunTiming)
         self._static: Mapping[str, Any] = recorded[-1]["config"] if recorded else {}
         self._is_known = bool(recorded) or history.schema >= FIRST_SCHEMA
-        self._delays = Delays(filter(can_delay, attempts(history)), step_us(history))
-        self._changes: list[_Change] = []
-        self._created_us: dict[str, int] = {}
+        self._read_by = partial(undisturbed(filter(can_delay, attempts(history))).done_by, work_us=step_us(history))
+        self._facts = facts_of(history)
+        self._created_us = {change.name: change.write.t_us for change in reversed(self._facts.topics)}
         self._timelines: dict[tuple[str, str], list[tuple[Span, set[Any]]]] = {}
-        for txn in history.txns:
-            for op in accepted(txn):
-                self._apply(op, txn["t_us"])
-
-    def _apply(self, op: Event, t_us: int) -> None:
-        path, written = op["path"], op["type"] in WRITES
-        if is_topic(path):
-            self._created_us.setdefault(path.rpartition("/")[2], t_us)
-        elif path.startswith(f"{CONFIG_CHANGES}/"):
-            self._changes += [_Change(t_us, CONFIG_CHANGES, None)] if written and _names_brokers(op) else []
-        elif path.startswith(f"{CONFIG}/"):
-            try:
-                values = decode_config(str(op["data"] or "").encode(), path) if written else {}
-            except CorruptZnodeError:
-                values = None
-            self._changes.append(_Change(t_us, path, values))
 
     def static(self, setting: KafkaSetting[Value]) -> Value:
         return setting.of(self._static)
@@ -107,9 +79,7 @@ class Settings:
 
     def _ever(self, topic: str, prefix: str) -> Iterator[str]:
         """Yields each value that the topic or a broker was ever given for the topic configs with this prefix."""
-        own_path = config_path(TOPIC_CONFIGS, topic)
-        changes = (one for one in self._changes if one.path == own_path or one.path.startswith(_BROKER_PREFIX))
-        for values in (self._static, *(one.values or {} for one in changes)):
+        for values in (self._static, *(one.values or {} for one in self._facts.configs_for(topic))):
             yield from (str(value) for name, value in values.items() if name.removeprefix("log.").startswith(prefix))
 
     def possible(self, setting: KafkaSetting[Value], topic: str, from_us: int, to_us: int) -> set[Value]:
@@ -131,7 +101,7 @@ class Settings:
         for step in steps:
             if step.values != values:
                 if step.t_us > created_us or not step.is_own:
-                    yield (since_us, self._delays.done_by(step.t_us)), values
+                    yield (since_us, self._read_by(step.t_us)), values
                 since_us, values = step.t_us - CLOCK_SLACK_US, step.values
         yield (since_us, FOREVER), values
 
@@ -141,11 +111,12 @@ class Settings:
         written, notified = dict[str, Mapping[str, str]](), dict[str, Mapping[str, str]]()
         corrupt: set[str] = set()
         yield _Step(-FOREVER, self._defaults(setting, {}))
-        for t_us, path, values in self._changes:
-            if path == CONFIG_CHANGES:
-                notified = dict(written)
-            elif path != own_path and not path.startswith(_BROKER_PREFIX):
+        for change in self._facts.configs_for(topic):
+            path, values = change.path, change.values
+            if change.notified and path == own_path:
                 continue
+            if change.notified:
+                notified = dict(written)
             elif values is None:  # the nodes keep the values that they have
                 corrupt.add(path)
             else:
@@ -154,12 +125,12 @@ class Settings:
                 corrupt = corrupt - {path} if text is None or setting.accepts(text) else corrupt | {path}
             own = setting.parse(written.get(own_path, {}).get(own_name))
             now = self._defaults(setting, written) | self._defaults(setting, notified) if own is None else {own}
-            yield _Step(t_us, now, is_own=own is not None, readable=not corrupt)
+            yield _Step(change.write.t_us, now, is_own=own is not None, readable=not corrupt)
 
     def _defaults(self, setting: KafkaSetting[Value], znodes: _Znodes) -> set[Value]:
         """Returns the value of each broker for a topic that sets none."""
         parsed = {path: setting.parse(values.get(setting.name)) for path, values in znodes.items()}
-        own = {value for path, value in parsed.items() if path.startswith(_BROKER_PREFIX) and value is not None}
+        own = {value for path, value in parsed.items() if path.startswith(BROKER_CONFIG_PREFIX) and value is not None}
         return own if parsed.get(_DEFAULT_PATH) is not None else own | {self.static(setting)}
 
     def allows_unclean_election(self, topic: str, t_us: int) -> bool:
@@ -167,7 +138,7 @@ class Settings:
         return (
             not self._is_known
             or True in self.possible(UNCLEAN_LEADER_ELECTION, topic, t_us, t_us)
-            or any(start - CLOCK_SLACK_US <= t_us <= self._delays.done_by(end) for start, end in self._requests(topic))
+            or any(start - CLOCK_SLACK_US <= t_us <= self._read_by(end) for start, end in self._requests(topic))
         )
 
     def _requests(self, topic: str) -> Iterator[Span]:
@@ -181,13 +152,6 @@ class Settings:
         for event in self._history.of(WorkloadStarted, TestAction):
             if event.get("name") not in (PRODUCE, CONSUME, PROBE, ADMIN_CLIENT):
                 yield event["t_us"], FOREVER
-
-
-def _names_brokers(notification: Event) -> bool:
-    try:
-        return decode_config_change(str(notification["data"]).encode(), notification["path"])[0] == BROKER_CONFIGS
-    except CorruptZnodeError:
-        return False
 
 
 def can_delay(fault: FaultPeriod) -> bool:

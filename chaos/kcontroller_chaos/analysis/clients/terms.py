@@ -6,8 +6,8 @@ from dataclasses import dataclass, field, replace
 from math import inf
 
 from kcontroller_chaos.analysis.clients.damage import Damage
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.clients.ledger import Record, Sighting
+from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
 
 ACKS_BELOW_ALL = "acks-below-all"

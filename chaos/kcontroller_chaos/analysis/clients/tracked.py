@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.delays import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.clients.ledger import ACKS_ALL, PartitionLedger, Produced
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Data, Mention, match
 from kcontroller_chaos.analysis.clients.progress import Progress
@@ -24,6 +23,7 @@ from kcontroller_chaos.analysis.clients.terms import (
     UNEXPLAINED,
 )
 from kcontroller_chaos.analysis.faults import describe_faults
+from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History

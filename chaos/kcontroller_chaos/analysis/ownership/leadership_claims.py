@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.health.programs import able
 from kcontroller_chaos.analysis.intervals import end_us, seconds
-from kcontroller_chaos.analysis.ownership.outages import hindrances
 from kcontroller_chaos.analysis.ownership.znodes import (
     CLOSED,
     DELETED,
@@ -167,7 +167,7 @@ def silent_owners(history: History, pattern: Pattern) -> dict[tuple[str, int], s
         )
         limit_us = _CLAIM_US + 2 * max(delays_us)
         for node, one in reversed(silent):
-            if hindrances(history, node).free_us(one.from_us, one.to_us or last_us) > limit_us:
+            if able(history, node).free_us(one.from_us, one.to_us or last_us) > limit_us:
                 result[lock, node] = (
                     f"node {node} owned {lock} from {seconds(one.from_us)}, but never printed `leads` or `follows` "
                     "for it, so its claims cannot be checked; does it flush its output?"

@@ -7,9 +7,10 @@ from collections import defaultdict
 from dataclasses import dataclass
 from functools import cached_property
 
+from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.audit.auditor import Findings, Observed
-from kcontroller_chaos.audit.auditors._deadlines import Faults, missed_deadline
+from kcontroller_chaos.audit.auditors._deadlines import Deadlines
 from kcontroller_chaos.audit.auditors._storage import FETCH, StorageAuditor, log_dir_of, results
 from kcontroller_chaos.audit.exchanges import Exchange, node_of
 from kcontroller_chaos.audit.logs import LogChange, StoredLog
@@ -65,11 +66,11 @@ class Checkpoints(StorageAuditor):
 
     invariants = ("checkpoints-are-valid",)
     apis = (FETCH,)
-    kinds = (*StorageAuditor.kinds, *Faults.KINDS, NodeStopping.kind, RunEnded.kind)
+    kinds = (*StorageAuditor.kinds, *Deadlines.KINDS, NodeStopping.kind, RunEnded.kind)
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         super().__init__(observed, findings)
-        self._faults = Faults(observed.settings.session_timeout_ms)
+        self._deadlines = Deadlines(self.report, observed.settings.session_timeout_ms)
         self._interval_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(observed.settings.config) * 1000 + TIMER_US
         self._files: defaultdict[tuple[int, str], _Checkpoint | None] = defaultdict(_Checkpoint)
         """The checkpoint in each log directory; None if a power failure has damaged it."""
@@ -203,7 +204,7 @@ class Checkpoints(StorageAuditor):
 
     def event(self, event: Event) -> None:
         super().event(event)
-        self._faults.add(event)
+        self._deadlines.add(event)
         if event["kind"] == RunEnded.kind:
             self._ended_us = event["t_us"]
         elif event["kind"] == NodeStopping.kind and not event["error"]:
@@ -223,7 +224,8 @@ class Checkpoints(StorageAuditor):
         for key in list(self._written_us):
             self._end_interval(key, self.observed.now_us())
         for node, since_us, until_us in self._delays:
-            span, excused = (since_us, min(until_us, self._ended_us)), self._faults.not_running(node)
-            if (t_us := missed_deadline(excused, span, since_us + self._interval_us, TIMER_US)) is not None:
+            span = since_us, min(until_us, self._ended_us)
+            running = self._deadlines.working(Part.PROCESS, Part.STOPPING, node=node)
+            if (t_us := self._deadlines.missed(running, span, since_us + self._interval_us, TIMER_US)) is not None:
                 seen = f"broker {node} wrote no checkpoint in a log directory for {seconds(span[1] - since_us)}"
                 self.report.add("delayed", seen, node, t_us=t_us)

@@ -32,7 +32,6 @@ _ROLE_APIS = (ApiKey.LEADER_AND_ISR, ApiKey.STOP_REPLICA)
 _CONTROLLER_APIS = (*_ROLE_APIS, ApiKey.UPDATE_METADATA)
 _BROKER_APIS = (ApiKey.ALTER_PARTITION, ApiKey.CONTROLLED_SHUTDOWN)
 _STATE = "(leader, leader epoch, replicas, ISR, offline replicas)"
-_WIPED = Skip("broker epoch", "a wipe of ZooKeeper had reset all epochs")
 _HELD = Skip("request", "a fault held the request, so the broker's roles before it are not known")
 _UNANSWERED = Skip("metadata response", "a fault had held an UpdateMetadata request or dropped its response")
 
@@ -122,17 +121,15 @@ class ControllerRequests(Auditor):
         def add(rule: str, verb: str, why: str) -> None:
             self._found.add(rule, f"node {node} {verb} {api_name(exchange.api)} {why}", node)
 
-        if self._znodes.is_wiped:
-            self._found.skip(_WIPED, f"node {node}")
         if error == ErrorCode.NONE:
             if epoch < process.accepted_epoch:
                 add("controller-epoch", "accepted", f"of controller epoch {epoch} after {process.accepted_epoch}")
-            if UNKNOWN_EPOCH != broker_epoch < process.min_broker_epoch and not self._znodes.is_wiped:
+            if UNKNOWN_EPOCH != broker_epoch < process.min_broker_epoch:
                 add("broker-epoch", "accepted", f"for its earlier registration {broker_epoch:#x}")
             process.accepted_epoch = max(process.accepted_epoch, epoch)
         elif error == ErrorCode.STALE_CONTROLLER_EPOCH and epoch >= process.read_epoch:
             add("controller-epoch", "rejected", f"as stale, but has received no controller epoch above {epoch}")
-        elif error == ErrorCode.STALE_BROKER_EPOCH and not self._znodes.is_wiped:
+        elif error == ErrorCode.STALE_BROKER_EPOCH:
             latest = self._znodes.latest_broker_epochs.get(node, 0)
             if broker_epoch >= latest:
                 add("broker-epoch", "rejected", f"as stale, but {broker_epoch:#x} is its latest registration")

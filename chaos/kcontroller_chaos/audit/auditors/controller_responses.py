@@ -31,7 +31,6 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey
 
 NAME = "controller-messages-valid"
-_WIPED = Skip("message", "a wipe of ZooKeeper had reset all epochs")
 _DELETED = Skip("partition state", "the topic's deletion had been requested, or its znode was unreadable")
 _REASSIGNED = Skip("result", "the partition had been reassigned")
 
@@ -75,9 +74,6 @@ class ControllerResponses(Auditor):
     def sent(self, exchange: Exchange) -> None:
         request, node = exchange.request, exchange.client
         if node is None or (epoch := getattr(request, "controller_epoch", None)) is None:
-            return
-        if self._znodes.is_wiped:
-            self._found.skip(_WIPED, f"node {node}")
             return
         self._found.checks += 1
         if (node, epoch) not in self._elected:
@@ -123,9 +119,6 @@ class ControllerResponses(Auditor):
 
     def answered(self, exchange: Exchange) -> None:
         if hasattr(exchange.request, "controller_epoch") or exchange.response is None:
-            return
-        if self._znodes.is_wiped:
-            self._found.skip(_WIPED, f"node {exchange.server}")
             return
         self._found.checks += 1
         if exchange.api == ApiKey.INIT_PRODUCER_ID:

@@ -7,15 +7,14 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, seconds
-from kcontroller_chaos.analysis.liveness.impairments import Part
 from kcontroller_chaos.audit.auditor import Findings, Observed
-from kcontroller_chaos.audit.auditors._deadlines import Faults, missed_deadline
+from kcontroller_chaos.audit.auditors._deadlines import Deadlines
 from kcontroller_chaos.audit.auditors._storage import EPOCH_END, FETCH, StorageAuditor, fetcher_of, log_dir_of
 from kcontroller_chaos.audit.exchanges import Exchange
 from kcontroller_chaos.audit.logs import LogChange, StoredLog
 from kcontroller_chaos.audit.roles import writer_node
-from kcontroller_chaos.effects import Halt, LogDirOffline
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import RunEnded, ZkState
@@ -29,8 +28,6 @@ SLACK_US = 100_000
 """Many round trips of a healthy link."""
 REQUEST_TIMEOUT_US = 30_000_000
 """Kafka's replica.socket.timeout.ms."""
-_ROUND_TRIPS = 8
-"""The round trips for which a slow link can delay a request: to connect, and to truncate other partitions."""
 
 
 @dataclass(slots=True)
@@ -69,11 +66,11 @@ class Fetchers(StorageAuditor):
 
     invariants = ("followers-fetch-in-time",)
     apis = (FETCH, EPOCH_END, ApiKey.BEGIN_QUORUM_EPOCH)
-    kinds = (*StorageAuditor.kinds, *Faults.KINDS, ZkState.kind, RunEnded.kind)
+    kinds = (*StorageAuditor.kinds, *Deadlines.KINDS, ZkState.kind, RunEnded.kind)
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         super().__init__(observed, findings)
-        self._faults = Faults(observed.settings.session_timeout_ms)
+        self._deadlines = Deadlines(self.report, observed.settings.session_timeout_ms)
         self._backoff_us = max(REPLICA_FETCH_BACKOFF_MS.of(observed.settings.config), 1) * 1000
         self._poll_us = REPLICA_FETCH_WAIT_MAX_MS.of(observed.settings.config) * 1000
         self._retry_us = self._backoff_us + self._poll_us + SLACK_US
@@ -92,7 +89,7 @@ class Fetchers(StorageAuditor):
 
     def event(self, event: Event) -> None:
         super().event(event)
-        self._faults.add(event)
+        self._deadlines.add(event)
         if event["kind"] == RunEnded.kind:
             self._ended_us = event["t_us"]
         elif event["kind"] == ZkState.kind and (down := self._down[writer_node(event)]) and down[-1][1] == FOREVER:
@@ -239,21 +236,21 @@ class Fetchers(StorageAuditor):
         for delay in self._delays:
             self._report_unless_excused(*delay)
         for log, t_us in self._dropped:
-            if not any(start <= t_us <= end for start, end in self._faults.with_effect(log.node, Halt, LogDirOffline)):
+            appending = self._deadlines.working(Part.APPENDS, node=log.node)
+            if self._deadlines.missed(appending, (t_us, t_us + 1), t_us, 0) is not None:
                 seen = f"broker {log.node} fetched records that continue its log of {log.tp}, and did not append them"
                 self.report.add("not-appended", seen, log.node, log.tp, t_us=t_us)
 
     def _report_unless_excused(self, log: StoredLog, wait: _Wait, deadline_us: int, until_us: int) -> None:
         node, leader = log.node, wait.leader
         span = wait.since_us - self._backoff_us - SLACK_US, min(until_us, self._ended_us)
-        stopping = self._faults.shutting_down(leader)
-        excused, slow_us = [*self._faults.not_running(node), *stopping, *self._down[leader]], 0
-        for one in self._faults.impairments(Part.DATA, node, leader):
-            if one.round_trip_us is None:
-                excused.append((one.start_us, one.end_us))
-            elif one.start_us <= span[1] and one.end_us + one.round_trip_us >= span[0]:
-                slow_us += _ROUND_TRIPS * one.round_trip_us
-        if (t_us := missed_deadline(excused, span, deadline_us + slow_us, self._recovery_us + slow_us)) is not None:
+        working = self._deadlines.working
+        down = ((from_us, to_us + 1) for from_us, to_us in self._down[leader])
+        listening = working(Part.STOPPING, node=leader).without(down) & self._deadlines.health.suspects(
+            leader, Part.LIFE
+        )
+        needs = working(Part.PROCESS, Part.STOPPING, node=node) & listening & working(Part.DATA, node=node, peer=leader)
+        if (t_us := self._deadlines.missed(needs, span, deadline_us, self._recovery_us)) is not None:
             silent = f"broker {node} sent its leader {leader} no request for {log.tp}"
             seen = f"{silent} for {seconds(span[1] - wait.since_us)} after {wait.after}"
             self.report.add("delayed", seen, node, log.tp, t_us=t_us)

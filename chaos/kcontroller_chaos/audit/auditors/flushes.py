@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from dataclasses import replace
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, seconds
-from kcontroller_chaos.analysis.liveness.impairments import Part
 from kcontroller_chaos.audit.auditor import Findings, Observed, Skip
-from kcontroller_chaos.audit.auditors._deadlines import Faults, missed_deadline
+from kcontroller_chaos.audit.auditors._deadlines import Deadlines
 from kcontroller_chaos.audit.auditors._storage import StorageAuditor, log_dir_of
 from kcontroller_chaos.audit.configs import Configs
 from kcontroller_chaos.audit.logs import LogChange, StoredLog
@@ -52,11 +53,11 @@ class Flushes(StorageAuditor):
     """
 
     invariants = ("flushes-in-time",)
-    kinds = (*StorageAuditor.kinds, *Faults.KINDS, ZkTxn.kind, ZkState.kind, NodeStopping.kind)
+    kinds = (*StorageAuditor.kinds, *Deadlines.KINDS, ZkTxn.kind, ZkState.kind, NodeStopping.kind)
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         super().__init__(observed, findings)
-        self._faults = Faults(observed.settings.session_timeout_ms)
+        self._deadlines = Deadlines(self.report, observed.settings.session_timeout_ms)
         self._configs = Configs(observed.settings.config)
         self._limits: dict[tuple[int, str, str], int] = {}
         self._due: dict[tuple[StoredLog, str], _Due] = {}
@@ -70,7 +71,7 @@ class Flushes(StorageAuditor):
             self._transaction(event)
             return
         super().event(event)
-        self._faults.add(event)
+        self._deadlines.add(event)
         if kind == ZkState.kind:
             node = writer_node(event)
             if event["state"] in ("expired", "closed"):
@@ -155,8 +156,8 @@ class Flushes(StorageAuditor):
         for log, _ in list(self._due):
             self._end(log, self.observed.now_us())
         for log, due, until_us in self._overdue:
-            paused = self._faults.impaired(Part.PROCESS, log.node)
-            t_us = missed_deadline(paused, (due.appended_us, until_us), due.deadline_us, TIMER_US)
+            running = self._deadlines.working(Part.PROCESS, node=log.node)
+            t_us = self._deadlines.missed(running, (due.appended_us, until_us), due.deadline_us, TIMER_US)
             if t_us is not None and self._knew_config(log, due, until_us):
                 left = f"{due.records} records" if due.key == "flush.messages" else "an append"
                 duration = seconds(until_us - due.appended_us)
@@ -173,8 +174,10 @@ class Flushes(StorageAuditor):
         stricter = [t_us for t_us in changes if self._limit_at(node, topic, due.key, t_us - 1) > needed]
         if not stricter:
             return True
-        parts = Part.PROCESS, Part.ZOOKEEPER
-        excused = [*self._disconnected[node], *(span for part in parts for span in self._faults.impaired(part, node))]
+        connected = self._deadlines.working(Part.PROCESS, Part.ZOOKEEPER, node=node)
+        slow = (one[:2] for one in connected.slowdowns)
+        gaps = (*slow, *((from_us, to_us + 1) for from_us, to_us in self._disconnected[node]))
+        needs = replace(connected, slowdowns=()).without(gaps)
         recovery_us = self.observed.settings.session_timeout_ms * 1000  # a broken connection can go unnoticed
         span = stricter[-1] - recovery_us, due.appended_us
-        return missed_deadline(excused, span, stricter[-1] + NOTIFICATION_US, recovery_us) is not None
+        return self._deadlines.missed(needs, span, stricter[-1] + NOTIFICATION_US, recovery_us) is not None

@@ -73,7 +73,7 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
     health, history = facts.health, facts.history
     lag_us = settings.REPLICA_LAG_TIME_MAX_MS.of(health.config) * 1000
     for follower, (cut_us, healed_us) in _data_cuts(history):
-        for period, _, state in facts.led:
+        for period, _, state in facts.lasting:
             if follower not in state.isr or state.leader in (follower, NO_LEADER):
                 continue
             sent = (
@@ -91,7 +91,7 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
             span = (min(sent_us, cut_us), checked_us + MAX_BACKOFF_US + health.bound_us)
             if period.start_us < span[0] and span[1] < min(period.end_us, healed_us):
                 what = f"the removal of replica {follower}, which cannot fetch, from the ISR of {period.tp}"
-                needs = facts.serving(state.leader).without(facts.faults(state.leader))
+                needs = facts.serving(state.leader).blocked(facts.faults(state.leader))
                 yield Due(what, period.tp, span, needs, None)
 
 

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
-from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.analysis.facts.changes import ConfigChange
+from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span
 from kcontroller_chaos.checking import WRITES
 from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of, to_elect
-from kcontroller_chaos.invariants._znode_periods import PartitionPeriod
 from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import INITIAL_DELAY_S
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr
@@ -17,7 +19,7 @@ from pytest_kcontroller.model.history import (
     AdminInvoke,
     ControllerFailover,
 )
-from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS, config_path
+from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS, config_path, parse_bool
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
 
 
@@ -26,11 +28,11 @@ def preferred_elections(facts: Facts) -> Iterator[Due]:
     if not facts.has_default_selector(ElectionReason.PREFERRED):
         return
     health = facts.health
-    for period, assignment, state in facts.led:
+    for period, assignment, state in facts.lasting:
         if (node := _displaced(assignment, state)) is not None:
             what = f"the requested election of the preferred replica {node} of {period.tp}"
             yield from _on_request(facts, "request_elect_preferred", period, node, what)
-    for request in facts.periods.requests:
+    for request in facts.requests:
         closed = request.closed
         if request.opened.path != PREFERRED_ELECTION or closed is None or closed.own is None or closed.type in WRITES:
             continue
@@ -72,10 +74,12 @@ def rebalances(facts: Facts) -> Iterator[Due]:
     delay_us, failovers = INITIAL_DELAY_S * 1_000_000, [e["t_us"] for e in facts.history.of(ControllerFailover)]
     too_early = [(t_us - bound_us, t_us + delay_us - interval_us) for t_us in failovers if delay_us > interval_us]
     first_checks = [(t_us + delay_us - bound_us, t_us + delay_us + bound_us) for t_us in failovers]
-    for period, assignment, state in facts.led:
-        if (node := _displaced(assignment, state)) is None or not facts.could_be_overdue(node, period, 0):
+    for period, assignment, state in facts.lasting:
+        if (node := _displaced(assignment, state)) is None:
             continue
-        needs = facts.electable(node).without(_balanced(facts, node, period))
+        needs = facts.electable(node)
+        if needs.overdue(*span_of(period), bound_us) is not None:  # otherwise the costly balance does not matter
+            needs = needs.without(_balanced(facts, node, period))
         what = f"the automatic election of the preferred replica {node} of {period.tp}"
         yield Due(what, period.tp, span_of(period), needs.without(too_early), interval_us)
         for t_us, check in zip(failovers, first_checks, strict=True):
@@ -115,7 +119,8 @@ def unclean_elections(facts: Facts) -> Iterator[Due]:
             what = f"the unclean election of a leader for {period.tp}, whose replica {node} is live,"
             # As in Kafka, a reassignment that adds a replica triggers no election.
             spans = [span for span in allowed if node not in assignment.adding or span[0] > period.start_us]
-            yield Due(what, period.tp, span_of(period), facts.electable(node).within(spans))
+            if ALWAYS.within(spans).within([span_of(period)]).spans:
+                yield Due(what, period.tp, span_of(period), facts.electable(node).within(spans))
             yield from _on_request(facts, "elect_unclean", period, node, what)
 
 
@@ -129,13 +134,14 @@ def _unclean_allowed(facts: Facts, period: PartitionPeriod) -> list[Span]:
     static = settings.UNCLEAN_LEADER_ELECTION.of(facts.health.config)
     own, default = None, static
     spans: list[Span] = [(0, FOREVER)] if static else []
-    for t_us, path, value, notified in facts.periods.unclean:
+    for change in facts_of(facts.history).configs_for(period.tp.topic):
+        t_us, path, value, notified = change.write.t_us, change.path, _is_unclean(change), change.notified
         if path == own_path:
             own, triggers = value, notified and value is True
         elif path == default_path:  # the controller caches it until the notification
             enabled = static if value is None else value
             default, triggers = enabled and (default or notified), enabled and notified and not default and own is None
-        elif path.startswith(config_path(BROKER_CONFIGS, "")) and value is not None:
+        elif value is not None:
             return []
         else:
             continue
@@ -145,3 +151,11 @@ def _unclean_allowed(facts: Facts, period: PartitionPeriod) -> list[Span]:
         elif allowed and not is_open and (triggers or t_us < period.start_us - facts.health.bound_us):
             spans.append((t_us, FOREVER))
     return spans
+
+
+def _is_unclean(change: ConfigChange) -> bool | None:
+    """Returns None if the config does not set it. An unreadable config counts as false."""
+    if change.values is None:
+        return False
+    text = change.values.get(settings.UNCLEAN_LEADER_ELECTION.name)
+    return None if text is None else bool(parse_bool(text))

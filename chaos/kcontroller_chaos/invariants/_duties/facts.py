@@ -7,12 +7,15 @@ from dataclasses import dataclass
 from functools import cached_property, reduce
 from operator import and_
 
+from kcontroller_chaos.analysis.facts.changes import decoded
+from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod, timelines
+from kcontroller_chaos.analysis.facts.periods import RequestPeriod
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import attempts
-from kcontroller_chaos.analysis.intervals import Span, Stretches
-from kcontroller_chaos.analysis.liveness.health import health
+from kcontroller_chaos.analysis.health.cluster import health
+from kcontroller_chaos.analysis.intervals import Block, Span, Stretches
 from kcontroller_chaos.history.operations import CONSUME, INVOKE, PROBE, PRODUCE, Operation
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants._znode_periods import PartitionPeriod, RequestPeriod, decoded, periods
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
@@ -21,8 +24,6 @@ from pytest_kcontroller.model.history import (
     WorkloadStarted,
 )
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
-
-REASSIGNMENTS = "reassignments-end-in-target"
 
 Led = tuple[PartitionPeriod, Assignment, LeaderAndIsr]
 
@@ -39,33 +40,34 @@ class Due:
     wait_us: int | None = 0
     """None for work that is attempted only once, which is overdue if the whole span lies in one stretch."""
     nodes: tuple[int, ...] | None = None
-    same_as: tuple[str, ...] = ()
-    follows_from: tuple[str, ...] = ()
-    """See `Violation` for these three. `follows_from` adds to the invariants that `DUTIES` lists."""
+    signs: tuple[str, ...] = ()
+    """As in `Violation`, like `nodes`."""
 
 
 class Facts:
     """What the duties of one run share."""
 
     def __init__(self, history: History) -> None:
-        self.history, self.health, self.periods = history, health(history), periods(history)
-        self.lasting = [p for p in self.periods.each_partition() if not p.exempt and self.lasts(p)]
-        self.led: list[Led] = [(p, p.assignment, p.state) for p in self.lasting if p.assignment and p.state]
-        """The lasting periods of partitions that have a state."""
-        self._serving: dict[int, Stretches] = {}
+        self.history, self.health, self.periods = history, health(history), timelines(history)
+        self.requests = facts_of(history).requests
+        self.maintained = [period for period in self.periods.each_partition() if not period.exempt]
+        self.led: list[Led] = [(p, p.assignment, p.state) for p in self.maintained if p.assignment and p.state]
+        """The periods of partitions that have a state."""
+        self.lasting = [led for led in self.led if self._lasts(led[0])]
+        """Those that are long enough for work that is attempted only once. Most are not."""
+        self._serving: dict[tuple[int, ...], Stretches] = {}
         self._electable: dict[int, Stretches] = {}
 
-    def lasts(self, period: PartitionPeriod | RequestPeriod) -> bool:
-        """Whether a period is long enough for anything to be overdue. Most are not."""
+    def _lasts(self, period: PartitionPeriod) -> bool:
         return min(period.end_us, self.health.end_us) - period.start_us >= self.health.bound_us
 
     def serving(self, *nodes: int) -> Stretches:
         """The stretches in which the controller is healthy, and these nodes are eligible and in touch with it."""
         health = self.health
-        for node in nodes:
-            if node not in self._serving:
-                self._serving[node] = self.electable(node) & health.to_broker(node) & health.from_broker(node)
-        return reduce(and_, (self._serving[node] for node in nodes), health.controller)
+        if nodes not in self._serving:
+            each = (self.electable(node) & health.to_broker(node) & health.from_broker(node) for node in nodes)
+            self._serving[nodes] = reduce(and_, each, health.controller)
+        return self._serving[nodes]
 
     def electable(self, node: int) -> Stretches:
         """The stretches in which the controller is healthy and may elect the node."""
@@ -75,17 +77,13 @@ class Facts:
             self._electable[node] = self.health.controller & self.health.eligible(node)
         return self._electable[node]
 
-    def could_be_overdue(self, node: int, period: PartitionPeriod, wait_us: int) -> bool:
-        """A cheap test for work that needs at least an electable node. It rules out most work."""
-        return self.electable(node).overdue(*span_of(period), self.health.bound_us + wait_us) is not None
-
     def has_default_selector(self, reason: ElectionReason) -> bool:
         """Whether the default selector decides. Another one may decline, or choose another leader."""
         return all(event["reason"] != reason for event in self.history.of(PluginChosen))
 
     def covering(self, start_us: int, end_us: int) -> list[Led]:
         """The partitions that did not change between two times."""
-        return [led for led in self.led if led[0].start_us < start_us and led[0].end_us >= end_us]
+        return [led for led in self.lasting if led[0].start_us < start_us and led[0].end_us >= end_us]
 
     @cached_property
     def operations(self) -> list[tuple[int, Operation, Operation | None]]:
@@ -107,12 +105,12 @@ class Facts:
     @cached_property
     def calm(self) -> Stretches:
         """The stretches without any fault, in which every node is serving."""
-        return self.serving(*self.health.nodes).without(self.faults())
+        return self.serving(*self.health.nodes).blocked(self.faults())
 
-    def faults(self, node: int | None = None) -> list[Span]:
-        """The spans of all faults, or of those on one node."""
+    def faults(self, node: int | None = None) -> list[Block]:
+        """The periods of all faults, or of those on one node."""
         faults = (one for one in attempts(self.history) if one.fault is not None)
-        return [(one.asked_us, one.end_us) for one in faults if node is None or node in one.nodes]
+        return [Block(one.asked_us, one.end_us, one.name) for one in faults if node is None or node in one.nodes]
 
     @cached_property
     def fetch_delay_us(self) -> int:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache
 
-from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
 from kcontroller_chaos.checking import node_of
-from kcontroller_chaos.invariants._duties.facts import REASSIGNMENTS, Due, Facts, contains, span_of
+from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.election import ElectionReason
@@ -26,7 +27,7 @@ INTERRUPTIONS = (FaultAsked, HoldReached, AnswerLost, TestAction)
 
 def first_leaders(facts: Facts) -> Iterator[Due]:
     """A partition of a new topic, or an added one, gets a leader. As in Kafka, a reassignment postpones that."""
-    for period in facts.lasting:
+    for period in facts.maintained:
         if period.state is None and period.assignment and not period.assignment.reassigning:
             for node in period.assignment.replicas:
                 what = f"the first leader election of {period.tp}, whose replica {node} is live,"
@@ -35,17 +36,23 @@ def first_leaders(facts: Facts) -> Iterator[Due]:
 
 def isr_expansions(facts: Facts) -> Iterator[Due]:
     """A follower rejoins the ISR. The leader may be backing off, and so may a follower that has records to fetch."""
-    wait_us = MAX_BACKOFF_US + (facts.fetch_delay_us if facts.history.of(WorkloadStarted) else 0)
+    health, has_records = facts.health, bool(facts.history.of(WorkloadStarted))
+    wait_us = MAX_BACKOFF_US + (facts.fetch_delay_us if has_records else 0)
+
+    @cache
+    def needs(follower: int, leader: int) -> Stretches:
+        copying = facts.serving(follower, leader) & health.replication(follower, leader)
+        return copying & health.appending(follower) if has_records else copying
+
     for period, assignment, state in facts.led:
         for node in assignment.replicas:
             pair = (node, state.leader)
-            if node in state.isr or state.leader == NO_LEADER or not facts.could_be_overdue(node, period, wait_us):
+            if node in state.isr or state.leader == NO_LEADER or node not in health.nodes:
                 continue
             if all(facts.periods.orphans.get((one, period.tp), FOREVER) > period.start_us for one in pair):
-                needs = facts.serving(*pair) & facts.health.replication(*pair)
                 what = f"the return of replica {node} to the ISR {list(state.isr)} of {period.tp}"
-                awaited = (REASSIGNMENTS,) if assignment.reassigning and node in assignment.target else ()
-                yield Due(what, period.tp, span_of(period), needs, wait_us, nodes=pair, follows_from=awaited)
+                signs = ("awaited-replica",) if assignment.reassigning and node in assignment.target else ()
+                yield Due(what, period.tp, span_of(period), needs(*pair), wait_us, nodes=pair, signs=signs)
 
 
 def failed_log_dirs(facts: Facts) -> Iterator[Due]:

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from functools import reduce
 from operator import and_
 
+from kcontroller_chaos.analysis.facts.periods import RequestPeriod
 from kcontroller_chaos.checking import node_of
-from kcontroller_chaos.invariants._duties.facts import REASSIGNMENTS, Due, Facts, span_of, to_elect
+from kcontroller_chaos.invariants._duties.facts import Due, Facts, span_of, to_elect
 from kcontroller_chaos.invariants._failovers import failover_errors
-from kcontroller_chaos.invariants._znode_periods import RequestPeriod
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import (
     ControllerEventFailed,
@@ -22,29 +22,15 @@ from pytest_kcontroller.zookeeper.znodes import DELETE_TOPICS, REASSIGN_PARTITIO
 
 def request_znodes(facts: Facts) -> Iterator[Due]:
     """The controller deletes notifications and election requests. It deletes a marked topic once its brokers are live."""
-    for request in filter(facts.lasts, facts.periods.requests):
+    for request in facts.requests:
         path = request.opened.path
         if path.startswith(DELETE_TOPICS):
             topic = path.rpartition("/")[2]
             needs = facts.serving(*_replicas(facts, topic, request))
-            yield Due(
-                f"the deletion of the topic {topic}",
-                path,
-                span_of(request),
-                needs,
-                follows_from=("deleted-topics-are-gone",),
-            )
+            yield Due(f"the deletion of the topic {topic}", path, span_of(request), needs, signs=("topic-deletion",))
         elif path != REASSIGN_PARTITIONS and (path != PREFERRED_ELECTION or to_elect(request) is not None):
-            causes = ("preferred-elections-end",) if path == PREFERRED_ELECTION else ()
-            same_as = _defects(facts, request)
-            yield Due(
-                f"the removal of {path}",
-                path,
-                span_of(request),
-                facts.health.controller,
-                follows_from=causes,
-                same_as=same_as,
-            )
+            signs = (*["election-request"] * (path == PREFERRED_ELECTION), *_defects(facts, request))
+            yield Due(f"the removal of {path}", path, span_of(request), facts.health.controller, signs=signs)
 
 
 def _defects(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
@@ -55,16 +41,16 @@ def _defects(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
     no_leader = request.opened.path == PREFERRED_ELECTION and any(
         event["exception"] == "NoSuchElementError" for event in failed
     )
-    return (*(["failovers-end"] if fatal else ()), *(["failovers-end:PREFERRED-ELECTION-LOOP"] if no_leader else ()))
+    return (*(["fails-failovers"] if fatal else ()), *(["leaderless-election"] if no_leader else ()))
 
 
 def _ignored_change(facts: Facts, t_us: int) -> tuple[str, ...]:
     """Recognises a plan that a client wrote into the existing znode."""
-    plans = (one for one in facts.periods.requests if one.opened.path == REASSIGN_PARTITIONS)
+    plans = (one for one in facts.requests if one.opened.path == REASSIGN_PARTITIONS)
     changed = any(
         one.opened.type == "set" and one.opened.own is None and one.start_us <= t_us < one.end_us for one in plans
     )
-    return (f"{REASSIGNMENTS}:KAFKA-9478",) if changed else ()
+    return ("changed-plan",) if changed else ()
 
 
 def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
@@ -83,14 +69,12 @@ def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
 
 def reassignments(facts: Facts) -> Iterator[Due]:
     """An entry of the znode is started or removed, and a reassignment completes once its target is in sync."""
-    for period in facts.lasting:
+    for period in facts.maintained:
         tp, assignment, state = period.tp, period.assignment, period.state
         target = assignment.target if assignment and assignment.reassigning else None
         if period.requested not in (None, target):
             what = f"the request in {REASSIGN_PARTITIONS} to move {tp} to {list(period.requested or ())}"
-            yield Due(
-                what, tp, span_of(period), facts.health.controller, same_as=_ignored_change(facts, period.start_us)
-            )
+            yield Due(what, tp, span_of(period), facts.health.controller, signs=_ignored_change(facts, period.start_us))
         if target and state and all(node in state.isr for node in target):
             what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
             yield Due(what, tp, span_of(period), reduce(and_, map(facts.electable, target)))

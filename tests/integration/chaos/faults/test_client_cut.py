@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.delays import Delays
 from kcontroller_chaos.analysis.faults import applied_faults
+from kcontroller_chaos.analysis.health.model import undisturbed
 from kcontroller_chaos.history import read_history
 from pytest_kcontroller.cli import main
 
@@ -74,4 +74,4 @@ def test_real_clients_do_not_reach_the_broker(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("mode", "delays"), [("client", False), ("control", True)])
 def test_it_excuses_no_delay_of_the_cluster(tmp_path: Path, mode: str, delays: bool) -> None:
     (fault,) = applied_faults(history_of(tmp_path, "sim", mode, at_s=1))
-    assert (Delays([fault], 1000).done_by(fault.applied_us) > fault.end_us) is delays
+    assert (undisturbed([fault]).done_by(fault.applied_us, 1000) > fault.end_us) is delays

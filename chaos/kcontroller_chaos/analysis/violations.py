@@ -1,8 +1,4 @@
-"""Violations that declare how they relate to those of other invariants.
-
-A newer default invariant often reports a failure that an older one reports too. Its violations name the older invariant
-in `follows_from`, so that a campaign's `[[expected]]` entry for the older one covers them (evaluation/attribution.py).
-"""
+"""A violation with the details from which evaluation/attribution.py finds its causes (see `consequences`)."""
 
 from __future__ import annotations
 
@@ -11,14 +7,6 @@ from dataclasses import dataclass, replace
 
 from kcontroller_chaos.analysis.intervals import Span
 from kcontroller_chaos.checking import Outcome, Verdict
-
-STALLED_CONTROLLER = "a stalled controller"
-"""In `follows_from`: any violation with a `stall` at that time, whatever its node or partition."""
-WRONG_WRITES = (
-    *("isr-keeps-a-replica", "isr-keeps-last-member", "leader-in-isr", "relieved-stay-out-of-isr"),
-    *("no-stale-epoch-write", "one-writer-per-epoch", "state-epochs-grow", "topic-ids-stay"),
-)
-"""The invariants whose violation is a write that can leave its partition in a state that no controller repairs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +23,8 @@ class Violation(Verdict):
     """
     aspect: str = ""
     """The way in which the invariant is violated, if there are several."""
+    signs: tuple[str, ...] = ()
+    """Codes for what else the history shows about this violation, such as the trace of a known bug."""
     nodes: tuple[int, ...] | None = None
     """The nodes that the failure concerns. The default is the witness's `node` or `broker`."""
     span: Span | None = None

@@ -7,17 +7,19 @@ docs/invariants.md defines *connected*, *healthy* and *reachable*, and what each
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from functools import cached_property, lru_cache, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
+from kcontroller_chaos.analysis.facts.periods import Tenure
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import attempts
-from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Slowdown, Span, Stretches, merged
-from kcontroller_chaos.analysis.liveness.backlogs import backlogs
-from kcontroller_chaos.analysis.liveness.faults import fault_impairments
-from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part
-from kcontroller_chaos.analysis.liveness.tenures import Tenure, tenures
+from kcontroller_chaos.analysis.health.backlogs import backlogs
+from kcontroller_chaos.analysis.health.impairments import Part
+from kcontroller_chaos.analysis.health.model import Health
+from kcontroller_chaos.analysis.health.tolerances import CONTROLLER_WORK
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, merged
 from kcontroller_chaos.checking import node_of
 from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.history.read import Event, History
@@ -39,19 +41,14 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
 
-ROUND_TRIPS = 100
-"""The sequential round trips on one link that any piece of work may need. A failover takes about 30."""
-ROUND_TRIPS_PER_TRANSACTION = 4
-"""The round trips that each transaction during a slowdown may queue ahead of that work."""
-MESSAGE_BYTES, BYTES_PER_PARTITION = 2000, 500
-"""The most data that one round trip carries: a fixed part, and a part for each partition."""
+_LOSES_SESSION = (Part.PROCESS, Part.LIFE, Part.ZOOKEEPER, Part.EVENTS, Part.TASKS)
 
 _Method = TypeVar("_Method", bound=Callable[..., Stretches])
 
 
 def _cached(method: _Method) -> _Method:
     @wraps(method)
-    def cached(self: Health, *nodes: int) -> Stretches:
+    def cached(self: ClusterHealth, *nodes: int) -> Stretches:
         if (key := (method.__name__, *nodes)) not in self.cache:
             self.cache[key] = method(self, *nodes)
         return self.cache[key]
@@ -67,18 +64,18 @@ class Process(NamedTuple):
     end_us: int
 
 
-class Health:
+class ClusterHealth(Health):
     """The stretches of one history. It must have a `run.timing` event."""
 
     def __init__(self, history: History) -> None:
-        timing, owned = history.of(RunTiming)[-1], tenures(history)
-        self._history, self._opened = history, owned.opened
+        timing, owned = history.of(RunTiming)[-1], facts_of(history)
+        super().__init__(history, timing["session_timeout_ms"])
+        self._opened = owned.opened
         self.cache: dict[tuple[object, ...], Stretches] = {}
         self.bound_us: int = timing["bound_us"]
         """The time that a healthy cluster gets for one step, such as an election."""
         self.scale: float = timing["scale"]
         self.config: Mapping[str, Any] = timing["config"]
-        self.session_timeout_ms: int = timing["session_timeout_ms"]
         self.tampered_us = owned.tampered_us
         self.end_us = min(_end_us(history), owned.tampered_us)
         self.nodes = sorted({int(event["node"]) for event in history.of(NodeStarted)})
@@ -87,11 +84,6 @@ class Health:
         self.terms = [term for term in owned.controllers if term.node is not None]
         self.registrations = {n: [one for one in owned.brokers.get(n, ()) if one.node == n] for n in self.nodes}
         self.processes = {node: list(_processes(history, node)) for node in self.nodes}
-        self._impairments: dict[Part, list[Impairment]] = {part: [] for part in Part}
-        size = MESSAGE_BYTES + BYTES_PER_PARTITION * self._partitions
-        faults = fault_impairments(history, session_timeout_us=self.session_timeout_ms * 1000, message_bytes=size)
-        for impairment in faults:
-            self._impairments[impairment.part].append(impairment)
 
     # --- nodes
 
@@ -99,7 +91,7 @@ class Health:
     def running(self, node: int) -> Stretches:
         """The node has a process that is not stopping, paused or frozen."""
         lives = [(process.start_us, min(process.end_us, self.end_us)) for process in self.processes.get(node, ())]
-        return self._working(Part.PROCESS, node).within(lives)
+        return self._working(Part.PROCESS, node).within(lives) & self.suspects(node, Part.LIFE)
 
     @_cached
     def connected(self, node: int) -> Stretches:
@@ -110,7 +102,7 @@ class Health:
     @_cached
     def registered(self, node: int) -> Stretches:
         """The node's current session owns its registration."""
-        return ALWAYS.within(self.held(tenure) for tenure in self.registrations.get(node, ()))
+        return self.suspects(node, *_LOSES_SESSION).within(map(self.held, self.registrations.get(node, ())))
 
     @_cached
     def eligible(self, node: int) -> Stretches:
@@ -126,7 +118,7 @@ class Health:
 
     def _outside_failed_log_dirs(self, process: Process, tp: TopicPartition) -> list[Span]:
         """The process had the replica when a directory first failed, and no failure has taken it offline."""
-        failures = [one for one in self._history.of(BrokerLogDirOffline) if one["writer"] == process.writer]
+        failures = [one for one in self.history.of(BrokerLogDirOffline) if one["writer"] == process.writer]
         if not failures or any(str(tp) in one["partitions"] for one in failures):
             return []
         own = self._role_changes.get((process.writer, tp), [])
@@ -137,21 +129,22 @@ class Health:
     @cached_property
     def _role_changes(self) -> dict[tuple[str, TopicPartition], list[Event]]:
         changes: dict[tuple[str, TopicPartition], list[Event]] = {}
-        for row in self._history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica):
+        for row in self.history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica):
             changes.setdefault((row["writer"], TopicPartition(row["topic"], row["partition"])), []).append(row)
         return changes
 
     @_cached
     def _not_shutting_down(self, node: int) -> Stretches:
-        shutdowns = [e["t_us"] for e in self._history.of(ControllerControlledShutdown) if e["broker"] == node]
-        return self.registered(node).without((t_us, self._next_registration_us(node, t_us)) for t_us in shutdowns)
+        shutdowns = [e["t_us"] for e in self.history.of(ControllerControlledShutdown) if e["broker"] == node]
+        stopping = ((t_us, self._next_registration_us(node, t_us)) for t_us in shutdowns)
+        return self.registered(node).without(stopping) & self.suspects(node, Part.LOG_DIR)
 
     @_cached
     def _without_a_log_dir(self, node: int) -> Stretches:
         unusable = list[Span]()
         # A failed directory stays offline until the node restarts, and the controller learns that from the registration.
-        failures = [(e["t_us"], e["t_us"]) for e in self._history.of(BrokerLogDirOffline) if node_of(e) == node]
-        for start_us, end_us in (*failures, *(one[3:5] for one in self._impairments[Part.LOG_DIR] if one.node == node)):
+        failures = [(e["t_us"], e["t_us"]) for e in self.history.of(BrokerLogDirOffline) if node_of(e) == node]
+        for start_us, end_us in (*failures, *(one[3:5] for one in self.impairments(Part.LOG_DIR) if one.node == node)):
             restart_us = next((one.start_us for one in self.processes[node] if one.start_us > start_us), FOREVER)
             unusable.append((start_us, max(end_us, self._next_registration_us(node, restart_us))))
         return Stretches(tuple(merged(unusable)))
@@ -182,19 +175,21 @@ class Health:
 
     def in_term(self, term: Tenure) -> Stretches:
         assert term.node is not None
-        return self.responsive(term.node).within([self.held(term)])
+        able = self.responsive(term.node).within([self.held(term)]) & self.suspects(term.node, *_LOSES_SESSION)
+        during = (one for one in able.blocks if one.start_us <= term.end_us and term.start_us <= one.end_us)
+        return replace(able, blocks=frozenset(during))
 
     @_cached
     def responsive(self, controller: int) -> Stretches:
         """The node is connected, and no chosen selector can make its event thread wait for a silent broker's log ends."""
         stretches = self.connected(controller)
-        if not any(event["reason"] for event in self._history.of(PluginChosen)):
+        if not any(event["reason"] for event in self.history.of(PluginChosen)):
             return stretches
         for broker, registrations in self.brokers.items():
             answers = self._serving(broker) & self._working(Part.CONTROL, controller, broker)
             silent = ALWAYS.within((one.start_us, one.end_us) for one in registrations).without(answers.spans)
             waits = [(start_us, end_us + LOG_ENDS_TIMEOUT_US) for start_us, end_us in silent.spans]
-            stretches = (stretches & Stretches(ALWAYS.spans, answers.slowdowns)).without(waits)
+            stretches = (stretches & replace(answers, spans=ALWAYS.spans)).without(waits)
         return stretches
 
     def _per_term(self, also: Callable[[int], Stretches]) -> Stretches:
@@ -230,29 +225,23 @@ class Health:
     @_cached
     def _serving(self, node: int) -> Stretches:
         """The node runs and is registered. It needs ZooKeeper only until it has the response to its registration."""
-        zookeeper, parts = self.running(node) & self._working(Part.ZOOKEEPER, node), list[Stretches]()
+        zookeeper = self.running(node) & self._working(Part.ZOOKEEPER, node)
+        parts = [self.registered(node).within([])]  # only for the causes of its gaps
         for start_us, end_us in self.registered(node).spans:
             answered = zookeeper.overdue(start_us, end_us, self.bound_us // 10)
             if answered is not None:
                 parts.append(self.running(node).within([(answered.deadline_us, end_us)]))
         return Stretches.joined(parts)
 
+    @_cached
+    def appending(self, node: int) -> Stretches:
+        """No fault keeps the node from storing records."""
+        return self._working(Part.APPENDS, node)
+
     def _working(self, part: Part, node: int, peer: int | None = None) -> Stretches:
-        """Returns the stretches in which no fault stops this part, with those that slow it as slowdowns."""
         if node == peer and part in (Part.CONTROL, Part.DATA):
             return ALWAYS
-        stopped, slowdowns = list[Span](), list[Slowdown]()
-        for one in self._impairments[part]:
-            if one.node not in (None, node) or one.peer not in (None, peer):
-                continue
-            end_us = min(FOREVER, one.end_us + (one.round_trip_us or 0))  # data in flight stays delayed
-            if one.round_trip_us is None or one.round_trip_us >= self._timeout_us(part):
-                stopped.append((one.start_us, end_us))
-            else:
-                queued = bisect_left(self._txn_times, end_us) - bisect_left(self._txn_times, one.start_us)
-                trips = ROUND_TRIPS + ROUND_TRIPS_PER_TRANSACTION * queued
-                slowdowns.append(Slowdown(one.start_us, end_us, trips * one.round_trip_us))
-        return Stretches(ALWAYS.spans, tuple(slowdowns)).without(stopped)
+        return self.working(self.impairments(part, node=node, peer=peer), CONTROLLER_WORK, self._timeout_us(part))
 
     def _timeout_us(self, part: Part) -> int:
         """Returns the round trip time at which a client may drop its connection: a ping, or a connect and a request."""
@@ -261,22 +250,13 @@ class Health:
         return CONTROLLER_SOCKET_TIMEOUT_MS.of(self.config) * 1000 // 2
 
     @cached_property
-    def _txn_times(self) -> list[int]:
-        return [txn["t_us"] for txn in self._history.txns]
-
-    @cached_property
     def _backlogs(self) -> Stretches:
-        return Stretches(ALWAYS.spans, tuple(backlogs(self._txn_times, self.bound_us, self._partitions)))
-
-    @cached_property
-    def _partitions(self) -> int:
-        ops = (op for txn in self._history.txns for op in txn.get("ops", ()))
-        return sum(op["type"].startswith("create") and op["path"].endswith("/state") for op in ops)
+        return Stretches(ALWAYS.spans, tuple(backlogs(self.txn_times, self.bound_us, self.partitions)))
 
 
 @lru_cache(maxsize=1)  # every timed invariant reads the same history
-def health(history: History) -> Health:
-    return Health(history)
+def health(history: History) -> ClusterHealth:
+    return ClusterHealth(history)
 
 
 def _end_us(history: History) -> int:

@@ -6,31 +6,25 @@ from collections.abc import Iterable, Iterator
 from operator import itemgetter
 from typing import Any
 
-from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
-from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.judge import Obligation
 
 Step = tuple[int, Any]
 """A run time, and the value from then on. In ZooKeeper's steps, None means that any view is right."""
+NEVER = (0, 0)
+"""The span of an obligation before `lags` sets it."""
 
 
-def check_lag(
-    deadlines: Deadlines,
-    able: Stretches,
-    truth: Iterable[Step],
-    view: Iterable[Step],
-    template: str,
-    **witness: Any,
-) -> None:
-    """Checks that the view catches up in time. `template` describes a lag, with the fields `view` and `truth`."""
+def lags(catch_up: Obligation, truth: Iterable[Step], view: Iterable[Step]) -> Iterator[Obligation]:
+    """Yields the obligation for each span in which the view lagged. Its `seen` has the fields `view` and `truth`."""
     steps = [(t_us, False, value) for t_us, value in truth] + [(t_us, True, value) for t_us, value in view]
     steps.sort(key=itemgetter(0))
-    for since_us, until_us in _differences(steps):
-        if (missed := able.overdue(since_us, until_us, deadlines.bound_us)) is None:
-            deadlines.checks += 1
-            continue
-        values = {is_view: value for t_us, is_view, value in steps if t_us <= missed.deadline_us}
-        seen = template.format(view=values.get(True) or "nothing", truth=values[False])
-        deadlines.check(able, since_us, until_us, seen, **witness)
+    for span in _differences(steps):
+        seen = ""
+        if (missed := catch_up.needs.overdue(*span, catch_up.bound_us)) is not None:
+            values = {is_view: value for t_us, is_view, value in steps if t_us <= missed.deadline_us}
+            seen = catch_up.seen.format(view=values.get(True) or "nothing", truth=values[False])
+        yield catch_up._replace(span=span, seen=seen)
 
 
 def _differences(steps: list[tuple[int, bool, Any]]) -> Iterator[tuple[int, int]]:

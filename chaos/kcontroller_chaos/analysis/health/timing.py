@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.health.tolerances import REAL_BOUND_S, SIMULATED_BOUND_S
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import Record, RunConfig, RunTiming
-
-SIMULATED_BOUND_S = 0.5
-"""One reconnection to ZooKeeper (0.2 s) and one retry of a request (0.1 s), with a margin for the work itself."""
-REAL_BOUND_S = 2.0
-"""The time for the work itself on a real machine. A session timeout is added for the ZooKeeper client's back-off."""
 
 
 def record_timing(settings: ClusterSettings, record: Record, *, simulated: bool) -> None:

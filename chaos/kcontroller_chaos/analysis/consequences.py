@@ -1,0 +1,99 @@
+"""Which violation follows from which, so that a campaign's `[[expected]]` entry covers one failure under all its names.
+
+A key is the stored name of an invariant, or NAME:CODE for its violations with that `aspect` or sign. All rows that match
+a violation apply. evaluation/attribution.py compares subjects and times.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from kcontroller_chaos.analysis.violations import Violation
+
+STALLED_CONTROLLER = "a stalled controller"
+"""As a cause: any violation with a `stall` at that time, whatever its node or partition."""
+
+_ONE_CONTROLLER, _FAILOVERS = "one-controller-after-healing", "failovers-end"
+_LED, _METADATA, _HOSTED = "all-led-after-healing", "metadata-agrees-after-healing", "replicas-hosted-after-healing"
+_REASSIGNMENTS, _ELECTIONS = "reassignments-end-in-target", "preferred-elections-end"
+_DELETED, _REMOVED = "deleted-topics-are-gone", "removed-replicas-are-gone"
+WRONG_WRITES = (
+    *("isr-keeps-a-replica", "isr-keeps-last-member", "leader-in-isr", "relieved-stay-out-of-isr"),
+    *("no-stale-epoch-write", "one-writer-per-epoch", "state-epochs-grow", "topic-ids-stay"),
+)
+"""The invariants whose violation is a write that can leave its partition in a state that no controller repairs."""
+_LOSSES = ("acknowledged-records-survive", "one-value-per-offset", "replicas-equal-after-healing")
+_LEADER_AUDITS = (
+    "leader-responses-valid",
+    "leader-errors-have-causes",
+    "isr-changes-have-causes",
+    "leaders-work-in-time",
+)
+_LEADER_DAMAGE = (
+    *(*_LOSSES, "monotonic-reads", "no-duplicate-records", "only-produced-records", "reads-below-high-watermark"),
+    *(_REASSIGNMENTS, "due-work-is-done", "cluster-recovers", *WRONG_WRITES),
+)
+_LEADER_BUGS = ("DOUBLE-APPEND", "KAFKA-6361", "KAFKA-6880", "KAFKA-7128", "KAFKA-9672-broker", "STUCK-FOLLOWERS")
+_TRUNCATION_BUGS = ("EMPTIED-LOGS", "KAFKA-6361", "KAFKA-6880")
+
+FOLLOWS_FROM: Mapping[str, tuple[str, ...]] = {
+    "controller-in-time": (f"{_ONE_CONTROLLER}:none", _FAILOVERS),
+    "controller-messages-valid": (*WRONG_WRITES, "answers-are-true"),
+    "dead-leave-isr-in-time": ("dead-leave-isr-at-failover", _LED, STALLED_CONTROLLER, *WRONG_WRITES),
+    "deposed-resign-in-time": (f"{_ONE_CONTROLLER}:stale",),
+    "due-work-is-done": (STALLED_CONTROLLER,),
+    "due-work-is-done:accepted_reassignments": (_REASSIGNMENTS,),
+    "due-work-is-done:client_operations": (_HOSTED, _METADATA),
+    "due-work-is-done:controlled_shutdowns": WRONG_WRITES,
+    "due-work-is-done:failed_log_dirs": WRONG_WRITES,
+    "due-work-is-done:first_leaders": (_LED, *WRONG_WRITES),
+    "due-work-is-done:isr_expansions": (_HOSTED, _METADATA, "roles-in-time", "metadata-in-time", *WRONG_WRITES),
+    "due-work-is-done:isr_shrinks": (_HOSTED, _METADATA),
+    "due-work-is-done:preferred_elections": (_ELECTIONS, *WRONG_WRITES),
+    "due-work-is-done:reassignments": (_REASSIGNMENTS, *WRONG_WRITES),
+    "due-work-is-done:rebalances": WRONG_WRITES,
+    "due-work-is-done:unclean_elections": (_LED, *WRONG_WRITES),
+    "due-work-is-done:awaited-replica": (_REASSIGNMENTS,),
+    "due-work-is-done:election-request": (_ELECTIONS,),
+    "due-work-is-done:topic-deletion": (_DELETED,),
+    "followers-fetch-in-time": ("nodes-stay-up", "no-internal-errors"),
+    "leader-in-isr:forbidden-election": WRONG_WRITES,
+    "leaders-in-time": (_LED, "dead-leave-isr-in-time", STALLED_CONTROLLER, *WRONG_WRITES),
+    "metadata-in-time:cluster": (f"{_METADATA}:cluster", STALLED_CONTROLLER),
+    "metadata-in-time:partition": (_METADATA, STALLED_CONTROLLER, *WRONG_WRITES),
+    "no-livelock": (STALLED_CONTROLLER, _HOSTED, _METADATA, *WRONG_WRITES),
+    "offline-selector-elects": (_LED, "dead-leave-isr-at-failover"),
+    "registered-in-time": ("nodes-stay-up",),
+    "roles-in-time": (_HOSTED, f"{_METADATA}:cluster", STALLED_CONTROLLER, *WRONG_WRITES),
+    "truncations-are-exact": (*WRONG_WRITES, *_LOSSES),
+    **dict.fromkeys(_LEADER_AUDITS, _LEADER_DAMAGE),
+}
+"""The invariants, as NAME or NAME:ASPECT, whose violation with the same subject and at the same time can be the cause."""
+
+SAME_AS: Mapping[str, tuple[str, ...]] = {
+    "brokers-follow-controller:broker-epoch": ("orders-of-this-life", "orders-of-this-life:KAFKA-7235-broker"),
+    "brokers-follow-controller:metadata": (_METADATA,),
+    "brokers-follow-controller:stop": (_REMOVED, _HOSTED, f"{_REMOVED}:KAFKA-13972"),
+    "controller-in-time:unnoticed-election": (f"{_ONE_CONTROLLER}:KAFKA-13407",),
+    "controller-in-time:unwatched-deletion": (f"{_ONE_CONTROLLER}:UNWATCHED-CONTROLLER",),
+    "controller-messages-valid:sent-epoch": ("one-writer-per-epoch", "no-stale-epoch-write"),
+    "controller-messages-valid:sent-state": (_METADATA, _HOSTED, f"{_METADATA}:KAFKA-9212"),
+    "dead-leave-isr-in-time:rejoined": ("relieved-stay-out-of-isr",),
+    "due-work-is-done:changed-plan": (f"{_REASSIGNMENTS}:KAFKA-9478",),
+    "due-work-is-done:fails-failovers": (_FAILOVERS,),
+    "due-work-is-done:leaderless-election": (f"{_FAILOVERS}:PREFERRED-ELECTION-LOOP",),
+    "leader-in-isr:forbidden-election": (*_LOSSES, "monotonic-reads"),
+    "no-livelock:election": (_FAILOVERS,),
+    "truncations-are-exact": tuple(f"{name}:{bug}" for name in (*WRONG_WRITES, *_LOSSES) for bug in _TRUNCATION_BUGS),
+    **dict.fromkeys(_LEADER_AUDITS, tuple(f"{name}:{bug}" for name in _LEADER_DAMAGE for bug in _LEADER_BUGS)),
+}
+"""The invariants that report the same defect, whatever the subject and time.
+
+NAME:BUG applies if the run enables that bug and expects NAME, even if the cluster recovered before NAME was checked.
+"""
+
+
+def related(table: Mapping[str, tuple[str, ...]], invariant: str, violation: Violation) -> tuple[str, ...]:
+    """Returns what one of the two tables has for a violation of this invariant."""
+    keys = (invariant, *(f"{invariant}:{code}" for code in (violation.aspect, *violation.signs)))
+    return tuple(name for key in keys for name in table.get(key, ()))

@@ -1,0 +1,197 @@
+"""Translates the effects of faults and test actions into impairments. A fault that declares none impairs everything."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import Enum, auto
+from typing import NamedTuple
+
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.checking import node_of, nodes_of_sessions
+from kcontroller_chaos.effects import (
+    CONTROL,
+    DATA,
+    ZOOKEEPER,
+    Effect,
+    Exit,
+    Halt,
+    LinkDelay,
+    LinkEffect,
+    LinkReset,
+    LogDirOffline,
+    Pause,
+    SessionEnd,
+    Starvation,
+    ZooKeeperDown,
+)
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import (
+    AnswerLost,
+    HoldReached,
+    HoldReleased,
+    NodeStarted,
+    TestAction,
+    ZkState,
+)
+from pytest_kcontroller.runtime.holds import REPLY, REQUEST, SENDER
+
+
+class Part(Enum):
+    PROCESS = auto()
+    """The node does not run: it is paused or frozen."""
+    LIFE = auto()
+    """The node's process may end."""
+    STOPPING = auto()
+    """The node was asked to shut down, and has not started again."""
+    TASKS = auto()
+    """Something inside a built-in node, for a fault without effects. Its hold points tell which part, and when."""
+    EVENTS = auto()
+    """The controller's event thread, which also renews the session and runs for election."""
+    ZOOKEEPER = auto()
+    """The node's link to ZooKeeper, or its session."""
+    CONTROL = auto()
+    """The control requests from `node` to `peer`, and their responses."""
+    TO_BROKER = auto()
+    """Of the control requests, only those of a controller."""
+    TO_CONTROLLER = auto()
+    """Of the control requests, only those of a broker."""
+    DATA = auto()
+    """The fetches of `node` from `peer`."""
+    LOG_DIR = auto()
+    """One of the node's log directories."""
+    APPENDS = auto()
+    """The node may be unable to store records, even before it notices that and halts."""
+
+
+class Impairment(NamedTuple):
+    """A period in which a part does not work, or works with a `delay`. `node` and `peer` are None for every node."""
+
+    part: Part
+    node: int | None
+    peer: int | None
+    start_us: int
+    end_us: int
+    cause: str
+    fault: FaultPeriod | None = None
+    """The fault that declares it. None if it comes from the events of a node or of ZooKeeper."""
+    delay: LinkDelay | None = None
+
+
+_PLANES = {CONTROL: Part.CONTROL, DATA: Part.DATA}
+_TO_CONTROLLER = ("AlterPartition", "ControlledShutdown")
+
+
+def fault_impairments(history: History, session_timeout_us: int) -> Iterator[Impairment]:
+    """`session_timeout_us` is how long the nodes' ZooKeeper clients may back off."""
+    for period in attempts(history):
+        if not period.nodes and not period.fired:
+            continue  # it found no target
+        whole = Impairment(Part.PROCESS, None, None, period.asked_us, period.end_us, period.name, period)
+        everywhere = whole._replace(end_us=period.end_us + session_timeout_us)
+        if not period.declared:
+            yield from (everywhere._replace(part=part) for part in Part)
+        if period.has(ZooKeeperDown):
+            yield everywhere._replace(part=Part.ZOOKEEPER)
+        for node in period.nodes:
+            if period.applied_us > period.asked_us:  # a node at a crash point is frozen until the fault is applied
+                yield whole._replace(node=node, end_us=period.applied_us, fault=None)
+            if not period.effects:
+                yield whole._replace(part=Part.TASKS, node=node)
+            for effect in period.effects:
+                yield from _of_effect(history, period, effect, whole._replace(node=node))
+    yield from _holds(history)
+
+
+def _of_effect(history: History, period: FaultPeriod, effect: Effect, whole: Impairment) -> list[Impairment]:
+    """`whole` impairs the process of one of the fault's nodes, for as long as the fault lasts."""
+    match effect:
+        case Pause() | Starvation():
+            return [whole]
+        case Exit(graceful=True):
+            until_us = _next_start_us(history, whole.node, whole.start_us, whole.end_us)
+            return [whole._replace(part=Part.LIFE), whole._replace(part=Part.STOPPING, end_us=until_us)]
+        case Exit():
+            return [whole._replace(part=Part.LIFE)]
+        case Halt():
+            return [whole._replace(part=Part.LIFE), whole._replace(part=Part.APPENDS)]
+        case LogDirOffline():
+            return [whole._replace(part=Part.LOG_DIR), whole._replace(part=Part.APPENDS)]
+        case SessionEnd() if period.fault is None:
+            return [whole._replace(part=Part.ZOOKEEPER, end_us=_expired_us(history, whole.node, period.asked_us))]
+        case SessionEnd():
+            lost = whole._replace(part=Part.ZOOKEEPER, end_us=period.applied_us if effect.at_once else period.end_us)
+            return [lost, *_late_closes(history, period, round(effect.linger_ms * 1000))]
+        case LinkReset():
+            return _on_links(whole._replace(end_us=period.applied_us), effect)
+        case LinkDelay():
+            return _on_links(whole._replace(delay=effect), effect)
+        case LinkEffect():
+            return _on_links(whole, effect)
+        case _:
+            return []
+
+
+def _next_start_us(history: History, node: int | None, after_us: int, default_us: int) -> int:
+    starts = (one["t_us"] for one in history.of(NodeStarted) if one["node"] == node and one["t_us"] > after_us)
+    return next(starts, default_us)
+
+
+def _on_links(whole: Impairment, effect: LinkEffect) -> list[Impairment]:
+    """A fault in one direction impairs the whole link, because a request needs its response."""
+    if effect.link not in _PLANES:
+        return [whole._replace(part=Part.ZOOKEEPER)] if effect.link == ZOOKEEPER else []
+    outbound = whole._replace(part=_PLANES[effect.link], peer=None if effect.peer < 0 else effect.peer)
+    inbound = outbound._replace(node=outbound.peer, peer=outbound.node)
+    anywhere = outbound._replace(node=None, peer=None)
+    return {"outbound": [outbound], "inbound": [inbound], "both": [outbound, inbound], "any": [anywhere]}[
+        effect.connections
+    ]
+
+
+def _expired_us(history: History, node: int | None, start_us: int) -> int:
+    """A test's call returns once the node's session has ended, which is before its next session and the next action."""
+    sessions = nodes_of_sessions(history)
+    opened = (txn for txn in history.txns if txn["type"] == "create-session" and sessions.get(txn["session"]) == node)
+    return min((one["t_us"] for one in (*opened, *history.of(TestAction)) if one["t_us"] > start_us), default=FOREVER)
+
+
+def _late_closes(history: History, period: FaultPeriod, delay_us: int) -> Iterator[Impairment]:
+    """Any session that ends during the fault is dead for `delay_us` before ZooKeeper's log shows it."""
+    nodes = {event["session"]: node_of(event) for event in history.of(ZkState)}
+    for txn in history.txns if delay_us else ():
+        if (
+            txn["type"] == "close-session"
+            and period.asked_us <= txn["t_us"] - delay_us <= period.end_us
+            and txn["session"] in nodes
+        ):
+            yield Impairment(
+                Part.ZOOKEEPER, nodes[txn["session"]], None, txn["t_us"] - delay_us, txn["t_us"], period.name
+            )
+
+
+def _holds(history: History) -> Iterator[Impairment]:
+    """A hold point impairs a node only while a task waits there, and at most until the node's next start."""
+    releases: dict[tuple[str, str], list[int]] = {}
+    for event in history.of(HoldReleased):
+        releases.setdefault((event["writer"], event["point"]), []).append(event["t_us"])
+    for event in history.of(HoldReached):
+        node, start_us = node_of(event), event["t_us"]
+        # With as many releases as arrivals, any pairing covers the same time.
+        times = releases.get((event["writer"], event["point"]))
+        end_us = times.pop(0) if times else _next_start_us(history, node, start_us, FOREVER)
+        yield _at_point(history, event["point"], node, start_us, end_us)
+    for event in history.of(AnswerLost):
+        yield _at_point(history, event["point"], node_of(event), event["t_us"], event["t_us"])
+
+
+def _at_point(history: History, point: str, node: int | None, start_us: int, end_us: int) -> Impairment:
+    name, _, suffix = point.partition(":")
+    holding = (one for one in reversed(attempts(history)) if not one.effects and node in one.nodes)
+    cause = next((one.name for one in holding if one.asked_us <= start_us <= one.end_us), f"the hold point {point}")
+    if name == SENDER:
+        return Impairment(Part.TO_BROKER, node, int(suffix) if suffix else None, start_us, end_us, cause)
+    if name in (REQUEST, REPLY):
+        part = Part.TO_CONTROLLER if suffix in _TO_CONTROLLER else Part.TO_BROKER
+        return Impairment(part, None, node, start_us, end_us, cause)
+    return Impairment(Part.EVENTS, node, None, start_us, end_us, cause)

@@ -1,0 +1,77 @@
+"""The stretches in which no fault kept a part of a node from working."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterable
+from functools import cached_property
+
+from kcontroller_chaos.analysis.faults import FaultPeriod
+from kcontroller_chaos.analysis.health.impairments import Impairment, Part, fault_impairments
+from kcontroller_chaos.analysis.health.tolerances import AFTERMATH_TIMEOUTS, STEP_US, Traffic
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import RunConfig, RunTiming
+
+
+class Health:
+    """Needs only the events of faults, test actions and hold points, so it serves every kind of node and the audit."""
+
+    def __init__(self, history: History, session_timeout_ms: int = 0) -> None:
+        self.history, self.session_timeout_ms = history, session_timeout_ms
+        self._by_part = defaultdict[Part, list[Impairment]](list)
+        for one in fault_impairments(history, session_timeout_ms * 1000):
+            self._by_part[one.part].append(one)
+
+    def impairments(self, *parts: Part, node: int | None = None, peer: int | None = None) -> list[Impairment]:
+        """Returns those of this node, on its link to `peer`. Without a `node`, returns those of all nodes."""
+        every = (one for part in parts for one in self._by_part[part])
+        return [one for one in every if node is None or (one.node in (None, node) and one.peer in (None, peer))]
+
+    def working(self, impairments: Iterable[Impairment], traffic: Traffic, timeout_us: int = FOREVER) -> Stretches:
+        """Returns when work that needs this `traffic` can proceed despite the impairments.
+
+        A slow link is a slowdown, unless one round trip reaches `timeout_us`, at which its client drops the connection.
+        """
+        blocks, slowdowns = list[Block](), list[Slowdown]()
+        for one in impairments:
+            if one.delay is None:
+                blocks.append(Block(one.start_us, one.end_us, one.cause))
+                continue
+            trip_us = one.delay.round_trip_us(traffic.message_bytes + traffic.bytes_per_partition * self.partitions)
+            end_us = min(FOREVER, one.end_us + trip_us)  # data in flight stays delayed
+            if trip_us >= timeout_us:
+                blocks.append(Block(one.start_us, end_us, one.cause))
+            else:
+                queued = bisect_left(self.txn_times, end_us) - bisect_left(self.txn_times, one.start_us)
+                trips = traffic.round_trips + traffic.round_trips_per_transaction * queued
+                slowdowns.append(Slowdown(one.start_us, end_us, trips * trip_us, one.cause))
+        return Stretches(ALWAYS.spans, tuple(slowdowns)).blocked(blocks)
+
+    def suspects(self, node: int, *parts: Part) -> Stretches:
+        """Excludes no time, but names the faults that can explain a gap which the node's own events or its znodes show."""
+        aftermath_us = AFTERMATH_TIMEOUTS * self.session_timeout_ms * 1000
+        found = self.impairments(*parts, node=node)
+        blocks = (Block(one.start_us, one.end_us + aftermath_us, one.cause, is_certain=False) for one in found)
+        return Stretches(ALWAYS.spans, blocks=frozenset(blocks))
+
+    @cached_property
+    def txn_times(self) -> list[int]:
+        return [txn["t_us"] for txn in self.history.txns]
+
+    @cached_property
+    def partitions(self) -> int:
+        """The number of partitions that were ever created."""
+        ops = (op for txn in self.history.txns for op in txn.get("ops", ()))
+        return sum(op["type"].startswith("create") and op["path"].endswith("/state") for op in ops)
+
+
+def undisturbed(faults: Iterable[FaultPeriod]) -> Stretches:
+    """For work that may need any node or link: returns when none of the faults lasts, except those on clients alone."""
+    return ALWAYS.blocked(Block(*one.possible, one.name) for one in faults if not one.affects_only_clients)
+
+
+def step_us(history: History) -> int:
+    """Returns STEP_US times the KC_TIMEOUT_SCALE of the run."""
+    return round(STEP_US * max((event["scale"] for event in history.of(RunConfig, RunTiming)), default=1))

@@ -1,0 +1,105 @@
+"""When a node of a user's program could work, was paused, or was without ZooKeeper."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
+from kcontroller_chaos.analysis.health.impairments import Impairment, Part
+from kcontroller_chaos.analysis.health.model import Health
+from kcontroller_chaos.analysis.health.tolerances import PROGRAM_WORK
+from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Span, Stretches, end_us
+from kcontroller_chaos.checking import node_of, nodes_of_sessions
+from kcontroller_chaos.effects import (
+    Exit,
+    LinkReset,
+    Pause,
+    SessionEnd,
+    ZooKeeperDown,
+)
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import NodeStarted, ProcessExited, SessionGranted, ZkState
+
+_NEEDED = (Part.PROCESS, Part.LIFE, Part.ZOOKEEPER, Part.CONTROL, Part.DATA)
+
+
+def session_timeout_us(history: History, node: int) -> int:
+    """Returns the longest session timeout that the node negotiated, or 0."""
+    return max((one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == node), default=0)
+
+
+def pauses(history: History, node: int, *, all_processes: bool = False) -> list[Span]:
+    """Returns when the node may have been paused. `all_processes` leaves out pauses of only its main process."""
+    found = ((one, pause) for one in fault_periods(history) if node in one.nodes for pause in one.effects_of(Pause))
+    return [one.possible for one, pause in found if not (all_processes and pause.main_only)]
+
+
+def without_zookeeper(history: History, node: int) -> list[Span]:
+    """Returns when the node certainly received no response from ZooKeeper."""
+    periods: list[Span] = []
+    for one in fault_periods(history):
+        from_us, to_us = one.certain
+        if one.cuts_off(node):
+            periods.append((from_us, to_us))
+        elif _stops_all_servers(history, one):
+            # The servers respond again some time before their restart is recorded.
+            periods.append((from_us, min([to_us, *(t_us for t_us in _contacts_us(history, node) if t_us > from_us)])))
+    return [(from_us, to_us) for from_us, to_us in periods if from_us < to_us]
+
+
+def able(history: History, node: int) -> Stretches:
+    """Returns when the node was running, and no fault on it or on ZooKeeper can have stopped it.
+
+    A program does not record when a fault takes effect or wears off, so each counts for its whole period.
+    """
+    health, blocking, slowdowns = Health(history), list[Impairment](), list[Slowdown]()
+    for one in health.impairments(*_NEEDED, *[Part.TASKS] * bool(history.of(NodeStarted))):
+        if (fault := one.fault) is None or not fault.fired or not _concerns(fault, node):
+            continue
+        from_us, to_us = fault.possible
+        if fault.declared and one.part is Part.ZOOKEEPER and one.node is None and _spares_the_quorum(history, fault):
+            # The node may wait for this follower until it tries another server.
+            slowdowns.append(Slowdown(from_us, to_us, session_timeout_us(history, node) or to_us - from_us, one.cause))
+        else:
+            is_reset = fault.has(LinkReset) and one.end_us == fault.applied_us
+            blocking.append(one if is_reset else one._replace(end_us=to_us))
+    stretches = health.working(blocking, PROGRAM_WORK) & Stretches(ALWAYS.spans, tuple(slowdowns))
+    return stretches.blocked(_downtimes(history, node))
+
+
+def _concerns(fault: FaultPeriod, node: int) -> bool:
+    lingers = any(end.linger_ms for end in fault.effects_of(SessionEnd))
+    return node in fault.nodes or not fault.nodes or lingers or fault.has(ZooKeeperDown)
+
+
+def _spares_the_quorum(history: History, fault: FaultPeriod) -> bool:
+    return _is_ensemble(history) and all(down.servers == "follower" for down in fault.effects_of(ZooKeeperDown))
+
+
+def _downtimes(history: History, node: int) -> Iterator[Block]:
+    """A node is down from the start, and from each exit, until it contacts ZooKeeper."""
+    starts_us = [0, *(int(one["t_us"]) for one in history.of(ProcessExited) if one["node"] == node)]
+    # A test's restart is recorded before the node starts.
+    starts_us += [one.to_us for one in fault_periods(history) if node in one.nodes and not one.fault and one.has(Exit)]
+    contacts_us, last_us = _contacts_us(history, node), end_us(history)
+    for down_us in starts_us:
+        up_us = min((t_us for t_us in contacts_us if t_us > down_us), default=last_us)
+        yield Block(down_us, max(down_us, up_us), f"the start of node {node}")
+
+
+def _stops_all_servers(history: History, one: FaultPeriod) -> bool:
+    return any(down.servers == "all" or not _is_ensemble(history) for down in one.effects_of(ZooKeeperDown))
+
+
+def _is_ensemble(history: History) -> bool:
+    """Only an ensemble has elections, whose epoch is in a zxid from bit 32. The history counts wipes from bit 48."""
+    return any(int(txn["zxid"]) >> 32 & 0xFFFF for txn in history.txns)
+
+
+def _contacts_us(history: History, node: int) -> list[int]:
+    """Returns the times at which the node opened or resumed a session, or wrote to ZooKeeper."""
+    nodes = nodes_of_sessions(history)
+    events = [one for one in history.of(SessionGranted) if one["node"] == node]
+    events += [one for one in history.of(ZkState) if node_of(one) == node and one["state"] == "connected"]
+    events += [txn for txn in history.txns if nodes.get(str(txn["session"])) == node and txn["type"] != "close-session"]
+    return [int(event["t_us"]) for event in events]

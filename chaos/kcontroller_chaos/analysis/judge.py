@@ -1,0 +1,102 @@
+"""Decides whether work was done in time. A rule only says what was due, when, and what that work needs."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from operator import itemgetter
+from typing import Any, NamedTuple
+
+from kcontroller_chaos.analysis.intervals import FOREVER, Overdue, Span, Stretches, seconds
+from kcontroller_chaos.analysis.violations import Violation, first_of
+from kcontroller_chaos.checking import ObligationCounts, Verdict
+
+MET, VIOLATED, UNDECIDED, WAIVED = "met", "violated", "undecided", "waived"
+
+
+class Obligation(NamedTuple):
+    """Work that was due throughout `span`, and that takes at most `bound_us` within one stretch of `needs`."""
+
+    span: Span
+    needs: Stretches
+    bound_us: int
+    seen: str = ""
+    """The state in which the work is not done, such as "orders-0 has no leader"."""
+    witness: Mapping[str, Any] = {}
+    """The subject: a topic, partition, node or path."""
+    resume_us: int | None = None
+    """For work on a timer, which goes on during an interruption: the time that it gets afterwards, instead of the bound."""
+    stalls: Sequence[Span] = ()
+    """When a missed deadline means that there was no working controller."""
+    aspect: str = ""
+    signs: tuple[str, ...] = ()
+    nodes: tuple[int, ...] | None = None
+    """As in `Violation`, like the two before."""
+
+
+class Ruling(NamedTuple):
+    status: str
+    fault: str = ""
+    """The fault that waived the obligation."""
+    missed: Overdue | None = None
+    enforced: bool = True
+    """Whether it is evidence. A waived obligation is, if the work was done in time once it could be."""
+
+
+_MET, _UNDECIDED = Ruling(MET), Ruling(UNDECIDED, enforced=False)
+
+
+def decide(obligation: Obligation, end_us: int = FOREVER) -> Ruling:
+    """`end_us` is when the observation ended.
+
+    Work that outlasted its bound is waived if a fault interrupted or slowed what it needs. It is undecided if the run
+    ended first, or if it could not be done for another reason.
+    """
+    (since_us, until_us), needs, bound_us = obligation[:3]
+    if until_us - since_us <= bound_us:
+        return _MET
+    if (missed := needs.overdue(since_us, until_us, bound_us, obligation.resume_us)) is not None:
+        return Ruling(VIOLATED, missed=missed)
+    done = until_us <= end_us and needs.covers(until_us - 1)
+    if min(until_us, end_us) - since_us > bound_us and (fault := needs.hindrance(since_us, min(until_us, end_us))):
+        return Ruling(WAIVED, fault, enforced=done)
+    return _MET if done else _UNDECIDED
+
+
+def count(rulings: Iterable[Ruling]) -> ObligationCounts:
+    """Returns the key `obligations` of an invariant's entry."""
+    found = Counter(ruling[:2] for ruling in rulings)
+    waived = {fault: number for (status, fault), number in sorted(found.items()) if status == WAIVED}
+    return {"met": found[MET, ""], "violated": found[VIOLATED, ""], "undecided": found[UNDECIDED, ""], "waived": waived}
+
+
+def judge(obligations: Iterable[Obligation], end_us: int) -> Verdict:
+    """Returns the verdict of an invariant with these obligations. It reports the earliest deadline that was missed."""
+    rulings, missed = list[Ruling](), list[tuple[int, Obligation, Overdue]]()
+    for obligation in obligations:
+        rulings.append(ruling := decide(obligation, end_us))
+        if ruling.missed is not None:
+            missed.append((ruling.missed.deadline_us, obligation, ruling.missed))
+    checks = sum(ruling.enforced for ruling in rulings)
+    violations = [_violation(one, overdue, checks) for _, one, overdue in sorted(missed, key=itemgetter(0))]
+    why = "faults or the end of the run suspended every deadline" if rulings else ""
+    return replace(first_of(violations, checks, why), obligations=count(rulings))
+
+
+def _violation(obligation: Obligation, missed: Overdue, checks: int) -> Violation:
+    (since_us, until_us), (start_us, deadline_us) = obligation.span, missed
+    stalls = (span for span in obligation.stalls if span[0] <= deadline_us < span[1])
+    when = f"at {seconds(deadline_us)}, although no fault had prevented progress since {seconds(start_us)}"
+    return Violation(
+        checks=checks,
+        seen=f"{obligation.seen} {when}",
+        where=f"{seconds(deadline_us)} into the run",
+        witness={**obligation.witness, "t_us": deadline_us, "due_us": since_us, "healthy_us": start_us},
+        aspect=obligation.aspect,
+        signs=obligation.signs,
+        nodes=obligation.nodes,
+        span=(start_us, until_us),
+        onset=missed,
+        stall=next(((max(since_us, start), min(until_us, end)) for start, end in stalls), None),
+    )
