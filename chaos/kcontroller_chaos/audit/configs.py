@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.feed import Event
-from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.model.kafka_config import MAX_LONG, MESSAGE_MAX_BYTES, MIN_INSYNC_REPLICAS, KafkaSetting
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS, split_list
 from pytest_kcontroller.zookeeper.config_znodes import (
@@ -48,10 +47,6 @@ class Configs:
         self._timelines: dict[tuple[int, str], list[tuple[int, Config]]] = {}
 
     def apply(self, txn: Event) -> None:
-        if txn["type"] == WIPE:
-            for writes in self._writes.values():
-                writes.append((txn["t_us"], {}))
-            self._timelines.clear()
         for op in accepted(txn):
             path = op["path"]
             if path.startswith(CONFIG) and not path.startswith(CONFIG_CHANGES):

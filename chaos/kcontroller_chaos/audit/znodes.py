@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kcontroller_chaos.feed import Event
-from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.wire.topic_ids import topic_uuid
@@ -32,8 +31,6 @@ class Written(NamedTuple):
 
 @dataclass(slots=True)
 class Znodes:
-    is_wiped: bool = False
-    """After a wipe, epochs and ids start again, so nothing here can be compared with what a node knows."""
     controller_epoch: int | None = None
     latest_broker_epochs: dict[int, int] = field(default_factory=dict)
     _sessions: dict[int, str] = field(default_factory=dict)
@@ -46,7 +43,6 @@ class Znodes:
     """The topics that were ever marked for deletion, deleted or unreadable."""
 
     def apply(self, txn: Event) -> None:
-        self.is_wiped |= txn["type"] == WIPE
         if txn["type"] == "close-session":
             self._sessions = {node: session for node, session in self._sessions.items() if session != txn["session"]}
         ops = txn.get("ops", ())

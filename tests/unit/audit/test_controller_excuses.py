@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.wire import messages as m
 from pytest_kcontroller.wire.errors import ErrorCode as E
 from tests.tools.audit_script import TOPIC_ID, Script
@@ -61,7 +60,6 @@ CHANGES = {
     "other deleted": lambda script: script.txn(("create", "/admin/delete_topics/u", "")),
     "reassigned": lambda script: script.assign([1, 2, 3]),
     "rewritten": lambda script: script.assign([1, 2]),
-    "wiped": lambda script: script.txn(kind=WIPE),
     "new state": write_state,
     "deposed": lambda script: script.txn(("set", "/controller_epoch", "2")),
     "resigned": lambda script: script.event("controller.resigned", 3),
@@ -78,7 +76,6 @@ NEED_REPLICAS = ("alter-partition", "controlled-shutdown", "elect-leaders")
         ("other deleted", (), ""),
         ("reassigned", NEED_REPLICAS, "1 result (t-0), because the partition had been reassigned"),
         ("rewritten", (), ""),
-        ("wiped", WRONG_STEPS, "1 message (node 3), because a wipe of ZooKeeper had reset all epochs"),
         ("new state", ("controlled-shutdown", "elect-leaders"), ""),
         ("deposed", ("controlled-shutdown", "elect-leaders"), ""),
         ("resigned", WRONG_STEPS, ""),
@@ -99,15 +96,11 @@ def test_a_change_excuses_only_the_rules_that_depend_on_it(rule, change, excused
     assert script.unchecked(MESSAGES).partition(", or")[0] == (unchecked if rule in excused else "")
 
 
-@pytest.mark.parametrize("wiped", [False, True])
 @pytest.mark.parametrize(("broker_epoch", "error"), [(0, E.NONE), (2, E.STALE_BROKER_EPOCH)])
-def test_broker_epochs_are_compared_until_a_wipe(broker_epoch, error, wiped):
+def test_broker_epochs_are_compared(broker_epoch, error):
     script = Script()
-    if wiped:
-        script.txn(kind=WIPE)
     update_metadata(script, 2, broker_epoch).respond(m.UpdateMetadataResponse(error_code=error))
-    assert script.breaks(FOLLOW, "broker-epoch") != wiped
-    assert ("1 broker epoch (node 2), because a wipe" in script.unchecked(FOLLOW)) == wiped
+    assert script.breaks(FOLLOW, "broker-epoch")
 
 
 @pytest.mark.parametrize(("responded_s", "violated"), [(1, True), (1.001, False)])
