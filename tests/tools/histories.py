@@ -26,9 +26,13 @@ def elect(zxid: int, session: str, epoch: int) -> dict[str, Any]:
     return write(zxid, session, ops={"/controller": {"brokerid": 1}, "/controller_epoch": str(epoch)})
 
 
-def state(zxid: int, session: str, epoch: int, leader: int = 1, isr: Sequence[int] = (1, 2)) -> dict[str, Any]:
+def state(
+    zxid: int, session: str, epoch: int, leader: int = 1, isr: Sequence[int] = (1, 2), version: int = 0
+) -> dict[str, Any]:
     value = {"controller_epoch": epoch, "leader": leader, "isr": list(isr), "leader_epoch": 0}
-    return write(zxid, session, ops={STATE: value})
+    txn = write(zxid, session, ops={STATE: value})
+    txn["ops"][0]["version"] = version
+    return txn
 
 
 def engine(kind: str, **fields: Any) -> dict[str, Any]:
@@ -40,7 +44,7 @@ def node(seq: int, kind: str, **fields: Any) -> dict[str, Any]:
 
 
 def register(zxid: int, session: str, broker: int) -> dict[str, Any]:
-    op = {"type": "create", "path": f"/brokers/ids/{broker}", "data": "{}"}
+    op = {"type": "create", "path": f"/brokers/ids/{broker}", "data": "{}", "ephemeral": True}
     return {**write(zxid, session, ops={}), "ops": [op, {**op, "type": "set"}]}
 
 

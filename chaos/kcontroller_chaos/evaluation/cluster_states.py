@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Sequence
-from heapq import merge
-from operator import itemgetter
+from collections.abc import Callable, Iterator, Sequence
+from operator import attrgetter, itemgetter
+from typing import TypeVar
 
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.evaluation.documents import Election
-from kcontroller_chaos.evaluation.placement import Placement
+from kcontroller_chaos.evaluation.placement import Placement, by_time
 from kcontroller_chaos.evaluation.recovery import FaultKey, FaultRecord
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
+
+T = TypeVar("T")
 
 STATES = {
     "steady": "None of the other states held",
@@ -35,7 +38,7 @@ def fault_states(
     With a user's `program`, or without ZooKeeper's log, only `another fault` can be known.
     """
     applied = {(fault.id, fault.node) for fault in faults if fault.applied_us is not None}
-    txns, exits, placement = deque(history.txns), deque(history.of(ProcessExited)), Placement()
+    changes, exits, placement = deque(facts_of(history).changes), deque(history.of(ProcessExited)), Placement()
     result: dict[FaultKey, list[str]] = {}
     for request in history.of(FaultAsked):
         if (key := (request["fault"], request.get("node"))) not in applied:
@@ -43,18 +46,18 @@ def fault_states(
         states = ["another fault"] if any(_overlaps(fault, request) for fault in faults) else []
         if not program and history.log_error is None and "zxid" in request:
             # A transaction's time is too coarse to tell whether it preceded the fault, so its zxid decides.
-            earlier = _pop_below(txns, "zxid", request["zxid"] + 1), _pop_below(exits, "t_us", request["t_us"])
-            for event in merge(*earlier, key=itemgetter("t_us")):
-                placement.apply(event)
+            earlier = _pop_below(changes, attrgetter("write.zxid"), request["zxid"] + 1)
+            for step in by_time(earlier, _pop_below(exits, itemgetter("t_us"), request["t_us"])):
+                placement.apply(step)
             states = [*_states(placement, _in_failover(elected, request)), *states] or ["steady"]
         if states:
             result[key] = states
     return result
 
 
-def _pop_below(events: deque[Event], key: str, limit: int) -> Iterator[Event]:
-    while events and events[0][key] < limit:
-        yield events.popleft()
+def _pop_below(items: deque[T], key: Callable[[T], int], limit: int) -> Iterator[T]:
+    while items and key(items[0]) < limit:
+        yield items.popleft()
 
 
 def _overlaps(other: FaultRecord, request: Event) -> bool:

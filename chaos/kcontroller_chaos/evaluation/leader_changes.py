@@ -6,12 +6,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from kcontroller_chaos.checking import WRITES, accepted
+from kcontroller_chaos.analysis.facts.changes import RegistrationChange, StateChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import BrokerBecomeLeader, LeaderAnswered, LeaderElected
-from pytest_kcontroller.model.text import json_or_none
-from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, broker_of, parse_state_path
 
 _PLANNED = ("new", ElectionReason.PREFERRED, ElectionReason.REASSIGNED)
 """The reasons of elections that no fault causes."""
@@ -78,37 +77,25 @@ def _answered_us(response: _Step | None, takeover: _Step | None) -> int | None:
 
 def _leader_writes(history: History) -> Iterator[tuple[_Partition, int, _LeaderWrite]]:
     """Yields the first write of each leader epoch of each partition."""
-    registrations: dict[int | None, Event] = {}
+    facts = facts_of(history)
+    registrations: dict[int, Event] = {}
     leaders: dict[_Partition, tuple[int, int]] = {}
     lost: dict[_Partition, Event] = {}
-    for txn in history.txns:
-        if txn["type"] == "close-session":
-            gone = [broker for broker, created in registrations.items() if created["session"] == txn["session"]]
-            registrations = {broker: created for broker, created in registrations.items() if broker not in gone}
-            lost |= {partition: txn for partition, (leader, _) in leaders.items() if leader in gone}
-        for op in accepted(txn):
-            parent, _, name = op["path"].rpartition("/")
-            if parent == BROKER_IDS and op["type"] in ("create", "create2"):
-                registrations[broker_of(name)] = txn
-            if name != "state" or (tp := parse_state_path(op["path"])) is None:
-                continue
-            partition = tp.topic, tp.partition
-            if (term := _term(op)) is None:
-                leaders.pop(partition, None)
-                lost.pop(partition, None)
-            elif leaders.get(partition) != term:
-                leader, epoch = leaders[partition] = term
-                loss, returned_us = lost.setdefault(partition, txn), None
-                if (registration := registrations.get(leader)) is not None:
-                    del lost[partition]
+    for change in facts.changes:
+        txn = facts.txns[change.write.zxid]
+        if isinstance(change, RegistrationChange) and change.created:
+            registrations[change.broker] = txn
+        elif isinstance(change, RegistrationChange) and change.deleted:
+            registrations.pop(change.broker, None)
+            lost |= {partition: txn for partition, (leader, _) in leaders.items() if leader == change.broker}
+        elif isinstance(change, StateChange):
+            if (state := change.state) is None:
+                leaders.pop(change.tp, None)
+                lost.pop(change.tp, None)
+            elif leaders.get(change.tp) != (state.leader, state.leader_epoch):
+                leaders[change.tp] = state.leader, state.leader_epoch
+                loss, returned_us = lost.setdefault(change.tp, txn), None
+                if (registration := registrations.get(state.leader)) is not None:
+                    del lost[change.tp]
                     returned_us = registration["t_us"] if registration["zxid"] > loss["zxid"] else None
-                yield partition, epoch, _LeaderWrite(txn, loss, returned_us)
-
-
-def _term(op: Event) -> tuple[int, int] | None:
-    """Returns the leader and leader epoch that an operation on a state znode wrote. A client may write anything."""
-    state = json_or_none(op["data"]) if op["type"] in WRITES else None
-    if not isinstance(state, dict):
-        return None
-    leader, epoch = state.get("leader"), state.get("leader_epoch")
-    return (leader, epoch) if isinstance(leader, int) and isinstance(epoch, int) else None
+                yield change.tp, state.leader_epoch, _LeaderWrite(txn, loss, returned_us)

@@ -1,4 +1,4 @@
-"""Replays ZooKeeper's log to track the controller, the live brokers, and how many leaders and replicas each has.
+"""Tracks the controller, the live brokers, and how many leaders and replicas each has.
 
 Any client may have written the znodes, so data that the controller could not read is ignored.
 """
@@ -6,25 +6,22 @@ Any client may have written the znodes, so data that the controller could not re
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from heapq import merge
-from operator import itemgetter
 
-from kcontroller_chaos.checking import WRITES, accepted, controller_id, is_topic
+from kcontroller_chaos.analysis.facts.changes import (
+    Change,
+    ControllerChange,
+    MarkerChange,
+    RegistrationChange,
+    StateChange,
+    TopicChange,
+)
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.checking import controller_id
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ProcessExited, RunEnded, RunStarted
-from pytest_kcontroller.model.text import json_or_none
-from pytest_kcontroller.zookeeper.znodes import (
-    BROKER_IDS,
-    CONTROLLER,
-    DELETE_TOPICS,
-    CorruptZnodeError,
-    broker_of,
-    decode_state,
-    decode_topic,
-    parse_state_path,
-)
 
 _NO_LEADER = -1
 
@@ -40,7 +37,7 @@ class Partition:
 
 
 class Placement:
-    """The cluster after the transactions applied so far. The counts leave out topics that are marked for deletion."""
+    """The cluster after the changes applied so far. The counts leave out topics that are marked for deletion."""
 
     def __init__(self) -> None:
         self.live: dict[int, str | None] = {}
@@ -49,7 +46,6 @@ class Placement:
         """The latest rack of each broker that has ever registered."""
         self.controller: int | None = None
         """The broker that holds /controller, unless its process has exited."""
-        self._controller_session = ""
         self.partitions = 0
         self.leaders = Counter[int]()
         """Broker -> the number of state znodes that name it as the leader, whether or not it is live."""
@@ -60,13 +56,11 @@ class Placement:
         """The brokers that a reassignment has removed from a partition."""
         self._topics: dict[str, dict[int, Partition]] = {}
         self.deleting: set[str] = set()
-        self._sessions: dict[int, str] = {}
-        """Broker -> the session that created its latest registration."""
 
     @property
     def down(self) -> set[int]:
         """The brokers that have registered before, and are not live."""
-        return self._sessions.keys() - self.live.keys()
+        return self.racks.keys() - self.live.keys()
 
     @property
     def leaderless(self) -> int:
@@ -78,48 +72,32 @@ class Placement:
             if topic not in self.deleting:
                 yield from partitions.values()
 
-    def apply(self, event: Event) -> None:
-        """Applies a transaction or a process exit."""
-        if event["kind"] == ProcessExited.kind:
-            self.live.pop(event["node"], None)
-            if event["node"] == self.controller:
+    def apply(self, step: Change | Event) -> None:
+        """Applies a change or a process exit."""
+        if isinstance(step, StateChange):
+            self._elect(step)
+        elif isinstance(step, TopicChange):
+            self._assign(step)
+        elif isinstance(step, MarkerChange):
+            self._mark(step.name, deleting=not step.deleted)
+        elif isinstance(step, RegistrationChange):
+            self._registration(step)
+        elif isinstance(step, ControllerChange):
+            self.controller = controller_id(step.write.data)
+        elif not isinstance(step, Change):
+            self.live.pop(step["node"], None)
+            if step["node"] == self.controller:
                 self.controller = None
-        else:
-            self._transaction(event)
 
-    def _transaction(self, txn: Event) -> None:
-        if txn["type"] == "close-session":
-            if txn["session"] == self._controller_session:
-                self.controller = None
-            self.live = {broker: rack for broker, rack in self.live.items() if self._sessions[broker] != txn["session"]}
-        for op in accepted(txn):
-            path, written = op["path"], op["type"] in WRITES
-            parent, _, name = path.rpartition("/")
-            if parent == BROKER_IDS:
-                self._registration(name, op, txn["session"])
-            elif path == CONTROLLER:
-                self.controller = controller_id(op["data"]) if written else None
-                if op["type"] != "set":
-                    self._controller_session = txn["session"]
-            elif parent == DELETE_TOPICS:
-                self._mark(name, deleting=written)
-            elif is_topic(path):
-                self._assign(name, str(op["data"]).encode() if written else None)
-            elif name == "state":
-                self._elect(path, str(op["data"]).encode() if written else None)
-
-    def _registration(self, name: str, op: Event, session: str) -> None:
-        if (broker := broker_of(name)) is None:
-            return
-        if op["type"] not in WRITES:
+    def _registration(self, change: RegistrationChange) -> None:
+        broker, value = change.broker, change.write.json
+        if change.deleted:
             self.live.pop(broker, None)
-            return
-        if op["type"] != "set":
-            self.live[broker], self._sessions[broker] = None, session
-        value = json_or_none(op["data"])  # Kafka creates the znode without data, then sets it
-        if broker in self.live and isinstance(value, dict) and isinstance(value.get("rack"), str):
-            self.live[broker] = value["rack"]
+        elif change.created:
+            self.live[broker] = None
         if broker in self.live:
+            if isinstance(value, dict) and isinstance(value.get("rack"), str):
+                self.live[broker] = value["rack"]  # Kafka creates the znode without data, then sets it
             self.racks[broker] = self.live[broker]
 
     def _mark(self, topic: str, *, deleting: bool) -> None:
@@ -127,15 +105,13 @@ class Placement:
         (self.deleting.add if deleting else self.deleting.discard)(topic)
         self._count(topic, 1)
 
-    def _assign(self, topic: str, data: bytes | None) -> None:
-        """Applies a write of a topic's znode, or its deletion if `data` is None."""
-        try:
-            assignments = {} if data is None else decode_topic(topic, data).partitions
-        except CorruptZnodeError:
+    def _assign(self, change: TopicChange) -> None:
+        if change.topic is None and not change.deleted:
             return
+        topic = change.name
         self._count(topic, -1)
         before, after = self._topics.get(topic, {}), dict[int, Partition]()
-        for number, assignment in assignments.items():
+        for number, assignment in change.partitions.items():
             partition = after[number] = before.get(number) or Partition(assignment.replicas)
             partition.reassigning = assignment.reassigning
             if partition.replicas != assignment.replicas:
@@ -145,14 +121,10 @@ class Placement:
         self._topics[topic] = after
         self._count(topic, 1)
 
-    def _elect(self, path: str, data: bytes | None) -> None:
-        """Applies a write of a partition's state znode, or its deletion if `data` is None."""
-        tp = parse_state_path(path)
-        if tp is None or (partition := self._topics.get(tp.topic, {}).get(tp.partition)) is None:
-            return
-        try:
-            state = None if data is None else decode_state(tp, data, 0)
-        except CorruptZnodeError:
+    def _elect(self, change: StateChange) -> None:
+        tp, state = change.tp, change.state
+        partition = self._topics.get(tp.topic, {}).get(tp.partition)
+        if partition is None or (state is None and not change.deleted):
             return
         leader, partition.isr = (_NO_LEADER, ()) if state is None else (state.leader, state.isr)
         if leader == partition.leader:
@@ -177,16 +149,24 @@ class Placement:
 
 
 def replay(history: History, placement: Placement) -> Iterator[int]:
-    """Applies the run's transactions and process exits to `placement`. Yields how long each of its states lasted."""
+    """Applies the run's changes and process exits to `placement`. Yields how long each of its states lasted."""
     now_us = int(history.of(RunStarted)[0]["t_us"])
     end_us = int((history.of(RunEnded) or history.events)[-1]["t_us"])
-    # `merge` keeps the transactions in zxid order, even where a clock change has made their times go backwards.
-    for event in merge(history.txns, history.of(ProcessExited), key=itemgetter("t_us")):
-        if event["t_us"] > end_us:
+    for step in by_time(facts_of(history).changes, history.of(ProcessExited)):
+        if (t_us := _time_us(step)) > end_us:
             break  # the harness is stopping the cluster
-        if event["t_us"] > now_us:
-            yield event["t_us"] - now_us
-            now_us = event["t_us"]
-        placement.apply(event)
+        if t_us > now_us:
+            yield t_us - now_us
+            now_us = t_us
+        placement.apply(step)
     if end_us > now_us:
         yield end_us - now_us
+
+
+def by_time(changes: Iterable[Change], exits: Iterable[Event]) -> Iterable[Change | Event]:
+    """Keeps the changes in zxid order, even where a clock change has made their times go backwards."""
+    return merge(changes, exits, key=_time_us)
+
+
+def _time_us(step: Change | Event) -> int:
+    return step.write.t_us if isinstance(step, Change) else int(step["t_us"])

@@ -9,13 +9,13 @@ from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any
 
-from kcontroller_chaos.checking import accepted, controller_id, nodes_of_sessions
+from kcontroller_chaos.analysis.facts.changes import ControllerChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.checking import controller_id
 from kcontroller_chaos.evaluation.documents import Election, FaultEntry, FaultSpan, Recovery
 from kcontroller_chaos.evaluation.leader_changes import LeaderChange, leader_changes
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
-from pytest_kcontroller.model.text import int_or_none
-from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH
 
 SKIPPED = "skipped"
 """The status of an optional fault that found no target or never triggered. It counts as neither applied nor failed."""
@@ -84,17 +84,14 @@ def fault_failed(fault: FaultSpan) -> bool:
 def elections(history: History) -> list[Election]:
     """Returns the controller elections in ZooKeeper's log, each with the failover time that its winner recorded."""
     failovers = {(e["epoch"], e["writer"].partition(".")[0]): e["t_us"] for e in history.of(ControllerFailover)}
-    result: list[Election] = []
-    for txn in history.txns:
-        written = {op["path"]: op["data"] for op in accepted(txn) if op["type"] != "delete"}
-        if CONTROLLER_EPOCH not in written or CONTROLLER not in written:
-            continue
-        epoch, node = int_or_none(written[CONTROLLER_EPOCH]), controller_id(written[CONTROLLER])
+    facts, result = facts_of(history), list[Election]()
+    for write in (change.write for change in facts.changes if isinstance(change, ControllerChange)):
+        epoch, node = facts.epochs.get(write.zxid), controller_id(write.data)
         if epoch is None or node is None:
-            continue  # a user's program wrote these znodes in another format
+            continue  # not an election, or a user's program wrote these znodes in another format
         result.append({
-            "epoch": epoch, "node": node, "session": txn["session"], "zxid": txn["zxid"],
-            "elected_us": txn["t_us"], "failover_us": failovers.get((epoch, f"node-{node}")),
+            "epoch": epoch, "node": node, "session": write.session, "zxid": write.zxid,
+            "elected_us": write.t_us, "failover_us": failovers.get((epoch, f"node-{node}")),
         })  # fmt: skip
     return result
 
@@ -191,7 +188,7 @@ def _latest(times_us: Iterable[int | None]) -> int | None:
 def _effects(history: History, faults: Sequence[FaultRecord], closes: Mapping[str, Event]) -> Iterator[_Effect]:
     """Yields each fault's effects: its injection, the transaction in its evidence, and the ends of its nodes' sessions."""
     requests = {(event["fault"], event.get("node")): event for event in history.of(FaultAsked) if "zxid" in event}
-    nodes, txns = nodes_of_sessions(history), {txn["zxid"]: txn for txn in history.txns}
+    nodes, txns = facts_of(history).nodes, facts_of(history).txns
     for fault in faults:
         if fault.begun_us is None or (request := requests.get(key := (fault.id, fault.node))) is None:
             continue

@@ -11,9 +11,11 @@ from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
 from kcontroller_chaos.analysis.clients.write_availability import write_availability
+from kcontroller_chaos.analysis.facts.changes import ControllerChange, StateChange, TopicChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.ownership.leadership_claims import claims
 from kcontroller_chaos.analysis.ownership.znodes import Pattern, ownerships
-from kcontroller_chaos.checking import WRITES, accepted, controller_id, is_topic, node_of, nodes_of_sessions
+from kcontroller_chaos.checking import controller_id, node_of
 from kcontroller_chaos.evaluation.documents import (
     ControllerSpan,
     FaultSpan,
@@ -38,12 +40,10 @@ from pytest_kcontroller.model.history import (
     RunStarted,
     ZkState,
 )
-from pytest_kcontroller.model.text import int_or_none, json_or_none
-from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
 
 
 def timeline(history: History, findings: Findings) -> Timeline:
-    nodes = nodes_of_sessions(history)
+    nodes = facts_of(history).nodes
     result: Timeline = {
         "schema": SCHEMA,
         "started_us": min((int(event["t_us"]) for event in history.of(RunStarted)), default=None),
@@ -65,18 +65,15 @@ def timeline(history: History, findings: Findings) -> Timeline:
 
 def _controllers_by_zookeeper(history: History) -> list[ControllerSpan]:
     """Returns one span per value of /controller. It ends when the znode changes or its owner's session closes."""
-    spans: list[ControllerSpan] = []
-    for txn in history.txns:
-        written = {op["path"]: op for op in accepted(txn)}
+    facts, spans = facts_of(history), list[ControllerSpan]()
+    for change in (one for one in facts.changes if isinstance(one, ControllerChange)):
+        write = change.write
         if spans and spans[-1]["to_us"] is None:
-            closed = txn["type"] == "close-session" and txn["session"] == spans[-1]["session"]
-            spans[-1]["to_us"] = int(txn["t_us"]) if closed or CONTROLLER in written else None
-        if CONTROLLER in written and written[CONTROLLER]["type"] in WRITES:
-            node = controller_id(written[CONTROLLER].get("data"))
-            epoch = int_or_none(written[CONTROLLER_EPOCH].get("data")) if CONTROLLER_EPOCH in written else None
+            spans[-1]["to_us"] = write.t_us
+        if not change.deleted:
             spans.append({
-                "view": "zookeeper", "node": node, "epoch": epoch, "session": txn["session"],
-                "from_us": txn["t_us"], "to_us": None,
+                "view": "zookeeper", "node": controller_id(write.data), "epoch": facts.epochs.get(write.zxid),
+                "session": write.session, "from_us": write.t_us, "to_us": None,
             })  # fmt: skip
     return spans
 
@@ -131,15 +128,13 @@ def _leaders(history: History) -> list[LeaderSpan]:
             earlier[-1]["to_us"] = t_us
         earlier.append(span)
 
-    for txn in history.txns:
-        for op in accepted(txn):
-            value = json_or_none(op.get("data")) if op["type"] in WRITES else None
-            if is_topic(op["path"]) and isinstance(value, dict) and isinstance(value.get("partitions"), dict):
-                for name in sorted(value["partitions"]):
-                    if (key := (op["path"].rpartition("/")[2], int_or_none(name) or 0)) not in spans:
-                        begin(*key, txn["t_us"], {})
-            elif (tp := parse_state_path(op["path"])) is not None and isinstance(value, dict):
-                begin(tp.topic, tp.partition, txn["t_us"], value)
+    for change in facts_of(history).changes:
+        if isinstance(change, TopicChange):
+            for number in change.partitions:
+                if (change.name, number) not in spans:
+                    begin(change.name, number, change.write.t_us, {})
+        elif isinstance(change, StateChange) and isinstance(value := change.write.json, dict):
+            begin(*change.tp, change.write.t_us, value)  # shows as much of an unreadable state as it can
     return [span for key in sorted(spans) for span in spans[key]]
 
 

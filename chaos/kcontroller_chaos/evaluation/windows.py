@@ -10,7 +10,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kcontroller_chaos.checking import InvariantEntry, Outcome, accepted, node_of
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.checking import InvariantEntry, Outcome, node_of
 from kcontroller_chaos.evaluation.documents import FailureWindow, Findings, Window
 from kcontroller_chaos.evaluation.recovery import fault_failed
 from kcontroller_chaos.history.read import Event, History
@@ -24,7 +25,7 @@ from pytest_kcontroller.model.history import (
     ZkTree,
 )
 from pytest_kcontroller.model.history.event import Focus, HistoryEvent, Rank, parsed
-from pytest_kcontroller.model.text import format_value, json_or_none
+from pytest_kcontroller.model.text import format_value
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 RADIUS_US = 2_000_000
@@ -85,7 +86,8 @@ def _locate(history: History, witness: Witness) -> tuple[list[Event], int]:
 
 def _transaction(history: History, zxid: str | int | None) -> list[Event]:
     number = int(zxid, 16) if isinstance(zxid, str) else zxid
-    return [] if number is None else [txn for txn in history.txns if txn["zxid"] == number][:1]
+    txns = facts_of(history).txns
+    return [txns[number]] if number is not None and number in txns else []
 
 
 def _named(history: History, witness: Witness) -> list[Event]:
@@ -128,16 +130,13 @@ def _claim_events(history: History, witness: Witness) -> list[Event]:
 
 def _last_change(history: History, partition: str, *, of_leader: bool) -> list[Event]:
     """Returns the last write of a partition's state or, with `of_leader`, the last write that changed its leader."""
-    result: list[Event] = []
+    facts, result = facts_of(history), list[Event]()
     previous: Any = None
-    for txn in history.txns:
-        for op in accepted(txn):
-            if (tp := parse_state_path(op["path"])) is None or str(tp) != partition:
-                continue
-            state = json_or_none(op.get("data"))
-            current = (state.get("leader") if isinstance(state, dict) else None) if of_leader else txn["zxid"]
-            if not result or current != previous:
-                result, previous = [txn], current
+    for write in (change.write for change in facts.states if str(change.tp) == partition):
+        state = write.json
+        current = (state.get("leader") if isinstance(state, dict) else None) if of_leader else write.zxid
+        if not result or current != previous:
+            result, previous = [facts.txns[write.zxid]], current
     return result
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from itertools import chain
 
-from kcontroller_chaos.checking import WRITES, assigned_replicas, is_topic, writes
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
     BrokerBecomeFollower,
@@ -71,44 +71,34 @@ def silent_nodes(history: History) -> list[str]:
     return [f"node {node}, which did not report its state" for node in silent]
 
 
-def with_replaced_ids(history: History) -> list[str]:
+def with_replaced_ids(history: History) -> set[str]:
     """Returns the topics that got a new id after a tool had dropped theirs. `topic-ids-stable` checks who may do that.
 
     A node that has such a topic rejects it with INCONSISTENT_TOPIC_ID, as Kafka's brokers do (KAFKA-14190).
     """
     ids: dict[str, list[object]] = {}
-    for write in writes(history):
-        if is_topic(write.path) and write.type != "set":
-            ids[write.path] = []
-        if is_topic(write.path) and isinstance(topic := write.json, dict):
-            ids.setdefault(write.path, []).append(topic.get("topic_id"))
-    return [
-        path.rpartition("/")[2]
-        for path, written in ids.items()
-        if None in written and len(dict.fromkeys(filter(None, written))) > 1
-    ]
+    for change in facts_of(history).topics:
+        if change.write.type != "set":
+            ids[change.name] = []
+        if isinstance(topic := change.write.json, dict):  # even if the rest of it is unreadable
+            ids.setdefault(change.name, []).append(topic.get("topic_id"))
+    return {name for name, written in ids.items() if None in written and len(set(filter(None, written))) > 1}
 
 
-def orphaned_replicas(history: History) -> list[tuple[int, str]]:
+def orphaned_replicas(history: History) -> set[tuple[int, str]]:
     """Returns (node, partition) for each replica that outlived its topic because a reassignment had left it behind.
 
     The controller does not know of such a replica. If the topic is recreated, the node rejects it with
     INCONSISTENT_TOPIC_ID, as Kafka's brokers do.
     """
-    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
-    assigned: dict[str, dict[int, list[int]]] = {}
-    deleted: dict[str, tuple[int, list[int]]] = {}
-    for write in writes(history):
-        if not is_topic(write.path):
-            continue
-        topic = write.path.rpartition("/")[2]
-        if write.type in WRITES:
-            assigned[topic] = assigned_replicas(write.data)
-        else:
-            last = assigned.pop(topic, {})
-            deleted |= {f"{topic}-{number}": (times[write.zxid], replicas) for number, replicas in last.items()}
-    return [
+    deleted = {
+        f"{change.name}-{number}": (change.write.t_us, assignment.replicas)
+        for change in facts_of(history).topics
+        if change.deleted
+        for number, assignment in change.before.items()
+    }
+    return {
         (node, name)
         for (node, name), role in hosted(history).items()
         if name in deleted and int(role["t_us"]) < deleted[name][0] and node not in deleted[name][1]
-    ]
+    }

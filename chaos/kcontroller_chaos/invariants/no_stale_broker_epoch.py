@@ -6,12 +6,13 @@ shows the first registration of the process that applied the request.
 
 from __future__ import annotations
 
-from kcontroller_chaos.checking import SAFETY, Verdict, accepted
+from kcontroller_chaos.analysis.facts.changes import RegistrationChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, ZkState
-from pytest_kcontroller.zookeeper.znodes import BROKER_IDS
 
 
 class NoStaleBrokerEpoch(Invariant):
@@ -41,9 +42,7 @@ def _first_registrations(history: History) -> dict[str, int]:
     """Maps each process, by its writer name, to the zxid of its first registration."""
     process = {str(event["session"]): str(event["writer"]) for event in history.of(ZkState)}
     first: dict[str, int] = {}
-    for txn in history.txns:
-        writer = process.get(str(txn["session"]))
-        created = [op["path"] for op in accepted(txn) if op["type"].startswith("create")]
-        if writer is not None and any(path.startswith(f"{BROKER_IDS}/") for path in created):
-            first.setdefault(writer, int(txn["zxid"]))
+    for change in facts_of(history).changes:
+        if isinstance(change, RegistrationChange) and change.created and change.write.session in process:
+            first.setdefault(process[change.write.session], change.write.zxid)
     return first

@@ -8,18 +8,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, Write, is_topic, writes
+from kcontroller_chaos.analysis.facts.changes import Change, EpochChange, StateChange, TopicChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.checking import SAFETY, Verdict, Write
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import ControllerFailover
 from pytest_kcontroller.model.text import format_value
-from pytest_kcontroller.zookeeper.znodes import (
-    CONTROLLER_EPOCH,
-    CorruptZnodeError,
-    decode_topic,
-    parse_state_path,
-    topic_path,
-)
 
 
 @dataclass(slots=True)
@@ -51,19 +46,17 @@ class TopicIdsStable(Invariant):
         owners: dict[str, tuple[str, int]] = {}
         """Maps each id to its topic's path and creation zxid."""
         checks = 0
-        for write in writes(history):
-            if not is_topic(write.path):
-                _note_reader(topics, write)
+        for change in facts_of(history).changes:
+            if not isinstance(change, TopicChange):
+                _note_reader(topics, change)
                 continue
-            if write.type not in WRITES:
-                topics.pop(write.path, None)
-                continue
-            try:
-                topic_id = decode_topic(write.path.rpartition("/")[2], str(write.data).encode()).topic_id
-            except CorruptZnodeError:
-                continue  # the controller skips it too
+            if change.deleted:
+                topics.pop(change.name, None)
+            if change.topic is None:
+                continue  # the controller skips an unreadable znode too
             checks += 1
-            topic = topics.setdefault(write.path, _Topic(write.zxid))
+            write, topic_id = change.write, change.topic_id
+            topic = topics.setdefault(change.name, _Topic(write.zxid))
             this = write.path, topic.created
             owner = this if topic_id is None else owners.setdefault(topic_id, this)
             if not topic.allows(write, topic_id) or owner != this:
@@ -77,23 +70,22 @@ class TopicIdsStable(Invariant):
             elif topic_id == topic.id:
                 topic.dropped = False
             elif topic_id is not None:
-                topics[write.path] = _Topic(topic.created, topic_id)
+                topics[change.name] = _Topic(topic.created, topic_id)
         return Verdict.of(checks)
 
 
-def _note_reader(topics: dict[str, _Topic], write: Write) -> None:
+def _note_reader(topics: dict[str, _Topic], change: Change) -> None:
     """An election makes a controller read every topic. A controller that writes a partition state has read that topic."""
-    if write.path == CONTROLLER_EPOCH:
+    if isinstance(change, EpochChange):
         for topic in topics.values():
             if not topic.dropped:
-                topic.readers.add(write.own)
-    elif write.type == "create" and (tp := parse_state_path(write.path)) is not None:
-        known = topics.get(topic_path(tp.topic))
+                topic.readers.add(change.write.own)
+    elif isinstance(change, StateChange) and change.write.type == "create":
+        known = topics.get(change.tp.topic)
         if known is not None and not known.dropped:
-            known.known_to.add(write.own)
+            known.known_to.add(change.write.own)
 
 
 def _loaded_before(history: History, write: Write) -> set[int | None]:
     """Returns the epochs of the controllers that had finished their failover before this write."""
-    t_us = next(txn["t_us"] for txn in history.txns if txn["zxid"] == write.zxid)
-    return {event["epoch"] for event in history.of(ControllerFailover) if event["t_us"] < t_us}
+    return {event["epoch"] for event in history.of(ControllerFailover) if event["t_us"] < write.t_us}

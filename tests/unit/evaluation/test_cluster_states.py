@@ -21,7 +21,7 @@ def step(kind, name="other", **fields):
 def states(*steps, program=False):
     """Broker 1 is the controller and leads the only partition. The fault's own effect follows its injection."""
     created = elect(0, "0x1", 1)
-    created["ops"][0]["type"] = "create"
+    created["ops"][0] |= {"type": "create", "ephemeral": True}
     events = [register(0, "0x1", 1), register(0, "0x2", 2), created, node(0, "controller.failover", epoch=1)]
     events += [write(0, "0x1", ops={TOPIC: {"partitions": {0: [1, 2]}}}), state(0, "0x1", 1), *steps]
     events += [step("asked", "f"), step("applied", "f"), {**EXPIRY, "session": "0x2"}]

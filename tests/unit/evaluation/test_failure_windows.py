@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.evaluation.timeline import nodes_of_sessions
+from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.evaluation.windows import failure_windows, violation_start_us
 from kcontroller_chaos.history.read import History, build_history, read_history
 from kcontroller_chaos.invariants import named

@@ -32,7 +32,7 @@ SERVICE_FIGURES = {"failover_ms", "writes_acknowledged", "writes_lost", "respawn
 def broker(number, **value):
     """Registers a broker as Kafka does: it creates the znode without data, and sets it in the same transaction."""
     txn = write(0, f"0x{number}", ops={f"/brokers/ids/{number}": value})
-    return txn | {"ops": [{**txn["ops"][0], "type": "create", "data": None}, *txn["ops"]]}
+    return txn | {"ops": [{**txn["ops"][0], "type": "create", "data": None, "ephemeral": True}, *txn["ops"]]}
 
 
 def expire(number):

@@ -324,7 +324,7 @@ def test_dead_broker_leaves_isr_at_failover(events, verdict):
 
 
 SHUTDOWN = node(6, "controller.controlled-shutdown", broker=2, broker_epoch=1, epoch=2, relieved={"t-0": 2}, zxid=7)
-LEFT, REJOINED = state(7, "0xb", 2, isr=(1,)), state(9, "0xb", 2)
+LEFT, REJOINED = state(7, "0xb", 2, isr=(1,), version=2), state(9, "0xb", 2, version=3)
 
 
 @pytest.mark.parametrize(
@@ -342,7 +342,7 @@ LEFT, REJOINED = state(7, "0xb", 2, isr=(1,)), state(9, "0xb", 2)
             (LEFT, SHUTDOWN, {**write(8, "0xc", ops={}), "type": "close-session"}, register(8, "0xd", 2), REJOINED),
             "held",
         ),
-        ((LEFT, SHUTDOWN, elect(8, "0xa", 3), state(9, "0xa", 3)), "held"),
+        ((LEFT, SHUTDOWN, elect(8, "0xa", 3), state(9, "0xa", 3, version=3)), "held"),
         # The broker rejoined earlier, in a topic of the same name that has been deleted since.
         ((LEFT, {**SHUTDOWN, "zxid": 9}, REJOINED), "held"),
     ],

@@ -54,7 +54,7 @@ def test_only_a_controller_that_knew_a_dropped_id_must_restore_it(
 ) -> None:
     history = at([*DROPPED, *events])
     assert TopicIdsStable().check(history).verdict == verdict
-    assert with_replaced_ids(history) == replaced
+    assert with_replaced_ids(history) == set(replaced)
 
 
 @pytest.mark.parametrize(("remover", "violated"), [(TOOL, False), (FIRST, True)])
