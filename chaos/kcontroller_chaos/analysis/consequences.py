@@ -22,6 +22,14 @@ WRONG_WRITES = (
     *("no-stale-epoch-write", "one-writer-per-epoch", "state-epochs-grow", "topic-ids-stay"),
 )
 """The invariants whose violation is a write that can leave its partition in a state that no controller repairs."""
+_OUT_OF_SYNC = (
+    _REASSIGNMENTS,
+    _METADATA,
+    _HOSTED,
+    "nodes-stay-up:unregistered",
+    "dead-leave-isr-in-time",
+    *WRONG_WRITES,
+)
 _LOSSES = ("acknowledged-records-survive", "one-value-per-offset", "replicas-equal-after-healing")
 _LEADER_AUDITS = (
     "leader-responses-valid",
@@ -37,6 +45,19 @@ _LEADER_BUGS = ("DOUBLE-APPEND", "KAFKA-6361", "KAFKA-6880", "KAFKA-7128", "KAFK
 _TRUNCATION_BUGS = ("EMPTIED-LOGS", "KAFKA-6361", "KAFKA-6880")
 
 FOLLOWS_FROM: Mapping[str, tuple[str, ...]] = {
+    "cluster-recovers:controller": (_ONE_CONTROLLER, _FAILOVERS, STALLED_CONTROLLER),
+    "cluster-recovers:deletion": (_DELETED, STALLED_CONTROLLER),
+    "cluster-recovers:isr": (*_OUT_OF_SYNC, STALLED_CONTROLLER),
+    "cluster-recovers:leader": (_LED, *WRONG_WRITES, STALLED_CONTROLLER),
+    "cluster-recovers:left-on-disk": (_REMOVED, _DELETED),
+    "cluster-recovers:metadata": (_METADATA, STALLED_CONTROLLER),
+    "cluster-recovers:nodes": ("nodes-stay-up", STALLED_CONTROLLER),
+    "cluster-recovers:other": (STALLED_CONTROLLER,),
+    "cluster-recovers:preferred-election": (_ELECTIONS, STALLED_CONTROLLER),
+    "cluster-recovers:reassignment": (*_OUT_OF_SYNC, STALLED_CONTROLLER),
+    "cluster-recovers:replica-list": (_METADATA,),
+    "cluster-recovers:restless": (_FAILOVERS,),
+    "cluster-recovers:target-not-in-sync": (*_OUT_OF_SYNC, STALLED_CONTROLLER),
     "controller-in-time": (f"{_ONE_CONTROLLER}:none", _FAILOVERS),
     "controller-messages-valid": (*WRONG_WRITES, "answers-are-true"),
     "dead-leave-isr-in-time": ("dead-leave-isr-at-failover", _LED, STALLED_CONTROLLER, *WRONG_WRITES),
@@ -61,6 +82,24 @@ FOLLOWS_FROM: Mapping[str, tuple[str, ...]] = {
     "leaders-in-time": (_LED, "dead-leave-isr-in-time", STALLED_CONTROLLER, *WRONG_WRITES),
     "metadata-in-time:cluster": (f"{_METADATA}:cluster", STALLED_CONTROLLER),
     "metadata-in-time:partition": (_METADATA, STALLED_CONTROLLER, *WRONG_WRITES),
+    "no-internal-errors:ApiPartitionReassignment": (_REASSIGNMENTS,),
+    "no-internal-errors:AutoPreferredReplicaLeaderElection": (_ELECTIONS,),
+    "no-internal-errors:BrokerChange": (_LED, _HOSTED, _METADATA),
+    "no-internal-errors:BrokerModifications": (_LED, _HOSTED, _METADATA),
+    "no-internal-errors:ControllerChange": (_ONE_CONTROLLER,),
+    "no-internal-errors:Expire": (_ONE_CONTROLLER,),
+    "no-internal-errors:ListPartitionReassignments": (_REASSIGNMENTS,),
+    "no-internal-errors:PartitionModifications": (_LED, _HOSTED, _METADATA),
+    "no-internal-errors:Reelect": (_ONE_CONTROLLER,),
+    "no-internal-errors:RegisterBrokerAndReelect": (_ONE_CONTROLLER,),
+    "no-internal-errors:ReplicaLeaderElection": (_ELECTIONS,),
+    "no-internal-errors:TopicChange": (_LED, _HOSTED, _METADATA),
+    "no-internal-errors:TopicDeletion": (_DELETED,),
+    "no-internal-errors:TopicDeletionStopReplicaResponseReceived": (_DELETED,),
+    "no-internal-errors:ZkPartitionReassignment": (_REASSIGNMENTS,),
+    "no-internal-errors:reassignment": (_REASSIGNMENTS,),
+    "no-internal-errors:request-handler": (_HOSTED, _METADATA),
+    "no-internal-errors:task": ("nodes-stay-up",),
     "no-livelock": (STALLED_CONTROLLER, _HOSTED, _METADATA, *WRONG_WRITES),
     "offline-selector-elects": (_LED, "dead-leave-isr-at-failover"),
     "registered-in-time": ("nodes-stay-up",),
@@ -83,6 +122,7 @@ SAME_AS: Mapping[str, tuple[str, ...]] = {
     "due-work-is-done:fails-failovers": (_FAILOVERS,),
     "due-work-is-done:leaderless-election": (f"{_FAILOVERS}:PREFERRED-ELECTION-LOOP",),
     "leader-in-isr:forbidden-election": (*_LOSSES, "monotonic-reads"),
+    "no-internal-errors:fails-failovers": (_FAILOVERS,),
     "no-livelock:election": (_FAILOVERS,),
     "truncations-are-exact": tuple(f"{name}:{bug}" for name in (*WRONG_WRITES, *_LOSSES) for bug in _TRUNCATION_BUGS),
     **dict.fromkeys(_LEADER_AUDITS, tuple(f"{name}:{bug}" for name in _LEADER_DAMAGE for bug in _LEADER_BUGS)),

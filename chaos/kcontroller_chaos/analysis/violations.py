@@ -14,13 +14,6 @@ class Violation(Verdict):
     """A violation. Its witness names its subject: a topic, partition, node or znode."""
 
     verdict: Outcome | str = Outcome.VIOLATED
-    follows_from: tuple[str, ...] = ()
-    """The invariants, as NAME or NAME:ASPECT, whose violation with the same subject can cause this one."""
-    same_as: tuple[str, ...] = ()
-    """The invariants that report the same defect, whatever the subject and time. The history must show that defect.
-
-    NAME:BUG applies if the run enables that bug and expects NAME, even if the cluster recovered before NAME was checked.
-    """
     aspect: str = ""
     """The way in which the invariant is violated, if there are several."""
     signs: tuple[str, ...] = ()

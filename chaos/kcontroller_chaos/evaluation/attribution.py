@@ -46,11 +46,11 @@ class _Finding:
 
     @property
     def follows_from(self) -> tuple[str, ...]:
-        return (*related(FOLLOWS_FROM, self.name, self.violation), *self.violation.follows_from)
+        return related(FOLLOWS_FROM, self.name, self.violation)
 
     @property
     def same_as(self) -> tuple[str, ...]:
-        return (*related(SAME_AS, self.name, self.violation), *self.violation.same_as)
+        return related(SAME_AS, self.name, self.violation)
 
 
 def attribute(

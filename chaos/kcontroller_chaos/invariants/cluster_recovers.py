@@ -18,7 +18,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from kcontroller_chaos.analysis.consequences import STALLED_CONTROLLER, WRONG_WRITES
 from kcontroller_chaos.analysis.facts.partitions import timelines
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import FOREVER
@@ -32,28 +31,6 @@ from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, 
 from pytest_kcontroller.model.history.codes import Unfinished
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.wire.errors import ErrorCode
-
-METADATA = "metadata-agrees-after-healing"
-_KEPT = ("removed-replicas-are-gone", "deleted-topics-are-gone")
-_OUT_OF_SYNC = (
-    METADATA,
-    "replicas-hosted-after-healing",
-    "nodes-stay-up:unregistered",
-    "dead-leave-isr-in-time",
-    *WRONG_WRITES,
-)
-_FOLLOWS_FROM = {
-    Unfinished.DELETION: ("deleted-topics-are-gone",),
-    Unfinished.REASSIGNMENT: ("reassignments-end-in-target", *_OUT_OF_SYNC),
-    Unfinished.TARGET_NOT_IN_SYNC: ("reassignments-end-in-target", *_OUT_OF_SYNC),
-    Unfinished.PREFERRED_ELECTION: ("preferred-elections-end",),
-    Unfinished.LEADER: ("all-led-after-healing", *WRONG_WRITES),
-    Unfinished.ISR: ("reassignments-end-in-target", *_OUT_OF_SYNC),
-    Unfinished.CONTROLLER: ("one-controller-after-healing", "failovers-end"),
-    Unfinished.METADATA: (METADATA,),
-    Unfinished.NODES: ("nodes-stay-up",),
-}
-"""Maps the code of a reason to the invariants from whose violation it can follow."""
 
 
 class ClusterRecovers(TimedInvariant):
@@ -70,10 +47,10 @@ class ClusterRecovers(TimedInvariant):
         event = history.of(RunRecovery)[-1]
         unrecoverable = _unrecoverable(history)
         found, excused = list[Verdict](), list[str]()
-        for subject, why, nodes, causes in (
+        for subject, why, nodes, code in (
             *_unfinished(history, event),
-            *((name, why, (node,), (METADATA,)) for name, node, why in _wrong_replica_lists(history)),
-            *((name, why, (node,), _KEPT) for name, node, why in _left_on_disk(history, event)),
+            *((name, why, (node,), "replica-list") for name, node, why in _wrong_replica_lists(history)),
+            *((name, why, (node,), "left-on-disk") for name, node, why in _left_on_disk(history, event)),
         ):
             if subject in unrecoverable:
                 excused.append(f"{subject}, {unrecoverable[subject]}")
@@ -85,7 +62,7 @@ class ClusterRecovers(TimedInvariant):
                         seen=f"the cluster did not converge: {why}",
                         where=f"{subject} at the end",
                         witness={"topic": topic, "partition": int(number)} if topic else {},
-                        follows_from=causes,
+                        aspect=code,
                         nodes=nodes,
                         span=(health(history).end_us, FOREVER),
                     )
@@ -95,16 +72,12 @@ class ClusterRecovers(TimedInvariant):
             last = f"wrote {paths[0]}" if paths else "changed no znode"
             seen = f"the cluster did not come to rest: ZooKeeper's transactions went on, and the last one {last}"
             witness = {"zxid": hex(zxid)}
-            found.append(
-                Violation(
-                    checks=1, seen=seen, where=f"zxid {zxid:#x}", witness=witness, follows_from=("failovers-end",)
-                )
-            )
+            found.append(Violation(checks=1, seen=seen, where=f"zxid {zxid:#x}", witness=witness, aspect="restless"))
         return first_of(found, 1).except_for(excused)
 
 
-def _unfinished(history: History, recovery: Event) -> Iterator[tuple[str, str, tuple[int, ...], tuple[str, ...]]]:
-    """Yields (subject, reason, nodes, possible causes). A wrong ISR concerns the leader and the replicas out of sync."""
+def _unfinished(history: History, recovery: Event) -> Iterator[tuple[str, str, tuple[int, ...], str]]:
+    """Yields (subject, reason, nodes, code). A wrong ISR concerns the leader and the replicas out of sync."""
     partitions = history.tree["partitions"] if history.tree else ()
     nodes = {
         f"{one['topic']}-{one['partition']}": {*one["replicas"]} ^ {*(one["isr"] or ())} | {one["leader"]}
@@ -112,9 +85,9 @@ def _unfinished(history: History, recovery: Event) -> Iterator[tuple[str, str, t
     }
     for subject, why in recovery["unfinished"].items():
         code = recovery["codes"][subject]
-        causes, out_of_sync = _FOLLOWS_FROM.get(code, ()), code in (Unfinished.ISR, Unfinished.TARGET_NOT_IN_SYNC)
+        out_of_sync = code in (Unfinished.ISR, Unfinished.TARGET_NOT_IN_SYNC)
         involved = nodes.get(subject, set()) - {None, NO_LEADER} if out_of_sync else ()
-        yield subject, why, tuple(sorted(involved)), (*causes, STALLED_CONTROLLER)
+        yield subject, why, tuple(sorted(involved)), code
 
 
 def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:

@@ -23,24 +23,6 @@ EFFECT_US = 1_000_000
 """The time in which an exception makes its node exit, or its controller resign."""
 _OF_ONE_NODE = (Activity.TASK, Activity.REQUEST_HANDLER)
 """The other activities are the controller's, which works for all nodes."""
-_LEFT_UNDONE = {
-    "task": ("nodes-stay-up",),
-    "request-handler": ("replicas-hosted-after-healing", "metadata-agrees-after-healing"),
-    **dict.fromkeys(
-        ("reassignment", "ApiPartitionReassignment", "ZkPartitionReassignment", "ListPartitionReassignments"),
-        ("reassignments-end-in-target",),
-    ),
-    **dict.fromkeys(("TopicDeletion", "TopicDeletionStopReplicaResponseReceived"), ("deleted-topics-are-gone",)),
-    **dict.fromkeys(("ReplicaLeaderElection", "AutoPreferredReplicaLeaderElection"), ("preferred-elections-end",)),
-    **dict.fromkeys(
-        ("BrokerChange", "BrokerModifications", "TopicChange", "PartitionModifications"),
-        ("all-led-after-healing", "replicas-hosted-after-healing", "metadata-agrees-after-healing"),
-    ),
-    **dict.fromkeys(
-        ("Reelect", "RegisterBrokerAndReelect", "ControllerChange", "Expire"), ("one-controller-after-healing",)
-    ),
-}
-"""Maps what the node was doing to the invariants that report the same failure, as work that was left undone."""
 
 
 class NoInternalErrors(Invariant):
@@ -62,8 +44,8 @@ class NoInternalErrors(Invariant):
                     seen=f"{event['doing']} raised {event['error']} on node {node}",
                     where=event["raised_at"],
                     witness={"node": node, "t_us": t_us, "error": event["error"]},
-                    follows_from=_LEFT_UNDONE.get(code, ()),
-                    same_as=("failovers-end",) if event["error"] in fatal else (),
+                    aspect=code,
+                    signs=("fails-failovers",) if event["error"] in fatal else (),
                     nodes=None if code in _OF_ONE_NODE else (),
                     onset=(t_us, t_us + EFFECT_US),
                 )

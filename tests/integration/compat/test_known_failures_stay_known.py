@@ -177,11 +177,11 @@ def test_without_the_expected_violation_only_the_enabled_bugs_own_symptom_is_kno
     assert (summary.verdict, summary.exit_code) == ("violated", status)
 
 
-@pytest.mark.parametrize(("mutant", "same_as"), [("KAFKA-14140", ("relieved-stay-out-of-isr",)), ("KAFKA-3143", ())])
-def test_a_dead_broker_in_an_isr_is_a_known_rejoin_only_if_it_was_added(tmp_path, mutant, same_as):
+@pytest.mark.parametrize(("mutant", "signs"), [("KAFKA-14140", ("rejoined",)), ("KAFKA-3143", ())])
+def test_a_dead_broker_in_an_isr_is_a_known_rejoin_only_if_it_was_added(tmp_path, mutant, signs):
     spec = RunSpec.from_file(f"builtin:mutants/{mutant}", backend="sim", mutant=mutant, out=tmp_path)
     (summary,) = run(spec, executor=InProcessExecutor())
-    assert named("dead-leave-isr-in-time").check(read_history(summary.directory / "history")).same_as == same_as
+    assert named("dead-leave-isr-in-time").check(read_history(summary.directory / "history")).signs == signs
 
 
 def test_a_plugins_invariant_covers_the_partition_that_it_names(plugins):

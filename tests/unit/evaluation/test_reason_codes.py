@@ -8,12 +8,15 @@ from zlib import crc32
 
 import pytest
 
+from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.checking import ended_by_test
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History, read_history
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.controller.events.topic_deletion import TopicDeletion
+from pytest_kcontroller.model.history.codes import Activity, Unfinished
+from tests.tools.controller_tables import events_table
 from tests.tools.histories import engine
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos/campaigns/mutants"
@@ -146,3 +149,10 @@ def test_an_unfinished_subject_without_a_code_gets_it_from_the_wording_of_schema
     }
     (event,) = History((engine("run.recovery", unfinished=reasons),)).events
     assert event["codes"] == {code: code for code in reasons}
+
+
+def test_the_table_of_consequences_has_the_codes_that_events_record():
+    keys = [key.partition(":") for key in FOLLOWS_FROM]
+    assert {*Unfinished} <= {code for name, _, code in keys if name == "cluster-recovers"}
+    activities = {code for name, _, code in keys if name == "no-internal-errors"}
+    assert {code for code in activities if f"`{code}`" not in events_table()} == {*Activity}
