@@ -38,7 +38,17 @@ RELEASED_VERDICTS = {
 and a regression test.
 """
 
-_FREE_FORM = ("evidence", "witness", "parameters", "versions", "plugin_versions", "selectors", "figures", "clients")
+_FREE_FORM = (
+    "evidence",
+    "witness",
+    "parameters",
+    "versions",
+    "plugin_versions",
+    "selectors",
+    "figures",
+    "clients",
+    "waived",
+)
 
 
 def unpacked(version: str, directory: Path, data: Path = DATA) -> Path:
