@@ -112,7 +112,6 @@ nav:
       - Running campaigns: api/search.md
       - ZooKeeper: api/zookeeper.md
       - History events: api/history.md
-      - Rules: api/rules.md
       - Seams: api/internals.md
   - Project:
       - Compatibility: compatibility.md

@@ -14,7 +14,7 @@ env:
     builtin:records builtin:replication builtin:all-replicas-dead builtin:fencing
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
-  KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies every timeout, but no sleep
+  KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies real-time limits, but no sleep or session timeout
   PYTHONPATH: ${{ github.workspace }}/plugins # your own selectors, if you have any
 
 on:

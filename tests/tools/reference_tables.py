@@ -18,6 +18,7 @@ from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.kind import Kind
 from kcontroller_chaos.checking import plain_name
+from kcontroller_chaos.compat.plain_names import PLAIN_NAMES
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller import Chaos, KCluster, KHistory, KSystem, TestZooKeeper, ZkProxy, cli, errors
 from pytest_kcontroller.fixtures.cluster.chaos import InjectedFault
@@ -30,6 +31,8 @@ COMMANDS = (
     "up", "campaign run", "hunt", "compare", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc",
     "rebalance", "conform",
 )  # fmt: skip
+FORMER_FLAGS = ("--plays",)
+"""Only the compatibility page lists these."""
 SECTIONS = {
     "campaigns": "campaign cluster topics generator expected",
     "faults": "faults",
@@ -85,8 +88,8 @@ FORMATS = (
     ("api/history", "transactions", "kcontroller_chaos.history.transactions"),
     ("api/history", "run-keys", "kcontroller_chaos.history.rundir"),
     ("api/history", "operations", "kcontroller_chaos.history.operations"),
-    ("api/internals", "recordings", "kcontroller_chaos.conformance.recordings"),
-    ("api/internals", "view-file", "pytest_kcontroller.cli.catalogues.view_file"),
+    ("formats", "recordings", "kcontroller_chaos.conformance.recordings"),
+    ("cli", "view-file", "pytest_kcontroller.cli.catalogues.view_file"),
 )
 """The page and the part that show a format, and the module whose docstring defines it."""
 
@@ -118,6 +121,7 @@ def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
         yield "faults", f"fault-{kind.name}", partial(_fault, catalogue, kind)
     yield "invariants", "index", partial(_invariant_index, catalogue.invariants)
     yield "invariant-details", "invariants", partial(_invariant_rules, catalogue.invariants)
+    yield "compatibility", "former-invariants", _former_invariants
     yield "plugins", "effects", _effects
     yield "api/internals", "seams", _seams
     for page, part, module in FORMATS:
@@ -193,8 +197,13 @@ def _option_rows(command: str) -> list[tuple[str, str, str]]:
     rows = []
     for action in parser._actions:
         if action.option_strings and action.dest not in ("help", "json"):
-            values = [] if action.nargs == 0 else list(action.choices or [str(action.metavar or action.dest.upper())])
-            flags, help = ", ".join(action.option_strings), str(action.help) % vars(action)
+            values = (
+                []
+                if action.nargs == 0
+                else list(action.choices or str(action.metavar or action.dest.upper()).split("|"))
+            )
+            flags = ", ".join(flag for flag in action.option_strings if flag not in FORMER_FLAGS)
+            help = str(action.help) % vars(action)
             rows.append(_option(flags, " ", values, help, str(action.default or "")))
     return rows
 
@@ -250,9 +259,7 @@ def _fault(catalogue: Catalogue, kind: Kind) -> str:
     if kind.modes:
         rows = []
         for fault in kind.classes:
-            notes = ["default"] if fault is kind.classes[0] else []
-            notes += [f"alias `{alias}`" for alias in fault.mode_aliases]
-            name = f"`{fault.mode}` ({'; '.join(notes)})" if notes else f"`{fault.mode}`"
+            name = f"`{fault.mode}`" + " (default)" * (fault is kind.classes[0])
             rows.append((name, kind.mode_help[str(fault.mode)].removesuffix(".")))
         sections.append(_table(("Mode", "Description"), rows))
     if kind.keys:
@@ -293,6 +300,10 @@ def _invariant_rules(invariants: Iterable[Invariant]) -> str:
         "\n\n".join([f"## `{plain_name(one.name)}`", *_paragraphs(type(one)), f"Source: {one.source}."])
         for one in sorted(invariants, key=lambda one: plain_name(one.name))
     )
+
+
+def _former_invariants() -> str:
+    return _table(("Former", "Current"), [(f"`{former}`", f"`{current}`") for former, current in PLAIN_NAMES.items()])
 
 
 def _effects() -> str:

@@ -1,11 +1,4 @@
-"""The `execute_plan` admin action, which executes a reassignment plan in batches.
-
-- A batch waits for brokers that are down, and the run waits for the plan.
-- The verdict is *unknown* if a move is rejected or cancelled, or if after the last fault nothing moves for
-  `duration_s`, and at least 30 s.
-- On built-in nodes, a partition without records moves at once, even to a killed broker whose session has not expired
-  yet.
-"""
+"""The `execute_plan` admin action, which executes a reassignment plan in batches (docs/campaigns.md)."""
 
 from __future__ import annotations
 

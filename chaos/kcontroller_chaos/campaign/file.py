@@ -1,16 +1,6 @@
 """Loads a campaign file into an immutable `Campaign`. The whole file is validated before anything runs.
 
-Files may be UTF-8, UTF-16, or UTF-32 with a byte order mark. Input above these limits is rejected:
-
-- A campaign file, also with its layout and plans expanded (about 20 bytes per partition): 16 MiB.
-- A layout or plan file: 16 MiB.
-- A selector view or node settings file: 2 MiB.
-- Nodes: 200.
-- Partitions of one topic: 10,000.
-- Entries of each array of tables, such as `[[faults]]`: 100,000.
-- Actions that `[generator]` produces for an average seed: 500,000.
-
-The limits on bytes, entries and actions do not apply to a stored run.
+docs/campaigns.md lists the encodings and the size limits.
 """
 
 from __future__ import annotations

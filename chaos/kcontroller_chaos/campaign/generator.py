@@ -1,25 +1,7 @@
 """Generates faults and admin actions from the seed. Times come from one random stream, and each action has its own.
 
-Durations are log-uniform, because both short and long ones matter. A crash point or an armed fault only fires if nodes
-have work, so the next action follows it immediately.
-
-A follow-up targets the same node or the new controller, and does not count towards `max_concurrent`. With `swarm`, a
-seed uses from two of the `faults` to half of them, and any share of crash points up to `crash_points`.
-
-`legacy_add_partitions` drops the topic's id. If a failover comes before the controller restores it, the topic gets a
-new id, and brokers reject the topic as Kafka's do (KAFKA-14190). The generator therefore never applies this action to a
-topic that clients use.
-
-With `episodes`, that share of the steps starts an episode (replication_episodes.py, operation_episodes.py), and the
-target `leader` prefers the partitions that clients use. An episode ignores `targets`, `lasting_s` and `max_concurrent`,
-and uses any of the listed `faults` and `admin` actions. With `swarm`, a seed uses any share up to `episodes`.
-
-With `quiet_s`, half of the seeds go quiet once, after an episode, a crash point or a follow-up. No action is planned for
-that long and the active faults last that much longer, so that a deadline passes before anything repairs the damage.
-
-The first action comes after `every_s`, and no fault is planned into the last `heal_before_end_s`.
-
-At a generated crash point, the node may also pause for up to 0.3 s (`still_ms`), so that other nodes can act first.
+docs/campaigns.md (How actions are generated) has the rules. Episodes are built in replication_episodes.py and
+operation_episodes.py.
 """
 
 from __future__ import annotations

@@ -1,11 +1,6 @@
 """Reads a cluster's topics and replicas from the output of `kafka-topics.sh --describe`, or from reassignment JSON.
 
-- Each partition starts in sync, on its preferred leader. Notes name what is not reproduced: other leaders, shrunk ISRs,
-  offline replicas, pending deletions, unknown fields and, without `layout_configs`, topic configs.
-- A reassignment in progress counts as completed. Output of `--zookeeper` does not mark one, so the partition gets its
-  old and new replicas.
-- Missing partitions, cut lines, counts that contradict a header, and Confluent's observers are errors.
-- Pasted output may have shell prompts and log lines, which are skipped.
+docs/campaigns.md (Layout files) lists what is reproduced, and what is an error.
 """
 
 from __future__ import annotations

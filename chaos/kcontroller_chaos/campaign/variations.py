@@ -1,21 +1,6 @@
 """`[vary.GROUP.OPTION]`: parts of a campaign that differ by seed. A seed merges one option of each group into the file.
 
-An option can set keys of `[cluster]`, `[[topics]]`, `[[workload]]`, `[[faults]]` and `[generator]`, and
-`campaign.duration_s`. `cluster.layout`, `cluster.layout_configs` and `cluster.kafka_compat` cannot vary.
-
-- A table is merged key by key.
-- A list of names or tables is appended to the file's list. A topic is merged into the one with the same `name`.
-- Any other value, including a list of numbers, replaces the file's value.
-
-An option with `only_with = "GROUP.OPTION"` is available only to the seeds that chose that option of an earlier group. A
-seed skips a group that has no available option.
-
-The file must be valid without any option, and with each single one. A seed with an invalid combination stops the
-command.
-
-The options depend only on the seed and on the names, order, weights and conditions in `[vary]`, so `replay` picks the
-same ones. `plan` prints them, and run.json records them as `campaign.choices`. `shrink` writes them into its campaign as
-fixed values.
+docs/campaigns.md (Vary the cluster by seed) has the rules for choosing and merging.
 """
 
 from __future__ import annotations

@@ -1,14 +1,6 @@
 """Withholds the wins that a variant owes to doing less work, or that do not last.
 
-Balance is measured over time, on the final state, and on the preferred leaders, which a preferred election would
-restore. If a variant wins the earlier figure and loses a later one, the conclusion is `B ends worse`. It is `B gains
-from run length` if the win disappears once each pair's shorter run is extended in its final state.
-
-A run did less work than the other run of its pair if an admin action was rejected or unfinished, it has fewer
-partitions, or a client completed over 10 % fewer operations. Two finished plans are the same work, whatever their size.
-The output lists causes and seeds. That variant is better only if it still wins with those pairs counted as ties;
-otherwise the conclusion is `B did less work`. If its clients completed at least half as much, its values are scaled up
-instead. Clients do not affect the figures of leaders and replicas.
+docs/figures.md (Comparisons) defines the conclusions.
 """
 
 from __future__ import annotations

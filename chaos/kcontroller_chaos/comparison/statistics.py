@@ -3,17 +3,7 @@
 Figures are discrete, skewed and often tied. A t test then raises too many false alarms, and the median difference is 0
 whenever most pairs tie. The permutation test needs only that interchangeable variants win each pair equally often.
 
-Each figure gets a two-sided paired permutation test of the mean difference (`scipy.stats.permutation_test`). It is
-exact up to 13 pairs, and uses 9,999 resamples with a fixed seed above that. The interval consists of the differences
-that this test does not reject, so the interval and the conclusion always agree.
-
-The listed figures share an error rate of 5 % equally (Bonferroni). If A and B are interchangeable, at most 5 % of
-comparisons report a difference in any figure, even for discrete, skewed or mostly tied values. A difference needs nine
-pairs that are not ties with 7 to 12 figures, and ten with up to 25. Fewer pairs give no interval. The bound for ties is
-the exact binomial one at the same rate: `1 - (0.05 / figures)^(1 / pairs)`.
-
-If the variants do differ, the interval assumes that the paired differences are symmetric about their mean. It is
-approximate if they are strongly skewed.
+docs/figures.md states the test, its error rate and its assumptions.
 """
 
 from __future__ import annotations

@@ -1,13 +1,4 @@
-"""Finds where one run of a pair did less of the campaign's work than the other.
-
-- An admin action was rejected, or has no known outcome, and got further in the other run. If it has no known outcome in
-  either run, for different reasons, both runs count as having done less.
-- A cancellation or withdrawal succeeded in one run only. Both runs count, because its success removes other work.
-- Reassignments, deletions or elections were unfinished at the end, unless the other run left the same number.
-- The variants have different plans or layouts, and the run did not finish its plan. The number of moves does not matter.
-- The run ended with fewer partitions, and none of the above explains that.
-- A workload completed less than 90 % of the other run's operations of one kind, and at least 10 fewer.
-"""
+"""Finds where one run of a pair did less of the campaign's work than the other (docs/figures.md, Comparisons)."""
 
 from __future__ import annotations
 

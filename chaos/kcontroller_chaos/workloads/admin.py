@@ -1,15 +1,4 @@
-"""The `admin_client` workload.
-
-It manages one topic after another: it creates the topic, adds a partition, sets a config, reads each change back, and
-deletes the topic. In between it sends invalid requests, chosen by the seed. `responses-match-zookeeper` compares each
-response with the expected one, and allows:
-
-- `NOT_CONTROLLER`, `BROKER_NOT_AVAILABLE`, `INVALID_REPLICATION_FACTOR` and `TOPIC_DELETION_DISABLED`, whose causes the
-  client cannot know;
-- `REQUEST_TIMED_OUT` instead of success, once the request's timeout has passed.
-
-After such a response, or none, the client leaves the topic as it is and starts the next.
-"""
+"""The `admin_client` workload, which manages one topic after another and sends invalid requests (docs/campaigns.md)."""
 
 from __future__ import annotations
 

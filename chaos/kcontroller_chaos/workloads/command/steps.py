@@ -1,11 +1,4 @@
-"""Parses and validates one line of a client's stdout (docs/services.md).
-
-`node`, `process`, `at_ns` and `start_ns` are integers or strings of digits. A completion closes the open invoke of its
-`process`. Invokes that are open when the client exits become `info`. A completion without an invoke began at its
-`start_ns`, or else no earlier than the previous completion of its `process`.
-
-The limits are 16 MiB per line, 512 MiB per process and 1,000,000 operations.
-"""
+"""Parses and validates one line of a client's stdout (docs/services.md)."""
 
 from __future__ import annotations
 
