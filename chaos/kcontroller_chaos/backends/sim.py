@@ -237,12 +237,13 @@ def simulate_within(limit_s: float, simulation: Simulation) -> tuple[RunStats | 
 
 def mutant_of(settings: ClusterSettings) -> Mutant | None:
     """Loads the mutant, which is installed in this process because all nodes run here. Raises UsageError."""
-    return load_plugins((*settings.plugins, MUTANTS)).mutant(settings.mutant)
+    return None if settings.mutant is None else load_plugins((*settings.plugins, MUTANTS)).mutant(settings.mutant)
 
 
 def compat_mutants_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
     """Loads the mutants that implement `kafka_compat`."""
-    return load_plugins((*settings.plugins, MUTANTS)).compat_mutants(settings.kafka_compat)
+    names = settings.kafka_compat
+    return load_plugins((*settings.plugins, MUTANTS)).compat_mutants(names) if names else ()
 
 
 def as_stored(events: Sequence[Event]) -> list[Event]:

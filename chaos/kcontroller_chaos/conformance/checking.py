@@ -175,10 +175,15 @@ def _play(
     recording: Recording, controller: Controller, directory: Path, slowness: int, builtin: Sequence[Entry] | None = None
 ) -> Comparison:
     scenario = recording.up_to(len(recording.log) - 1).scenario
-    log = controller.play(
-        scenario, directory, lambda log: not compare(recording, log, builtin).differences, slowness * QUIET_S
-    )
-    return compare(recording, log, builtin)
+    agreed = Comparison()
+
+    def is_expected(log: Sequence[Entry]) -> bool:
+        """The player may still replace the last entry. The earlier ones are final, and were as expected."""
+        nonlocal agreed
+        agreed = compare(recording, log[:-1], builtin, agreed)
+        return not compare(recording, log, builtin, agreed).differences
+
+    return compare(recording, controller.play(scenario, directory, is_expected, slowness * QUIET_S), builtin, agreed)
 
 
 def _repeats(again: Comparison) -> bool:

@@ -8,7 +8,7 @@ follows from it.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from kcontroller_chaos.conformance.causes import SETTLING, Moment
 from kcontroller_chaos.conformance.deliberate import DELIBERATE, Deliberate
@@ -36,19 +36,30 @@ class Comparison:
     """Whether `differences` are from the built-in controller, in a scope that has diverged from the recording."""
     unanswered: list[int] = field(default_factory=list)
     """The steps with a request to which neither controller responded."""
+    situations: tuple[Situation, Situation, Situation] = field(default=(Situation(),) * 3, repr=False, compare=False)
+    """After the last step: those of the recording, of the controller and of the built-in controller."""
+    lasting: dict[str, Deliberate] = field(default_factory=dict, repr=False, compare=False)
+    """The causes that stay present, by scope."""
 
 
-def compare(recording: Recording, log: Sequence[Entry], builtin: Sequence[Entry] | None = None) -> Comparison:
-    """`builtin` is the built-in controller's log of the scenario. Without it, a diverged scope is not compared."""
-    result, before, builtin_before = Comparison(), (Situation(), Situation()), Situation()
-    lasting: dict[str, Deliberate] = {}
-    for number, (step, recorded, actual) in enumerate(zip(recording.scenario.steps, recording.log, log, strict=False)):
+def compare(
+    recording: Recording, log: Sequence[Entry], builtin: Sequence[Entry] | None = None, start: Comparison | None = None
+) -> Comparison:
+    """`builtin` is the built-in controller's log of the scenario. Without it, a diverged scope is not compared.
+
+    `start` is the result for the first steps of `log`. It must have no differences, and is not modified.
+    """
+    start = start or Comparison()
+    result = replace(start, differences=[], excused=start.excused.copy(), unanswered=start.unanswered.copy())
+    for number in range(start.steps, min(len(recording.scenario.steps), len(recording.log), len(log))):
+        step, recorded, actual = recording.scenario.steps[number], recording.log[number], log[number]
+        before, builtin_before = result.situations[:2], result.situations[2]
         after = (before[0].after(step, recorded), before[1].after(step, actual))
         moment = Moment(step, (recorded, actual), before, after)
         present = {scope: one for one in reversed(DELIBERATE) for scope in one.scopes(moment)}
-        lasting = {scope: one for scope, one in present.items() if one.lasting} | lasting
+        result.lasting = {scope: one for scope, one in present.items() if one.lasting} | result.lasting
         causes = {scope: one.cause for scope, one in result.excused.items() if scope not in (ELECTION, PLAN)}
-        causes = _strongest(causes, lasting, present)
+        causes = _strongest(causes, result.lasting, present)
         causes = _strongest(causes, dict(_consequences(moment, causes, result)))
         found = differences(number, recorded, actual, before)
         for difference in found:
@@ -65,7 +76,7 @@ def compare(recording: Recording, log: Sequence[Entry], builtin: Sequence[Entry]
             builtin_before = builtin_before.after(step, other)
         if recorded["ans"] == actual["ans"] == NO_RESPONSE:
             result.unanswered.append(number)
-        result.steps, before = number + 1, after
+        result.steps, result.situations = number + 1, (*after, builtin_before)
         if result.differences:
             break
     return result
