@@ -14,7 +14,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
 from contextvars import Context, copy_context
-from heapq import heapify, heappop, heappush
+from heapq import heappop, heappush
 from types import FrameType, TracebackType
 from typing import Any, NoReturn, Self, TypeVar
 
@@ -243,9 +243,11 @@ class Scheduler:
         """Called before every SAMPLE_INTERVAL-th callback. It must not change the simulation."""
         self._ready: deque[SimHandle] = deque()
         """Callbacks that are due now, in order of scheduling."""
-        self._timers: list[tuple[int, int, SimHandle]] = []
-        """Timers, as a heap by (due time, order of scheduling)."""
-        self._scheduled, self._prune_at = 0, PRUNE_FROM
+        self._timers: dict[int, list[SimHandle]] = {}
+        """Timers by due time, in order of scheduling."""
+        self._times: list[int] = []
+        """The keys of `_timers`, as a heap. Integers compare much faster than tuples."""
+        self._prune_at = PRUNE_FROM
         self._running = self._interrupted = False
         self._killed: deque[asyncio.Task[Any]] = deque()
         """Unfinished tasks of killed processes, kept until `close`."""
@@ -270,7 +272,7 @@ class Scheduler:
             if loop.alive:
                 loop._drop()
         self._ready.clear()
-        self._timers.clear()
+        self._timers, self._times = {}, []
         if not self._running:  # otherwise an abandoned thread is still inside a task
             self._free_killed_tasks()
 
@@ -354,17 +356,26 @@ class Scheduler:
             return
         if due_us <= self.now_us:
             self._ready.append(handle)
+        elif due_us in self._timers:
+            self._timers[due_us].append(handle)
         else:
-            self._scheduled += 1
-            heappush(self._timers, (due_us, self._scheduled, handle))
-            if len(self._timers) > self._prune_at:
+            self._timers[due_us] = [handle]
+            heappush(self._times, due_us)
+            if len(self._times) > self._prune_at:
                 self._prune()
 
     def _prune(self) -> None:
         """Drops cancelled timers. Every completed request leaves its timeout's timer in the heap."""
-        self._timers[:] = [entry for entry in self._timers if entry[2].callback is not None and entry[2].loop.alive]
-        heapify(self._timers)
-        self._prune_at = max(PRUNE_FROM, 2 * len(self._timers))
+        self._times = sorted(
+            {
+                due_us
+                for due_us, timers in self._timers.items()
+                for one in timers
+                if one.callback is not None and one.loop.alive
+            }
+        )
+        self._timers = {due_us: self._timers[due_us] for due_us in self._times}
+        self._prune_at = max(PRUNE_FROM, 2 * len(self._times))
 
     def _run(self, until_us: int | None, is_done: Callable[[], bool] | None) -> None:
         """Runs due callbacks. A hot path: uses locals, and sets asyncio's running loop only when it changes."""
@@ -377,12 +388,11 @@ class Scheduler:
             while is_done is None or not is_done():
                 if self._interrupted:
                     raise InterruptedRunError("the run was interrupted")
-                if ready:
-                    handle = ready.popleft()
-                elif (first := self._move_clock(until_us)) is None:
-                    return
-                else:
-                    handle, ran_before = first, ran
+                if not ready:
+                    if not self._move_clock(until_us):
+                        return
+                    ran_before = ran
+                handle = ready.popleft()
                 loop, callback = handle.loop, handle.callback
                 if callback is None or not loop.alive:
                     continue
@@ -412,17 +422,17 @@ class Scheduler:
             set_running_loop(None)
             self._running = self._interrupted = False
 
-    def _move_clock(self, until_us: int | None) -> SimHandle | None:
-        """Advances to the next timer that is due by `until_us`, and returns it. Others of that instant become ready."""
-        timers = self._timers
-        while timers and (until_us is None or timers[0][0] <= until_us):
-            due_us, _, first = heappop(timers)
-            if first.callback is not None and first.loop.alive:
-                self.now_us = due_us
-                while timers and timers[0][0] == due_us:
-                    self._ready.append(heappop(timers)[2])
-                return first
-        return None
+    def _move_clock(self, until_us: int | None) -> bool:
+        """Advances to the next timers that are due by `until_us`, and makes them ready. Returns False if there are none."""
+        times = self._times
+        while times and (until_us is None or times[0] <= until_us):
+            timers = self._timers.pop(due_us := heappop(times))
+            for timer in timers:
+                if timer.callback is not None and timer.loop.alive:
+                    self.now_us = due_us
+                    self._ready += timers
+                    return True
+        return False
 
 
 def _unwind(task: asyncio.Task[Any]) -> bool:

@@ -25,20 +25,18 @@ NULL = b"\0"
 NULL_STRING, NULL_LENGTH = b"\xff\xff", b"\xff\xff\xff\xff"
 """The encodings of null in non-flexible versions: for a string, and for bytes and arrays."""
 NO_TAGS = b"\0"
-_SHORT_VARINTS = tuple(bytes([n]) for n in range(0x80))
 _VARINT_BITS = 35
 """The most bits in a varint: a 32-bit number takes at most five bytes of seven bits."""
 _SHORT_ARRAY = 16
-_ARRAY_CACHE_SIZE = 16_384
-"""The number of encoded arrays that each `Numbers` instance caches."""
+_CACHE_SIZE = 16_384
+"""The number of encoded values that each encoder caches."""
 _LENGTH = Struct(">i")
 _STRING_LENGTH = Struct(">h")
 
 
+@lru_cache(maxsize=_CACHE_SIZE)
 def varint(number: int) -> bytes:
     """Encodes an unsigned varint."""
-    if number < 0x80:
-        return _SHORT_VARINTS[number]
     octets = bytearray()
     while number >= 0x80:
         octets.append(number & 0x7F | 0x80)
@@ -91,6 +89,7 @@ def read_plain_nullable(null: bytes, read: Read[T], data: bytes, at: int) -> tup
 # --- strings and bytes
 
 
+@lru_cache(maxsize=_CACHE_SIZE)
 def string(text: str) -> bytes:
     octets = text.encode()
     return varint(len(octets) + 1) + octets
@@ -157,8 +156,8 @@ class Numbers:
         self._code, self._size = code, Struct(f">{code}").size
         self._pack = tuple(Struct(f">B{n}{code}").pack for n in range(_SHORT_ARRAY))
         self._unpack = tuple(Struct(f">{n}{code}").unpack_from for n in range(_SHORT_ARRAY))
-        self.encode = lru_cache(maxsize=_ARRAY_CACHE_SIZE)(self._encode)
-        self.plain_encode = lru_cache(maxsize=_ARRAY_CACHE_SIZE)(self._plain_encode)
+        self.encode = lru_cache(maxsize=_CACHE_SIZE)(self._encode)
+        self.plain_encode = lru_cache(maxsize=_CACHE_SIZE)(self._plain_encode)
 
     def _encode(self, numbers: tuple[Any, ...]) -> bytes:
         if (length := len(numbers)) < _SHORT_ARRAY:

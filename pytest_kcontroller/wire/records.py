@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from typing import NamedTuple
 
 import google_crc32c
@@ -112,25 +113,26 @@ class Record(NamedTuple):
 
 def read_header(data: bytes, at: int = 0) -> BatchHeader:
     """Reads the header at offset `at`; the records need not follow. Raises InvalidBatchError."""
-    _check_magic(data, at)
-    if len(data) - at < HEADER_SIZE:
-        raise InvalidBatchError(f"a batch header has {HEADER_SIZE} bytes, but only {len(data) - at} remain")
-    header = BatchHeader._make(_HEADER.unpack_from(data, at))
+    return _header(bytes(data[at : at + HEADER_SIZE]))
+
+
+@lru_cache(maxsize=1024)
+def _header(data: bytes) -> BatchHeader:
+    """Cached, because a simulation reads each batch again in every replica, reader and auditor."""
+    if len(data) > _MAGIC_AT and (magic := data[_MAGIC_AT]) != MAGIC:
+        if magic > MAGIC:
+            raise InvalidBatchError(f"unknown message format {magic}")
+        raise InvalidBatchError(
+            f"message format v{magic} is not supported: use v2 (Kafka 0.11 or later)",
+            ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT,
+            unsupported=True,
+        )
+    if len(data) < HEADER_SIZE:
+        raise InvalidBatchError(f"a batch header has {HEADER_SIZE} bytes, but only {len(data)} remain")
+    header = BatchHeader._make(_HEADER.unpack(data))
     if header.size < HEADER_SIZE:
         raise InvalidBatchError(f"the batch length {header.length} is less than its header")
     return header
-
-
-def _check_magic(data: bytes, at: int) -> None:
-    if len(data) - at <= _MAGIC_AT or (magic := data[at + _MAGIC_AT]) == MAGIC:
-        return
-    if magic > MAGIC:
-        raise InvalidBatchError(f"unknown message format {magic}")
-    raise InvalidBatchError(
-        f"message format v{magic} is not supported: use v2 (Kafka 0.11 or later)",
-        ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT,
-        unsupported=True,
-    )
 
 
 def split_batches(data: bytes) -> Iterator[tuple[BatchHeader, bytes]]:

@@ -99,6 +99,12 @@ class Auditor:
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         self.observed, self.findings = observed, findings
 
+    def listener(self, method: str, subject: object) -> Callable[..., None] | None:
+        """Returns the method, if it is overridden and wants `subject`: an API, a kind of event, or None."""
+        is_wanted = subject is None or subject in (self.kinds if method == "event" else self.apis)
+        is_overridden = getattr(type(self), method) is not getattr(Auditor, method)
+        return getattr(self, method) if is_wanted and is_overridden else None
+
     def event(self, event: Event) -> None:
         """An event was recorded after the previous step. Its time is `event["t_us"]`, which may be before now."""
 

@@ -1,11 +1,11 @@
-"""Pairs the requests and responses of a connection. Messages are decoded on first use."""
+"""Pairs the requests and responses of a connection, and decodes them."""
 
 from __future__ import annotations
 
 import struct
 from collections import deque
 from collections.abc import Callable
-from functools import cached_property
+from functools import lru_cache
 from typing import Any, Literal
 
 from pytest_kcontroller.model.text import int_or_none
@@ -23,8 +23,11 @@ the client may still read it, and `received` follows.
 _REQUEST_START = struct.Struct(">ihhi")
 """The length, API key, version and correlation id."""
 _LENGTH_SIZE = 4
+_ID_SIZE = 4
+_MAX_CACHED_BYTES = 2048
 
 
+@lru_cache(maxsize=1024)
 def node_of(machine: str) -> int | None:
     """Returns the node id of a machine or of a process such as `node-1.2`, or None if it is not a node."""
     return int_or_none(machine.removeprefix("node-").partition(".")[0])
@@ -42,30 +45,31 @@ class Exchange:
         self.handled_us: int | None = None
         self.answered_us: int | None = None
         self.received_us: int | None = None
-        self.request_frame, self.response_frame = frame, b""
-
-    @cached_property
-    def request(self) -> Any:
+        self.request_frame = frame
+        self.request = self.decoded(frame[_REQUEST_START.size :], is_request=True)
         """The decoded request, which must not be modified. None if it is malformed or has no schema."""
-        return self._decoded(self.request_frame, is_request=True)
-
-    @cached_property
-    def response(self) -> Any:
+        self.response: Any = None
         """Like `request`. Available from the stage `answered`."""
-        assert self.response_frame
-        return self._decoded(self.response_frame, is_request=False)
 
-    def _decoded(self, frame: bytes, *, is_request: bool) -> Any:
-        api, payload = APIS.get(self.api), frame[_LENGTH_SIZE:]
-        if api is None or not api.min_version <= self.version <= api.max_version:
-            return None
-        tagged = self.version >= api.flexible_from
-        try:
-            if is_request:
-                return decode(api.request, payload, self.version, request_body(payload, tagged=tagged))
-            return decode(api.response, payload, self.version, response_body(payload, tagged=tagged))
-        except MalformedMessageError:
-            return None
+    def decoded(self, after_id: bytes, *, is_request: bool) -> Any:
+        """Decodes the part of a frame that follows the correlation id."""
+        read = _decode_repeated if len(after_id) <= _MAX_CACHED_BYTES else _decode
+        return read(self.api, self.version, after_id, is_request)
+
+
+def _decode(key: int, version: int, after_id: bytes, is_request: bool) -> Any:
+    if (api := APIS.get(key)) is None or not api.min_version <= version <= api.max_version:
+        return None
+    kind, body_at = (api.request, request_body) if is_request else (api.response, response_body)
+    payload = bytes(_REQUEST_START.size - _LENGTH_SIZE if is_request else _ID_SIZE) + after_id
+    try:
+        return decode(kind, payload, version, body_at(payload, tagged=version >= api.flexible_from))
+    except MalformedMessageError:
+        return None
+
+
+_decode_repeated = lru_cache(maxsize=512)(_decode)
+"""Most small messages repeat. The nodes never get these objects, so a faulty node cannot change them."""
 
 
 class _Direction:
@@ -80,8 +84,9 @@ class _Direction:
 
     def frames(self, data: bytes) -> list[tuple[int, bytes]]:
         """Returns each frame that `data` completes, with the stream position at which it ends."""
-        data, frames = self.partial + data, list[tuple[int, bytes]]()
-        while len(data) >= (size := _LENGTH_SIZE + int.from_bytes(data[:_LENGTH_SIZE], "big")):
+        frames: list[tuple[int, bytes]] = []
+        data = self.partial + data
+        while data and len(data) >= (size := _LENGTH_SIZE + int.from_bytes(data[:_LENGTH_SIZE], "big")):
             self.written += size
             frames.append((self.written, data[:size]))
             data = data[size:]
@@ -104,7 +109,7 @@ class Connection:
         self._unanswered: deque[Exchange] = deque()
 
     def written(self, data: bytes, *, by_client: bool) -> None:
-        for end, frame in (self._requests if by_client else self._responses).frames(bytes(data)):
+        for end, frame in (self._requests if by_client else self._responses).frames(data):
             if not by_client:
                 self._answer(end, frame)
             elif len(frame) >= _REQUEST_START.size:
@@ -114,11 +119,12 @@ class Connection:
                 self._notify("sent", exchange)
 
     def _answer(self, end: int, frame: bytes) -> None:
-        correlation_id = int.from_bytes(frame[_LENGTH_SIZE : 2 * _LENGTH_SIZE], "big", signed=True)
+        correlation_id = int.from_bytes(frame[_LENGTH_SIZE : _LENGTH_SIZE + _ID_SIZE], "big", signed=True)
         while self._unanswered:
             exchange = self._unanswered.popleft()  # Produce with acks=0 has no response
             if exchange.correlation_id == correlation_id:
-                exchange.response_frame, exchange.answered_us = frame, self._now_us()
+                exchange.response = exchange.decoded(frame[_LENGTH_SIZE + _ID_SIZE :], is_request=False)
+                exchange.answered_us = self._now_us()
                 self._responses.unread.append((end, exchange))
                 self._notify("answered", exchange)
                 return

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import heapq
 import importlib
 import pkgutil
 from collections import defaultdict
@@ -22,6 +21,8 @@ from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.model.history import RunAudited
 from pytest_kcontroller.sim.tap import DiskChange
 from pytest_kcontroller.sim.world import World
+
+_TIME = itemgetter("t_us")
 
 
 @cache
@@ -48,11 +49,11 @@ class Audit:
         self._findings: defaultdict[str, Findings] = defaultdict(partial(Findings, world.clock.now_us))
         self._auditors = [cls(self._observed, self._findings) for cls in auditor_classes()]
         self._invariants = sorted({name for auditor in self._auditors for name in auditor.invariants})
-        self._listeners: dict[tuple[str, object], list[Auditor]] = {}
+        self._listeners = cache(self._find_listeners)
         self._events_seen = self._txns_seen = 0
         self._finished = False
         self.on_exchange: Callable[[Stage, Exchange], None] = lambda stage, exchange: None
-        """Called at each stage of every exchange, before anything is decoded."""
+        """Called at each stage of every exchange, before the auditors."""
         self.on_connection: Callable[[Connection], None] = lambda connection: None
         world.observe(self)
 
@@ -66,17 +67,16 @@ class Audit:
         if self._finished:
             return
         self.on_exchange(stage, exchange)
-        if self._listening(stage, exchange.api):
-            self._catch_up()  # an auditor may fail here
-            if exchange.request is not None:
-                self._tell(self._listening(stage, exchange.api), stage, exchange)
+        self._catch_up()
+        if exchange.request is not None:
+            self._tell(stage, exchange.api, exchange)
 
     def disk(self, change: DiskChange) -> None:
         self._catch_up()
         changes = self._observed.logs.apply(change)
-        self._tell(self._listening("disk"), "disk", change)
+        self._tell("disk", None, change)
         for one in changes:
-            self._tell(self._listening("log"), "log", one)
+            self._tell("log", None, one)
 
     def _catch_up(self) -> None:
         """Passes on the new events and transactions. At equal times, a transaction comes first."""
@@ -84,41 +84,34 @@ class Audit:
         if len(events) == self._events_seen and len(self._world.zookeeper.txns) == self._txns_seen:
             return
         txns = self._txn_lines()
-        new = heapq.merge(txns[self._txns_seen :], events[self._events_seen :], key=itemgetter("t_us"))
+        new = sorted([*txns[self._txns_seen :], *events[self._events_seen :]], key=_TIME)
         self._events_seen, self._txns_seen = len(events), len(txns)
         for event in new:
             if event["kind"] == ZkTxn.kind:
                 self._observed.znodes.apply(event)
             elif event["kind"] in Roles.KINDS:
                 self._observed.roles.apply(event)
-            self._tell(self._listening("event", event["kind"]), "event", event)
+            self._tell("event", event["kind"], event)
 
-    def _listening(self, method: str, subject: object = None) -> list[Auditor]:
-        """Returns the auditors that override `method`, and that want this API or kind of event."""
-        if (listeners := self._listeners.get((method, subject))) is None:
-            listeners = self._listeners[method, subject] = [
-                one
-                for one in self._auditors
-                if getattr(type(one), method) is not getattr(Auditor, method)
-                and (subject is None or subject in (one.kinds if method == "event" else one.apis))
-            ]
-        return listeners
+    def _find_listeners(self, method: str, subject: object) -> list[tuple[Auditor, Callable[..., None]]]:
+        return [(one, listener) for one in self._auditors if (listener := one.listener(method, subject))]
 
-    def _tell(self, listeners: Sequence[Auditor], method: str, *step: Any) -> None:
-        for auditor in listeners:
+    def _tell(self, method: str, subject: object, *step: Any) -> None:
+        for auditor, listener in self._listeners(method, subject):
             try:
-                getattr(auditor, method)(*step)
+                listener(*step)
             except Exception as error:  # noqa: BLE001 - it must not reach the node
                 for name in auditor.invariants:
                     self._findings[name].error = f"{type(auditor).__name__}.{method} raised {error!r}"
-                self._auditors = [one for one in self._auditors if one is not auditor]
-                self._listeners = {}
+                self._auditors.remove(auditor)
+                self._listeners.cache_clear()
 
     def finish(self) -> None:
         """Ends the audit. Later steps belong to the teardown of the simulation."""
         self._catch_up()
-        self._tell(self._listening("finish"), "finish")
-        self._auditors, self._listeners, self._finished = [], {}, True
+        self._tell("finish", None)
+        self._auditors, self._finished = [], True
+        self._listeners.cache_clear()
 
     def results(self) -> list[RunAudited]:
         unfinished = "" if self._finished else "the simulation did not end"

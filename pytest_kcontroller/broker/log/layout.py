@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.text import int_or_none
@@ -11,6 +13,7 @@ METADATA = "partition.metadata"
 SEGMENT = "00000000000000000000.log"
 
 
+@lru_cache(maxsize=1024)
 def partition_of(directory: str) -> TopicPartition | None:
     """Returns the partition that a directory is named after, if any."""
     topic, _, suffix = directory.rpartition("-")

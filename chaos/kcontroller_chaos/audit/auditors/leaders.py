@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable
+from typing import Any
 
 from kcontroller_chaos.audit.auditor import Auditor, Findings, Observed
 from kcontroller_chaos.audit.exchanges import Exchange
@@ -10,12 +12,16 @@ from kcontroller_chaos.audit.leader.brokers import KINDS, Brokers
 from kcontroller_chaos.audit.leader.fetch import FetchRules
 from kcontroller_chaos.audit.leader.isr import AnnouncementRules, IsrRules
 from kcontroller_chaos.audit.leader.offsets import EpochEndRules, ListOffsetsRules
+from kcontroller_chaos.audit.leader.partition import Broker
 from kcontroller_chaos.audit.leader.produce import ProduceRules
 from kcontroller_chaos.audit.leader.report import ERRORS, IN_TIME, ISR, RESPONSES, Report
 from kcontroller_chaos.audit.logs import LogChange
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.sim.tap import DiskChange
 from pytest_kcontroller.wire.messages import ApiKey
+
+_Rules = dict[tuple[str, Any], Callable[[Exchange, Broker], None]]
+"""By stage and API."""
 
 
 class LeaderAuditor(Auditor):
@@ -33,10 +39,6 @@ class LeaderAuditor(Auditor):
     """
 
     invariants = (RESPONSES, ERRORS, ISR, IN_TIME)
-    apis = (
-        *(ApiKey.PRODUCE, ApiKey.FETCH, ApiKey.LIST_OFFSETS, ApiKey.OFFSET_FOR_LEADER_EPOCH),
-        *(ApiKey.LEADER_AND_ISR, ApiKey.ALTER_PARTITION, ApiKey.BEGIN_QUORUM_EPOCH),
-    )
     kinds = KINDS
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
@@ -47,7 +49,7 @@ class LeaderAuditor(Auditor):
         fetch, announcements = FetchRules(brokers, report, isr), AnnouncementRules(brokers, report, isr)
         brokers.on_epoch_end = isr.check_due
         self._brokers, self._isr, self._produce = brokers, isr, produce
-        self._on_server = {
+        self._on_server: _Rules = {
             ("handled", ApiKey.LEADER_AND_ISR): brokers.leader_and_isr,
             ("handled", ApiKey.PRODUCE): produce.handled,
             ("answered", ApiKey.PRODUCE): produce.answered,
@@ -59,7 +61,7 @@ class LeaderAuditor(Auditor):
             ("answered", ApiKey.OFFSET_FOR_LEADER_EPOCH): EpochEndRules(brokers, report).answered,
             ("answered", ApiKey.BEGIN_QUORUM_EPOCH): announcements.answered,
         }
-        self._on_client = {
+        self._on_client: _Rules = {
             ("sent", ApiKey.ALTER_PARTITION): isr.sent,
             ("received", ApiKey.ALTER_PARTITION): isr.received,
             ("abandoned", ApiKey.ALTER_PARTITION): isr.abandoned,
@@ -68,26 +70,16 @@ class LeaderAuditor(Auditor):
             ("abandoned", ApiKey.BEGIN_QUORUM_EPOCH): announcements.received,
         }
 
-    def _dispatch(self, stage: str, exchange: Exchange) -> None:
-        for rules, node in ((self._on_server, exchange.server), (self._on_client, exchange.client)):
-            rule = rules.get((stage, exchange.api))  # type: ignore[arg-type]
-            if rule is not None and (broker := self._brokers.get(node)) is not None:
-                rule(exchange, broker)
+    def listener(self, method: str, subject: object) -> Callable[..., None] | None:
+        on_server, running = self._on_server.get((method, subject)), self._brokers.running
+        if (rule := on_server or self._on_client.get((method, subject))) is None:
+            return super().listener(method, subject)
 
-    def sent(self, exchange: Exchange) -> None:
-        self._dispatch("sent", exchange)
+        def check(exchange: Exchange) -> None:
+            if (node := exchange.server if on_server else exchange.client) in running:
+                rule(exchange, running[node])
 
-    def handled(self, exchange: Exchange) -> None:
-        self._dispatch("handled", exchange)
-
-    def answered(self, exchange: Exchange) -> None:
-        self._dispatch("answered", exchange)
-
-    def received(self, exchange: Exchange) -> None:
-        self._dispatch("received", exchange)
-
-    def abandoned(self, exchange: Exchange) -> None:
-        self._dispatch("abandoned", exchange)
+        return check
 
     def event(self, event: Event) -> None:
         self._brokers.apply(event)

@@ -82,7 +82,8 @@ class FetchRules(Rules):
         size: int,
     ) -> None:
         """`size` is the number of bytes in the response before this partition."""
-        replica_id, led, required = exchange.request.replica_id, broker.led.get(tp), tuple[int, ...]()
+        replica_id, led = exchange.request.replica_id, broker.led.get(tp)
+        required: tuple[int, ...] = ()
         if replica_id != DEBUGGING_ID:
             any_replica = replica_id == CONSUMER_ID and exchange.version >= _FIRST_VERSION_WITH_FOLLOWER_READS
             required = self.role_errors(broker, tp, entry.current_leader_epoch, replica_id, any_replica=any_replica)
