@@ -10,6 +10,7 @@ from typing import Any
 from kcontroller_chaos.admin import AdminAction, ExecutePlan
 from kcontroller_chaos.admin.execute_plan import STALL_S
 from kcontroller_chaos.analysis.faults import applied_faults
+from kcontroller_chaos.analysis.health.expiries import SessionOwner, unexplained_expiries
 from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
@@ -24,7 +25,6 @@ from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import Order
-from kcontroller_chaos.runner.overload import SessionOwner, unexplained_expiries
 from kcontroller_chaos.runner.rest import record_recovery
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner

@@ -5,6 +5,7 @@ import pytest
 from kcontroller_chaos import effects
 from kcontroller_chaos.analysis.faults import attempts, fault_periods
 from kcontroller_chaos.analysis.health.cluster import health
+from kcontroller_chaos.analysis.health.expiries import SessionOwner, unexplained_expiries
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.effects import DataLoss, Exit, LinkCut, LinkDelay, Pause, SessionEnd, ZooKeeperDown
 from kcontroller_chaos.evaluation.coverage import Plan
@@ -13,7 +14,6 @@ from kcontroller_chaos.faults import kcontroller_faults
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.validation import event_problem
 from kcontroller_chaos.invariants import named
-from kcontroller_chaos.runner.overload import SessionOwner, unexplained_expiries
 
 S = 1_000_000
 

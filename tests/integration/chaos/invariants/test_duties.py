@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,6 +18,7 @@ from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller.broker.isr import IsrSender
 from pytest_kcontroller.broker.log_dir import LogDirs
 from pytest_kcontroller.broker.replication.leader import Leader
+from pytest_kcontroller.cli import main
 from pytest_kcontroller.controller import failover, notifications, reassignment
 from pytest_kcontroller.controller.events import (
     alter_partition,
@@ -233,3 +235,35 @@ def test_endless_writes_are_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 def test_a_rebalance_that_is_disabled_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(failover, "schedule_first", lambda term: term.schedule(5, AutoPreferredReplicaLeaderElection()))
     assert list(run(tmp_path, FAILOVERS + BOUNCE)) == ["rebalance-only-if-enabled"]
+
+
+def test_a_follower_need_not_catch_up_only_while_its_disk_is_full(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    produce = '[[workload]]\nkind = "produce"\ntopic = "other"\nrate = 5\n'
+    lag = 'config = { "replica.lag.time.max.ms" = 1000, "replica.fetch.backoff.ms" = 250 }'
+    assert run(tmp_path, fault("disk_full", "node:0", 0.5, 6) + produce, lag) == {}
+    monkeypatch.setattr(IsrSender, "wake", lambda _: None)
+    violated = run(tmp_path, BOUNCE + fault("disk_full", "node:1", 3.5, 0.5) + produce, lag)
+    assert (violated["due-work-is-done"]["witness"] or {})["duty"] == "isr_expansions"
+
+
+def test_waived_work_is_counted_by_fault_and_shown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (file := tmp_path / "c.toml").write_text(
+        CAMPAIGN.format(cluster="") + fault("pause", "node:1", 1, 4) + 'id = "nap"\n'
+    )
+    assert main(["campaign", "run", str(file), "--backend", "sim", "-v", "--out", str(tmp_path)]) == 0
+    entries = json.loads(next(tmp_path.rglob("verdicts.json")).read_text())["invariants"]
+    counts = next(entry["obligations"] for entry in entries if entry["name"] == "due-work-is-done")
+    assert (counts["violated"], list(counts["waived"])) == (0, ["nap (pause)"])
+    waived = counts["waived"]["nap (pause)"]
+    assert f"due-work-is-done: {counts['met']} met, 0 violated, 0 undecided, {waived} waived" in capsys.readouterr().out
+
+
+def test_a_cluster_without_due_work_does_not_exercise_the_invariant(tmp_path: Path) -> None:
+    (file := tmp_path / "c.toml").write_text(
+        '[campaign]\nname = "idle"\nduration_s = 3\n' + fault("depose", "controller", 1)
+    )
+    result = asyncio.run(run_once(load_campaign(file), 1, Options(out=tmp_path, backend=backends.simulated().name)))
+    verdicts = {entry["name"]: entry["verdict"] for entry in result.details["invariants"]}
+    assert (verdicts["due-work-is-done"], verdicts["controller-in-time"]) == ("never exercised", "held")
