@@ -1,7 +1,6 @@
 """Frozen values and small helpers that every layer shares. Only text_files.py does I/O."""
 
-# The public submodules. `import *` loads them, which pyright does not know.
-# pyright: reportUnsupportedDunderAll=false
+# The public submodules. `import *` loads them.
 __all__ = [
     "assignment",
     "cluster",

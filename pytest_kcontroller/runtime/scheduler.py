@@ -176,7 +176,7 @@ class SimLoop(asyncio.AbstractEventLoop):
         return not self.alive
 
     # Every new future calls this, and a built-in method avoids a Python frame.
-    get_debug = False.__bool__  # pyright: ignore[reportAssignmentType]
+    get_debug = False.__bool__
 
     def set_debug(self, enabled: bool) -> None:
         """Ignored: asyncio's debug mode measures wall time."""
