@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable
 from contextvars import Context
 from functools import cached_property
+from itertools import islice
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Protocol
 
@@ -114,7 +115,11 @@ class Channel:
         """`abort` closes both ends of the connection."""
         self._direction, self._receive, self._abort = side, receive, abort
         self._in_flight: deque[Packet] = deque()
+        self._due_us: deque[int] = deque()
+        """The times of the scheduled arrivals. Those that a cut has postponed are not among them."""
         self._last_due_us = 0
+        self._closing: Callable[[], None] | None = None
+        """The close that `slow_close` delays."""
         self._dropped = False
         self._passed, self._free_us, self._last_send_us = 0, 0, 0
         """For Shaping: bytes passed so far, when the throttled link is free again, and the time of the last send."""
@@ -165,8 +170,35 @@ class Channel:
             self.send(notify_peer)
             return
         side = self._direction
+        self._closing = notify_peer
         due_us = side.scheduler.now_us + shaping.close_delay_us
-        side.scheduler.schedule(due_us, SimHandle(self.send, (notify_peer,), side.loop, side.context))
+        side.scheduler.schedule(due_us, SimHandle(self._send_delayed_close, (), side.loop, side.context))
+
+    def _send_delayed_close(self) -> None:
+        if (notify_peer := self._closing) is not None:
+            self._closing = None
+            self.send(notify_peer)
+
+    def expedite(self) -> None:
+        """Lets each packet in flight arrive no later than if it were sent now, as toxiproxy does when a toxic goes."""
+        if self._dropped:
+            return
+        side, shaping = self._direction, self._direction.shaping
+        at_us, due_us = side.scheduler.now_us, deque[int]()
+        scheduled = islice(self._in_flight, len(self._in_flight) - len(self._due_us), None)
+        for packet, old_us in zip(scheduled, self._due_us, strict=True):
+            if shaping is not None and isinstance(packet, bytes):
+                at_us += shaping.transfer_us(packet) + shaping.pause_us
+            due_us.append(min(old_us, at_us + side.max_delay_us))
+        self._free_us = min(self._free_us, at_us + (0 if shaping is None else shaping.pause_us))
+        if due_us != self._due_us:
+            self._arrival.cancel()
+            self._arrival = SimHandle(self._arrive, (), side.loop, side.context)
+            self._due_us, self._last_due_us = due_us, due_us[-1]
+            for each_us in due_us:
+                side.scheduler.schedule(each_us, self._arrival)
+        if shaping is None or not shaping.close_delay_us:
+            self._send_delayed_close()
 
     def restart_silence_timer(self) -> None:
         """Restarts the timer of the `timeout` toxic, which closes the connection after a period of silence."""
@@ -190,6 +222,7 @@ class Channel:
         if due_us < self._last_due_us:
             due_us = self._last_due_us
         self._last_due_us = due_us
+        self._due_us.append(due_us)
         side.scheduler.schedule(due_us, self._arrival)
 
     def drop(self) -> None:
@@ -198,6 +231,7 @@ class Channel:
         self._in_flight.clear()
 
     def _arrive(self) -> None:
+        self._due_us.popleft()
         if self._direction.is_cut:
             self._direction.postpone(self)
             return
@@ -256,15 +290,21 @@ class Link:
         """
         side = self._sides(toxic.stream)[0]
         side.impair(toxic)
-        for connection in list(self.open):
-            (connection.upstream if side is self.upstream else connection.downstream).restart_silence_timer()
+        for channel in self._channels(side):
+            channel.restart_silence_timer()
+            channel.expedite()
+
+    def _channels(self, side: LinkDirection) -> list[Channel]:
+        return [each.upstream if side is self.upstream else each.downstream for each in self.open]
 
     def restore(self, toxic: Toxic) -> None:
-        """Removes a toxic. Like toxiproxy, closes the connections whose bytes it dropped."""
+        """Removes a toxic. Like toxiproxy, forwards what it delayed, and closes the connections whose bytes it dropped."""
         side = self._sides(toxic.stream)[0]
         dropped = side.shaping is not None and side.shaping.silence_us is not None
         if side.restore(toxic.type) and dropped and toxic.type == TIMEOUT:
             self._break_all()
+        for channel in self._channels(side):
+            channel.expedite()
 
     def hold(self, direction: Direction = "both") -> None:
         """Queues packets sent from now on until `release`. Packets in flight still arrive."""

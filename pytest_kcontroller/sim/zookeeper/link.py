@@ -74,15 +74,24 @@ class Pipe:
 
         Items sent after this come from the receiver itself and are never held.
         """
-        if self._armed and not self._delivering:
-            self._handle.cancel()  # it may be scheduled far in the future
-            self._handle, self._armed = SimHandle(self._deliver, (), self._loop), False
+        self._disarm()
         arrived = len(self._queue) - self.in_flight
         self.keep_oldest(arrived + arriving)
         now_us = self._last_us = self._scheduler.now_us
         for at in range(arrived, len(self._queue)):
             self._queue[at] = (now_us, *self._queue[at][1:])
         self.release()
+
+    def expedite(self, delay_us: int) -> None:
+        """Lets the items in flight arrive within `delay_us`."""
+        latest_us = self._scheduler.now_us + delay_us
+        if self._last_us > latest_us:
+            self._disarm()
+            self._last_us = latest_us
+            for at, (due_us, call, args) in enumerate(list(self._queue)):
+                self._queue[at] = (min(due_us, latest_us), call, args)
+            if self._queue and not self._armed:
+                self._arm(self._queue[0][0])
 
     @property
     def in_flight(self) -> int:
@@ -97,6 +106,11 @@ class Pipe:
     def _arm(self, due_us: int) -> None:
         self._armed = True
         self._scheduler.schedule(due_us, self._handle)
+
+    def _disarm(self) -> None:
+        if self._armed and not self._delivering:
+            self._handle.cancel()  # it may be scheduled far in the future
+            self._handle, self._armed = SimHandle(self._deliver, (), self._loop), False
 
     def _deliver(self) -> None:
         queue = self._queue
@@ -291,7 +305,14 @@ class ZkLink:
         self._toxics[toxic.type, toxic.stream] = toxic
 
     def restore(self, toxic: Toxic) -> None:
-        self._toxics.pop((toxic.type, toxic.stream), None)
+        """Removes a toxic. Like toxiproxy, forwards what it delayed."""
+        if self._toxics.pop((toxic.type, toxic.stream), None) is None or toxic.type != LATENCY:
+            return
+        for connection in self._connections:
+            if toxic.stream == "upstream":
+                connection.up.expedite(self.delay_us)
+            elif connection.attached:
+                connection.client.inbox.expedite(self.delay_us)
 
     @property
     def cut_directions(self) -> tuple[Stream, ...]:

@@ -182,6 +182,53 @@ def test_order_is_kept_when_the_link_becomes_faster() -> None:
         assert arrival_times(world, began_us, "server") == [9000, 9000]
 
 
+DELAYING = (
+    Toxic("latency", "upstream", {"latency": 5000, "jitter": 0}),
+    Toxic("bandwidth", "upstream", {"rate": 1}),
+    Toxic("slicer", "upstream", {"average_size": 100, "size_variation": 0, "delay": LONG_US}),
+    Toxic("slow_close", "upstream", {"delay": 5000}),
+)
+
+
+@pytest.mark.parametrize("during_a_cut", [False, True])
+@pytest.mark.parametrize("toxic", DELAYING, ids=lambda toxic: toxic.type)
+def test_removing_a_toxic_forwards_what_it_delayed(toxic: Toxic, during_a_cut: bool) -> None:
+    with World() as world:
+        world.listen()
+        stream = world.connect()
+        world.link.impair(toxic)
+        for letter in (b"a", b"b", b"c"):
+            stream.write(letter * 700)
+        stream.close()
+        if during_a_cut:
+            cut(world.link)
+        world.advance_us()
+        assert "end" not in world.received("server")
+        heal(world.link)
+        world.advance_us(MAX_DELAY_US)
+        assert "".join(world.received("server")) == "a" * 700 + "b" * 700 + "c" * 700 + "end"
+        world.advance_us(60 * LONG_US)
+        assert world.received("server").count("end") == 1
+
+
+@pytest.mark.parametrize("staying", DELAYING, ids=lambda toxic: toxic.type)
+def test_removing_a_toxic_leaves_the_delay_of_another(staying: Toxic) -> None:
+    with World() as world:
+        world.listen()
+        stream = world.connect()
+        for toxic in DELAYING:
+            world.link.impair(toxic)
+        stream.write(b"a" * 2000)
+        stream.close()
+        for toxic in DELAYING:
+            if toxic is not staying:
+                world.link.restore(toxic)
+        world.advance_us()
+        assert "end" not in world.received("server")
+        world.advance_us(60 * LONG_US)
+        assert len(world.received("server")) == 2001
+
+
 def test_each_link_has_an_independent_delay_stream() -> None:
     """Traffic on other links does not change a link's delays."""
 

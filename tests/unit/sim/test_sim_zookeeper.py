@@ -9,9 +9,11 @@ import sys
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
+from unittest import mock
 
 import pytest
 
+from pytest_kcontroller.model.toxics import LATENCY, STREAMS, Stream, Toxic
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
 from pytest_kcontroller.runtime.timeouts import within
@@ -91,13 +93,33 @@ def test_the_server_grants_a_timeout_within_its_bounds(world: World, requested_m
     assert world.open("a", requested_ms).timeout_ms == granted_ms
 
 
+@pytest.mark.parametrize("stream", STREAMS)
+@pytest.mark.parametrize("same_direction", [True, False])
+def test_removing_a_latency_forwards_what_it_delayed(world: World, stream: Stream, same_direction: bool) -> None:
+    session, link = world.open("a", 60_000), world.server.link("a")
+    toxics = {each: Toxic(LATENCY, each, {"latency": 5000 if each == stream else 1}) for each in STREAMS}
+    for toxic in toxics.values():
+        link.impair(toxic)
+
+    async def create() -> object:
+        return await session.submit(Create("/late"))
+
+    created = world.loops["a"].create_task(create())
+    world.after(1)
+    link.restore(next(toxic for each, toxic in toxics.items() if (each == stream) == same_direction))
+    world.after(0.01)
+    assert created.done() == same_direction
+    world.after(5)
+    assert created.done()
+
+
 def test_idle_session_survives_with_three_handles_per_timeout(world: World) -> None:
     session = world.open("a")
-    before = world.scheduler._scheduled
-    world.after(300)
+    with mock.patch.object(world.scheduler, "schedule", wraps=world.scheduler.schedule) as schedule:
+        world.after(300)
     assert session.state == SessionState.CONNECTED
     assert world.events["a"] == []
-    assert world.scheduler._scheduled - before <= 300 + 110
+    assert schedule.call_count <= 300 + 110
 
 
 @pytest.mark.parametrize("how", ["kill", "pause"])
