@@ -242,6 +242,22 @@ def test_kafkas_next_response_must_confirm_an_uncommitted_read(run: Run, node, l
     assert ("returned offset 1" if violated else "not checked: t-0") in entry["seen"]
 
 
+@pytest.mark.parametrize(
+    ("topic", "other_topics", "value", "violated"),
+    [
+        ("u", True, "probe-0/0/1", False),
+        ("u", True, "probe-1/0/1", True),
+        ("u", False, "probe-0/0/1", True),
+        ("t", True, "probe-0/0/1", True),
+        ("", True, "probe-0/0/1", True),
+    ],
+)
+def test_a_probe_records_no_write_to_other_topics(run: Run, topic, other_topics, value, violated):
+    arguments = {"topic": topic, "other_topics": other_topics}
+    run.events.append(engine("workload.started", workload="probe-0", name="probe", arguments=arguments))
+    assert (ORIGIN in run.end((0, "a"), (0, value)).having("violated")) == violated
+
+
 @pytest.mark.parametrize(("value", "why"), [("b", "reported as not written"), ("x", "never produced")])
 def test_a_record_that_should_not_exist(run: Run, value: str, why: str):
     run.produce("b", 1, outcome="fail")

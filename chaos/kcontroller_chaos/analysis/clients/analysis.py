@@ -33,10 +33,10 @@ from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED, Leadership
 from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.checking import Verdict
-from kcontroller_chaos.history.operations import FAIL, OK
+from kcontroller_chaos.history.operations import FAIL, OK, PROBE
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history import NodeStatus
+from pytest_kcontroller.model.history import NodeStatus, WorkloadStarted
 from pytest_kcontroller.wire.errors import ErrorCode
 
 _DELETED = "the topic's deletion had begun"
@@ -96,6 +96,12 @@ class Analysis:
         consumers = Consumers(history, ledger, causes)
         self.consumers = consumers.tally
         self._idle = not ledger.partitions
+        self._probed_topic = {
+            event["workload"]: event["arguments"]["topic"]
+            for event in history.of(WorkloadStarted)
+            if event["name"] == PROBE and event["arguments"].get("other_topics")
+        }
+        """The own topic of each probe that also writes to other topics, where it records no operation."""
         self._replicas = Replicas(causes)
         self.order, self.high_watermark, self.replicas = ledger.order, ledger.high_watermark, self._replicas.tally
         self.survival, self.duplicates, self.values, self.origin = (Tally() for _ in range(4))
@@ -310,6 +316,8 @@ class Analysis:
                 continue
             if of_topic is not None and not any(value in one.produced for one in of_topic):
                 is_skipped = True
+                continue
+            if self._probed_topic.get((value or "").partition("/")[0], "") not in ("", tp.topic):
                 continue
             self.origin.checks += 1
             produced = None if value is None else partition.produced.get(value)
