@@ -11,8 +11,8 @@ from functools import lru_cache
 from typing import Any, NamedTuple, TypeVar
 
 from kcontroller_chaos.analysis.actions import Action, disruptive_actions
-from kcontroller_chaos.analysis.health.tolerances import AFTERMATH_TIMEOUTS, RECORD_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, seconds
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, RECORD_SLACK_US
 from kcontroller_chaos.effects import (
     CLIENT,
     ZOOKEEPER,

@@ -37,8 +37,8 @@ from kcontroller_chaos.analysis.facts.changes import (
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.health.model import step_us, undisturbed
-from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
+from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.checking import (
     Write,
     controller_id,
@@ -78,7 +78,7 @@ class _Run:
         """Returns the time by which a step that began at `begun_us` is complete, whichever nodes it needs."""
         return self._undisturbed.done_by(begun_us, self.step_us)
 
-    def can_shrink(self, isr: list[int]) -> Stretches:
+    def can_shrink(self, isr: tuple[int, ...]) -> Stretches:
         """Returns when nothing keeps a leader from removing a follower from this ISR."""
         return undisturbed(one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr))
 

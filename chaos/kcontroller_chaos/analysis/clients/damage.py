@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from kcontroller_chaos.analysis.clients.ledger import Sighting
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
-from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.effects import DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 from kcontroller_chaos.analysis.facts.replay import BROKER_CONFIG_PREFIX, facts_of
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.health.model import step_us, undisturbed
-from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, merged
+from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.effects import DATA, DataLoss, Exit, Halt, LinkEffect, LogDirOffline
 from kcontroller_chaos.history.operations import ADMIN_CLIENT, CONSUME, PROBE, PRODUCE
 from kcontroller_chaos.history.read import History

@@ -7,8 +7,8 @@ from math import inf
 
 from kcontroller_chaos.analysis.clients.damage import Damage
 from kcontroller_chaos.analysis.clients.ledger import Record, Sighting
-from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
 
 ACKS_BELOW_ALL = "acks-below-all"
 UNCLEAN_ELECTION = "unclean-election"

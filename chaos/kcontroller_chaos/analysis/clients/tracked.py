@@ -23,8 +23,8 @@ from kcontroller_chaos.analysis.clients.terms import (
     UNEXPLAINED,
 )
 from kcontroller_chaos.analysis.faults import describe_faults
-from kcontroller_chaos.analysis.health.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
+from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.records import ConsumedRecord

@@ -1,7 +1,7 @@
 """When a node or a link could work, and which fault prevented it otherwise (docs/invariants.md).
 
 `impairments` translates the effects of faults into periods in which one part does not work, and `model` turns those into
-stretches of healthy time, with the `tolerances` of a kind of work. `cluster` combines them for built-in nodes, and
+stretches of healthy time, with the allowances of analysis/tolerances.py. `cluster` combines them for built-in nodes, and
 `programs` for a user's program. `exits` and `expiries` find the fault behind the end of a process or a session.
 `backlogs` finds when work had to queue, and `timing` records the bound of a run.
 """

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from kcontroller_chaos.analysis.health.tolerances import BURST_GAP, PAUSE_PER_BURST, PAUSE_PER_PARTITION, SHORTEST_BURST
 from kcontroller_chaos.analysis.intervals import FOREVER, Slowdown
+from kcontroller_chaos.analysis.tolerances import BURST_GAP, PAUSE_PER_BURST, PAUSE_PER_PARTITION, SHORTEST_BURST
 
 
 def backlogs(times_us: Sequence[int], bound_us: int, partitions: int) -> Iterator[Slowdown]:

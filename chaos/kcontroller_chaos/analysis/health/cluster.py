@@ -18,8 +18,8 @@ from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.backlogs import backlogs
 from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.health.model import Health
-from kcontroller_chaos.analysis.health.tolerances import CONTROLLER_WORK
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, merged
+from kcontroller_chaos.analysis.tolerances import CONTROLLER_WORK
 from kcontroller_chaos.checking import node_of
 from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.history.read import Event, History

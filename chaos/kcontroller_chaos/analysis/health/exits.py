@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
-from kcontroller_chaos.analysis.health.tolerances import DEFAULT_SESSION_TIMEOUT_US
+from kcontroller_chaos.analysis.tolerances import DEFAULT_SESSION_TIMEOUT_US
 from kcontroller_chaos.checking import ended_by_test, node_of
 from kcontroller_chaos.effects import Exit, Halt
 from kcontroller_chaos.history.read import Event, History

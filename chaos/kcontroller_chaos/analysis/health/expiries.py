@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
-from kcontroller_chaos.analysis.health.tolerances import AFTERMATH_TIMEOUTS, IN_FLIGHT_US, SESSION_REQUEST
 from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, IN_FLIGHT_US, SESSION_REQUEST
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import ZOOKEEPER, Exit, Halt, LinkDelay, SessionEnd
 from kcontroller_chaos.history.read import Event, History

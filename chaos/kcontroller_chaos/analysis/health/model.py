@@ -9,8 +9,8 @@ from functools import cached_property
 
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.health.impairments import Impairment, Part, fault_impairments
-from kcontroller_chaos.analysis.health.tolerances import AFTERMATH_TIMEOUTS, STEP_US, Traffic
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, STEP_US, Traffic
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import RunConfig, RunTiming
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.impairments import Impairment, Part
 from kcontroller_chaos.analysis.health.model import Health
-from kcontroller_chaos.analysis.health.tolerances import PROGRAM_WORK
 from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Span, Stretches, end_us
+from kcontroller_chaos.analysis.tolerances import PROGRAM_WORK
 from kcontroller_chaos.checking import node_of, nodes_of_sessions
 from kcontroller_chaos.effects import (
     Exit,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.health.tolerances import REAL_BOUND_S, SIMULATED_BOUND_S
+from kcontroller_chaos.analysis.tolerances import REAL_BOUND_S, SIMULATED_BOUND_S
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import Record, RunConfig, RunTiming

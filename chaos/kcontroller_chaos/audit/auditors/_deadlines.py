@@ -10,9 +10,9 @@ from functools import cached_property
 
 from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.health.model import Health
-from kcontroller_chaos.analysis.health.tolerances import NEXT_FETCH
 from kcontroller_chaos.analysis.intervals import Span, Stretches
 from kcontroller_chaos.analysis.judge import Obligation, decide
+from kcontroller_chaos.analysis.tolerances import NEXT_FETCH
 from kcontroller_chaos.audit.auditor import Findings
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.read import build_history
