@@ -151,7 +151,7 @@ class FaultRunner:
             if until is not None:
                 await until()
             observed = await observing
-        return observed  # noqa: RET504 - pyright assumes that the block may swallow exceptions
+        return observed  # noqa: RET504 - the block may swallow exceptions, as far as its types say
 
     async def _observe(self) -> bool:
         try:

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Protocol, TypeVar
 
-from kcontroller_chaos.analysis.faults import AFTERMATH_TIMEOUTS
 from kcontroller_chaos.analysis.intervals import end_us
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.transactions import WIPE
