@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM, SAME_AS, STALLED_CONTROLLER, related
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.analysis.violations import Violation, as_violation
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
@@ -69,9 +70,8 @@ def attribute(
     violated = [entry for entry in entries if entry["name"] in by_name]
     if all(entry["name"] in known for entry in violated):
         return {}
-    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
     findings = {
-        entry["name"]: list(_findings(history, by_name[entry["name"]], entry, times))
+        entry["name"]: list(_findings(history, by_name[entry["name"]], entry))
         for entry in violated
         if entry["name"] in known or not _is_user_rule(by_name[entry["name"]])
     }
@@ -95,9 +95,7 @@ def attribute(
     }
 
 
-def _findings(
-    history: History, invariant: Invariant, entry: InvariantEntry, times: dict[int, int]
-) -> Iterator[_Finding]:
+def _findings(history: History, invariant: Invariant, entry: InvariantEntry) -> Iterator[_Finding]:
     """An entry has only the first violation, so the invariant is checked again."""
     if by_user := _is_user_rule(invariant):
         violations = list(_user_violations(history, invariant, entry))
@@ -107,7 +105,8 @@ def _findings(
     for violation in violations:
         witness = violation.witness or {}
         zxid = int(zxid, 16) if isinstance(zxid := witness.get("zxid"), str) else zxid
-        start_us = witness.get("t_us") or (0 if zxid is None else times.get(zxid, 0))
+        txn = {} if zxid is None else facts_of(history).txns.get(zxid, {})
+        start_us = witness.get("t_us") or txn.get("t_us", 0)
         subjects = subjects_of(violation, from_text=by_user)
         yield _Finding(invariant.name, violation, subjects, violation.span or (start_us, FOREVER), by_user)
 

@@ -94,6 +94,8 @@ class Timelines:
     """The partitions of a run, each list in the order of time."""
 
     partitions: dict[TopicPartition, list[PartitionPeriod]] = field(default_factory=dict)
+    topics: dict[str, dict[int, list[PartitionPeriod]]] = field(default_factory=dict)
+    """The same lists by topic and partition number."""
     lives: list[Life] = field(default_factory=list)
     """A recreated topic has new lives."""
     new_ids: set[str] = field(default_factory=set)
@@ -236,6 +238,8 @@ class _Builder:
             if earlier[-1].state is now.state and replace(earlier[-1], start_us=t_us) == now:
                 return
             earlier[-1].end_us = t_us
+        else:
+            self.result.topics.setdefault(name, {})[tp.partition] = earlier
         earlier.append(now)
 
     def _continue_life(self, topic: _Topic, tp: TopicPartition, phase: Phase) -> None:

@@ -43,8 +43,8 @@ def client_operations(facts: Facts) -> Iterator[Due]:
         ):
             continue
         tp, span = TopicPartition(step["topic"], step["partition"]), (start_us - facts.fetch_delay_us, end_us)
-        for period, assignment, state in facts.covering(*span):
-            if period.tp == tp and state.leader in state.isr and sorted(state.isr) == sorted(assignment.replicas):
+        for _, assignment, state in facts.covering(*span, tp):
+            if state.leader in state.isr and sorted(state.isr) == sorted(assignment.replicas):
                 what = f"the {step['f']} on {tp} (operation {step['id']}, {step.get('error')})"
                 if not any((node, tp) in facts.periods.orphans for node in state.isr):
                     yield Due(what, tp, span, facts.calm, None)

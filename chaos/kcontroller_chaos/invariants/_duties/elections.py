@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
-from itertools import pairwise
+from functools import cache, partial
+from itertools import accumulate, pairwise
 
 from kcontroller_chaos.analysis.facts.changes import ConfigChange
 from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod
 from kcontroller_chaos.analysis.facts.replay import facts_of
-from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, merged
 from kcontroller_chaos.checking import WRITES
 from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of, to_elect
 from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import INITIAL_DELAY_S
@@ -16,7 +18,6 @@ from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
-    AdminInvoke,
     ControllerFailover,
 )
 from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS, config_path, parse_bool
@@ -40,7 +41,7 @@ def preferred_elections(facts: Facts) -> Iterator[Due]:
         undisturbed = contains(health.controller, request.start_us - health.bound_us, request.start_us)
         if request.opened.type == "set" or not (undisturbed or closed.epoch > request.opened.epoch):
             continue
-        listed = to_elect(request) or ()
+        listed = set(to_elect(request) or ())
         for period, assignment, state in facts.covering(request.start_us, request.end_us):
             if period.tp in listed and (node := _displaced(assignment, state)) is not None:
                 what = f"the requested election of the preferred replica {node} of {period.tp}"
@@ -50,8 +51,8 @@ def preferred_elections(facts: Facts) -> Iterator[Due]:
 def _on_request(facts: Facts, action: str, period: PartitionPeriod, node: int, what: str) -> Iterator[Due]:
     """Yields the election of `node` for each admin action that sends ElectLeaders. The request is sent only once."""
     health = facts.health
-    for request in facts.history.of(AdminInvoke):
-        if request["action"] != action or request.get("topic", "") not in ("", period.tp.topic):
+    for request in facts.admin_actions.get(action, ()):
+        if request.get("topic", "") not in ("", period.tp.topic):
             continue
         span = (request["t_us"] - health.bound_us, request["t_us"] + health.bound_us)
         for term in health.terms if period.start_us <= span[0] and span[1] <= period.end_us else ():
@@ -73,13 +74,14 @@ def rebalances(facts: Facts) -> Iterator[Due]:
     interval_us = settings.LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(config) * 1_000_000
     delay_us, failovers = INITIAL_DELAY_S * 1_000_000, [e["t_us"] for e in facts.history.of(ControllerFailover)]
     too_early = [(t_us - bound_us, t_us + delay_us - interval_us) for t_us in failovers if delay_us > interval_us]
+    balanced = cache(partial(_balanced, facts))
     first_checks = [(t_us + delay_us - bound_us, t_us + delay_us + bound_us) for t_us in failovers]
     for period, assignment, state in facts.lasting:
         if (node := _displaced(assignment, state)) is None:
             continue
         needs = facts.electable(node)
         if needs.overdue(*span_of(period), bound_us) is not None:  # otherwise the costly balance does not matter
-            needs = needs.without(_balanced(facts, node, period))
+            needs = needs.without(balanced(node))
         what = f"the automatic election of the preferred replica {node} of {period.tp}"
         yield Due(what, period.tp, span_of(period), needs.without(too_early), interval_us)
         for t_us, check in zip(failovers, first_checks, strict=True):
@@ -88,23 +90,18 @@ def rebalances(facts: Facts) -> Iterator[Due]:
                 yield Due(what, period.tp, check, needs, None)
 
 
-def _balanced(facts: Facts, node: int, during: PartitionPeriod) -> list[Span]:
+def _balanced(facts: Facts, node: int) -> list[Span]:
     """The spans in which others lead no more than the allowed share of the node's preferred partitions."""
-    preferred = [
-        period
-        for period in facts.periods.each_partition()
-        if period.end_us > during.start_us and period.start_us < during.end_us
-        if period.assignment and period.assignment.replicas[:1] == (node,)
-    ]
     max_percent = settings.LEADER_IMBALANCE_PER_BROKER_PERCENTAGE.of(facts.health.config)
-    changes = sorted({t_us for period in preferred for t_us in span_of(period)})
-    spans: list[Span] = []
-    for start_us, end_us in pairwise(changes):
-        now = [period for period in preferred if period.start_us <= start_us < period.end_us]
-        elsewhere = sum(not p.exempt and p.state is not None and p.state.leader != node for p in now)
-        if elsewhere * 100 <= max_percent * len(now):
-            spans.append((start_us, end_us))
-    return spans
+    steps = Counter[int]()  # time -> the change of the margin by which the node is within its share
+    for period in facts.periods.each_partition():
+        if period.assignment and period.assignment.replicas[:1] == (node,) and period.start_us < period.end_us:
+            elsewhere = not period.exempt and period.state is not None and period.state.leader != node
+            steps[period.start_us] += max_percent - 100 * elsewhere
+            steps[period.end_us] -= max_percent - 100 * elsewhere
+    times = sorted(steps)
+    margins = accumulate(steps[t_us] for t_us in times)
+    return merged(span for span, margin in zip(pairwise(times), margins, strict=False) if margin >= 0)
 
 
 def unclean_elections(facts: Facts) -> Iterator[Due]:

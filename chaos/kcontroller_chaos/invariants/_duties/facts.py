@@ -15,11 +15,12 @@ from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import Block, Span, Stretches
 from kcontroller_chaos.history.operations import CONSUME, INVOKE, PROBE, PRODUCE, Operation
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
+    AdminInvoke,
     PluginChosen,
     WorkloadStarted,
 )
@@ -55,6 +56,12 @@ class Facts:
         """The periods of partitions that have a state."""
         self.lasting = [led for led in self.led if self._lasts(led[0])]
         """Those that are long enough for work that is attempted only once. Most are not."""
+        self.admin_actions: dict[str, list[Event]] = {}
+        for event in history.of(AdminInvoke):
+            self.admin_actions.setdefault(event["action"], []).append(event)
+        self._lasting_of: dict[TopicPartition, list[Led]] = {}
+        for led in self.lasting:
+            self._lasting_of.setdefault(led[0].tp, []).append(led)
         self._serving: dict[tuple[int, ...], Stretches] = {}
         self._electable: dict[int, Stretches] = {}
 
@@ -81,9 +88,10 @@ class Facts:
         """Whether the default selector decides. Another one may decline, or choose another leader."""
         return all(event["reason"] != reason for event in self.history.of(PluginChosen))
 
-    def covering(self, start_us: int, end_us: int) -> list[Led]:
-        """The partitions that did not change between two times."""
-        return [led for led in self.lasting if led[0].start_us < start_us and led[0].end_us >= end_us]
+    def covering(self, start_us: int, end_us: int, tp: TopicPartition | None = None) -> list[Led]:
+        """The partitions that did not change between two times, or only `tp` if it did not."""
+        lasting = self.lasting if tp is None else self._lasting_of.get(tp, ())
+        return [led for led in lasting if led[0].start_us < start_us and led[0].end_us >= end_us]
 
     @cached_property
     def operations(self) -> list[tuple[int, Operation, Operation | None]]:

@@ -55,7 +55,7 @@ def _ignored_change(facts: Facts, t_us: int) -> tuple[str, ...]:
 
 def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
     """The brokers that had a replica of the topic while it was marked, or ever if a tool may have hidden one."""
-    periods = [period for period in facts.periods.each_partition() if period.tp.topic == topic]
+    periods = [period for own in facts.periods.topics.get(topic, {}).values() for period in own]
     hidden = any(period.exempt and period.start_us < request.start_us <= period.end_us for period in periods)
     return sorted(
         {
@@ -86,7 +86,7 @@ def accepted_reassignments(facts: Facts) -> Iterator[Due]:
     for event in facts.history.of(ReassignmentRequested):
         t_us, tp, target = event["t_us"], TopicPartition(event["topic"], event["partition"]), event["target"]
         terms = [(t_us, t.end_us) for t in facts.health.terms if t.node == node_of(event) and t.start_us <= t_us]
-        for period, assignment, _ in facts.covering(t_us, t_us):
-            if period.tp == tp and list(assignment.target) != target and (tp.topic, tp.partition, target) not in failed:
+        for period, assignment, _ in facts.covering(t_us, t_us, tp):
+            if list(assignment.target) != target and (tp.topic, tp.partition, target) not in failed:
                 needs = facts.health.controller.within([term for term in terms if term[1] > t_us])
                 yield Due(f"the accepted request to move {tp} to {target}", tp, span_of(period), needs)
