@@ -32,18 +32,6 @@ def merged(periods: Iterable[Span]) -> list[Span]:
     return result
 
 
-def gaps(periods: Iterable[Span], from_us: int, to_us: int) -> Iterator[Span]:
-    """Yields the parts of the time from `from_us` to `to_us` that lie outside all these periods."""
-    for begin, end in (*merged(periods), (to_us, to_us)):
-        if from_us < min(begin, to_us):
-            yield from_us, min(begin, to_us)
-        from_us = max(from_us, end)
-
-
-def time_outside(periods: Iterable[Span], from_us: int, to_us: int) -> int:
-    return sum(end - begin for begin, end in gaps(periods, from_us, to_us))
-
-
 class Slowdown(NamedTuple):
     """A slow link, which adds `extra_us` to the bound of work that lies wholly between `start_us` and `end_us`."""
 

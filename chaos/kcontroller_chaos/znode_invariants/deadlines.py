@@ -8,8 +8,8 @@ from itertools import takewhile
 
 from kcontroller_chaos.analysis.clients.writes import Call, format_json, write_analysis
 from kcontroller_chaos.analysis.faults import FaultPeriod, describe_faults, fault_periods
-from kcontroller_chaos.analysis.health.programs import able, pauses, session_timeout_us, without_zookeeper
-from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, gaps, merged, seconds, time_outside
+from kcontroller_chaos.analysis.health.programs import able, session_timeout_us, unpaused, without_zookeeper
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, end_us, merged, seconds
 from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims, silent_owners
 from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, by_lock, ownerships
@@ -263,11 +263,11 @@ class StepsDownWithin(ZnodeInvariant):
 
     def _entitled(self, history: History, node: int, others: Sequence[Ownership], cut: Sequence[Span]) -> list[Span]:
         """Returns when another lock may entitle the node to acknowledge a write, which does not name its lock."""
-        frozen, limit_us = pauses(history, node, all_processes=True), round(self.within_s * US_PER_S)
+        serving, limit_us = unpaused(history, node, any_process=True), round(self.within_s * US_PER_S)
 
         def deadline_us(from_us: int) -> int:
             left_us = limit_us
-            for start, end in gaps(frozen, from_us, FOREVER):
+            for start, end in serving.within([(from_us, FOREVER)]).spans:
                 if end - start > left_us:
                     return start + left_us
                 left_us -= end - start
@@ -275,7 +275,7 @@ class StepsDownWithin(ZnodeInvariant):
 
         overdue = [(deadline_us(start), end) for start, end in merged(cut) if deadline_us(start) < end]
         owned = ((one.from_us, FOREVER if one.to_us is None else deadline_us(one.to_us)) for one in others)
-        return [span for start, end in merged(owned) for span in gaps(overdue, start, end)]
+        return list(ALWAYS.within(merged(owned)).without(overdue).spans)
 
     def _loss(
         self,
@@ -287,14 +287,14 @@ class StepsDownWithin(ZnodeInvariant):
         entitled: Sequence[Span],
     ) -> _Loss:
         (from_us, to_us), limit_us = period, self.within_s * US_PER_S
-        paused, frozen = pauses(history, term.node), pauses(history, term.node, all_processes=True)
+        running, serving = unpaused(history, term.node), unpaused(history, term.node, any_process=True)
         overdue: list[tuple[int, str]] = []
         for claim in claimed:
             t_us = min(claim.certain_until_us, to_us)
-            if claim.from_us <= t_us and time_outside(paused, from_us, t_us) > limit_us:
+            if claim.from_us <= t_us and running.free_us(from_us, t_us) > limit_us:
                 overdue.append((t_us, "still claimed to lead"))
         during = [write for write in writes if from_us <= write.end_us <= to_us]
-        late = [one for one in during if one.outcome == OK and time_outside(frozen, from_us, one.start_us) > limit_us]
+        late = [one for one in during if one.outcome == OK and serving.free_us(from_us, one.start_us) > limit_us]
         late = [one for one in late if not any(a <= one.end_us and one.start_us <= b for a, b in entitled)]
         if late:
             count = "a write" if len(late) == 1 else f"{len(late):,} writes"
@@ -309,7 +309,7 @@ class StepsDownWithin(ZnodeInvariant):
             acknowledged_us = max([from_us, *(one.end_us for one in during if one.outcome == OK)])
             rejected_us = [one.start_us for one in during if one.outcome != OK and one.end_us >= acknowledged_us]
             # A rejection long after the loss does not show when the node stepped down.
-            if during[-1].outcome == OK or time_outside(frozen, acknowledged_us, min(rejected_us)) <= limit_us:
+            if during[-1].outcome == OK or serving.free_us(acknowledged_us, min(rejected_us)) <= limit_us:
                 signs.append(during[-1].outcome != OK)
         exited = any(one["node"] == term.node and term.covers(one["t_us"]) for one in history.of(ProcessExited))
         return _Loss(
@@ -319,7 +319,7 @@ class StepsDownWithin(ZnodeInvariant):
             overdue=max(overdue, default=None),
             stepped_down=bool(signs) and all(signs) and not (exited and from_us == term.owned.to_us),
             claiming=to_us >= end_us(history) and any(one.to_us is None for one in held),
-            unobserved=not signs and not exited and time_outside(paused, from_us, to_us) > limit_us,
+            unobserved=not signs and not exited and running.free_us(from_us, to_us) > limit_us,
         )
 
     def _violation(self, history: History, checks: int, loss: _Loss, t_us: int, how: str) -> Verdict:

@@ -28,10 +28,10 @@ def session_timeout_us(history: History, node: int) -> int:
     return max((one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == node), default=0)
 
 
-def pauses(history: History, node: int, *, all_processes: bool = False) -> list[Span]:
-    """Returns when the node may have been paused. `all_processes` leaves out pauses of only its main process."""
+def unpaused(history: History, node: int, *, any_process: bool = False) -> Stretches:
+    """Returns when the node was certainly not paused. With `any_process`, a pause of only its main process is none."""
     found = ((one, pause) for one in fault_periods(history) if node in one.nodes for pause in one.effects_of(Pause))
-    return [one.possible for one, pause in found if not (all_processes and pause.main_only)]
+    return ALWAYS.without(one.possible for one, pause in found if not (any_process and pause.main_only))
 
 
 def without_zookeeper(history: History, node: int) -> list[Span]:
