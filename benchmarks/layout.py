@@ -1,10 +1,12 @@
 """Measures the cost of simulating a cluster with a production-sized layout.
 
-    python benchmarks/layout.py [--brokers 30] [--partitions 5000] [--topics 250] [--keep] [--json]
+    python benchmarks/layout.py [--brokers 30] [--partitions 5000] [--topics 250] [--against TOPICS] [--keep] [--json]
 
 Writes the output of `kafka-topics.sh --describe` for brokers in three racks, with three replicas per partition. The
 campaign kills the controller, and then a whole rack. One seed runs and is evaluated in this process. Times are CPU
 seconds, which depend less on background load. Memory is the peak resident size of the process.
+
+`--against` also runs the same partitions in that many topics, in a new process, and reports the ratio of the CPU times.
 """
 
 from __future__ import annotations
@@ -16,6 +18,8 @@ import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
+
+from revisions import ROOT, measured_in
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import Outcome
@@ -49,18 +53,25 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="measure a simulated cluster with a large layout")
     for name, default in (("brokers", 30), ("partitions", 5000), ("topics", 250)):
         parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help="default: %(default)s")
+    parser.add_argument("--against", type=int, metavar="TOPICS", help="compare with this number of topics")
     parser.add_argument("--keep", action="store_true", help="write a run directory, as `campaign run` does")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
-    if args.brokers < len(RACKS) or not 1 <= args.topics <= args.partitions:
+    if args.brokers < len(RACKS) or not all(
+        1 <= n <= args.partitions for n in (args.topics, args.against) if n is not None
+    ):
         parser.error(f"needs at least {len(RACKS)} brokers, one topic, and one partition per topic")
     with tempfile.TemporaryDirectory() as directory:
         folder = Path(directory)
         (folder / "describe.txt").write_text("".join(describe(args.brokers, args.partitions, args.topics)))
         racks = ", ".join(f'{FIRST_ID + n} = "{RACKS[n % len(RACKS)]}"' for n in range(args.brokers))
         (folder / "layout.toml").write_text(CAMPAIGN.format(racks=racks))
-        results = {"brokers": args.brokers, "partitions": args.partitions, "topics": args.topics}
+        results: dict[str, float] = {"brokers": args.brokers, "partitions": args.partitions, "topics": args.topics}
         results |= measure(folder, keep=args.keep)
+    if args.against is not None:
+        sizes = f"--brokers={args.brokers}", f"--partitions={args.partitions}", f"--topics={args.against}"
+        other_s = measured_in(ROOT, __file__, *sizes, *["--keep"] * args.keep)["run_cpu_s"]
+        results |= {"against_cpu_s": other_s, "ratio": round(results["run_cpu_s"] / other_s, 2)}
     print(json.dumps(results) if args.json else "\n".join(f"{name:<20}{value:,}" for name, value in results.items()))
 
 
@@ -86,7 +97,7 @@ def measure(folder: Path, *, keep: bool) -> dict[str, float]:
         "layout_kib": (folder / "describe.txt").stat().st_size // 1024,
         "campaign_kib": len(spec.campaign) // 1024,
         "load_cpu_s": round(loaded - started, 2),
-        "run_cpu_s": round(finished - loaded, 1),
+        "run_cpu_s": round(finished - loaded, 2),
         "peak_mib": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024,
         "run_directory_mib": sum(file.stat().st_size for file in folder.glob("runs/**/*")) // 2**20,
     }

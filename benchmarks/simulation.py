@@ -43,9 +43,10 @@ PARTS = (
     ("ZooKeeper and its clients", ("/sim/zookeeper", "/pytest_kcontroller/zookeeper/")),
     ("controller", ("/pytest_kcontroller/controller/", "/kcontroller_plugins/")),
     ("broker and node", ("/pytest_kcontroller/broker/", "/pytest_kcontroller/node/")),
+    ("audit", ("/kcontroller_chaos/audit/",)),
     (
         "evaluation",
-        tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "evaluation/", "progress/", "checking")),
+        tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "evaluation/", "analysis/", "checking")),
     ),
     ("history", ("/kcontroller_chaos/history/", "/kcontroller_chaos/search/in_process.py", "/model/history/")),
     ("harness (engine, faults, waits)", ("/kcontroller_chaos/", "/pytest_kcontroller/cluster/", "/sim/")),
@@ -75,8 +76,8 @@ def main() -> None:
                 parser.error(f"{args.against} has no file {args.file}")
             speeds = measure({args.against: tree, CURRENT: ROOT}, older_file, args.seeds)
         ratio = speeds[CURRENT]["schedules_per_s"] / speeds[args.against]["schedules_per_s"]
-        results = {"revisions": speeds, "ratio": ratio}
-        conclusion = [f"{ratio:.2f} times the schedules per CPU second of {args.against}"]
+        results = {"revisions": speeds, "ratio": ratio, "cpu_ratio": 1 / ratio}
+        conclusion = [f"a schedule takes {1 / ratio:.2f} times the CPU time of {args.against}"]
     if args.json:
         print(json.dumps({"python": platform.python_version(), "campaign": file.stem, **results}))
         return

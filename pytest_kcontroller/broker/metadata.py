@@ -22,6 +22,9 @@ NO_CONTROLLER = -1
 PLAINTEXT = 0
 _BROKER_CACHE_SIZE = 1024
 """The number of cached Broker objects. Every request repeats the same brokers."""
+_MAX_SHARED = 32
+_shared: dict[int, tuple[list[UpdateMetadataBroker], dict[int, Broker]]] = {}
+"""Recent requests' brokers and their conversion, by `id`. Simulated brokers receive the same list; see wire.codec."""
 
 
 class MetadataCache:
@@ -84,7 +87,7 @@ class MetadataCache:
     def update(self, request: UpdateMetadataRequest) -> None:
         """Applies one request. The caller has checked its controller epoch."""
         self.controller, self.controller_epoch = request.controller_id, request.controller_epoch
-        self.brokers = {broker.id: broker for broker in map(_live_broker, request.live_brokers) if broker is not None}
+        self.brokers = _live_brokers(request.live_brokers)
         self.seen_brokers |= self.brokers
         if request.topic_states:
             self._begin(request.controller_epoch, request.broker_epoch)
@@ -150,6 +153,14 @@ class MetadataCache:
                 for number, p in sorted(partitions.items())
             },
         }
+
+
+def _live_brokers(entries: list[UpdateMetadataBroker]) -> dict[int, Broker]:
+    if (found := _shared.get(id(entries))) is None:
+        if len(_shared) >= _MAX_SHARED:
+            _shared.clear()
+        found = _shared[id(entries)] = entries, {one.id: one for one in map(_live_broker, entries) if one is not None}
+    return found[1].copy()
 
 
 def _live_broker(broker: UpdateMetadataBroker) -> Broker | None:

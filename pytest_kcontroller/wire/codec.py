@@ -24,7 +24,7 @@ _EPOCH_AT = 4 + 1 + 4
 _NEWEST_UPDATE = max(UpdateMetadataRequest.LAYOUTS)
 _EPOCH_END = _EPOCH_AT + _EPOCH.size
 _CACHE_SIZE = 32
-_MAX_CACHED_BYTES = 64 * 1024
+_MAX_CACHED_BYTES = 128 * 1024
 """The size of the decode cache, and the largest cached body. Larger ones would only waste a real broker's memory."""
 
 _NEWEST: dict[type[Entry], Callable[[Any, Write], None]] = {}

@@ -18,7 +18,7 @@ from pytest_kcontroller.wire.messages import (
 )
 
 _Columns = dict[str, list[Any]]
-_MAX_SHARED = 128
+_MAX_SHARED = 8192
 _shared: dict[int, tuple[UpdateMetadataTopicState, _Columns]] = {}
 """Recent topics of requests with their columns, by `id`. Simulated brokers receive the same objects; see wire.codec."""
 

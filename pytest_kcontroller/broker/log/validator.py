@@ -72,7 +72,9 @@ def _scan(header: BatchHeader, data: bytes) -> tuple[list[int], list[int]]:
     This loop runs for every produced record, so it copies nothing and reads one-byte varints inline. The varints stay in
     zigzag form: an odd number is negative, which as a length means null.
     """
-    timestamps, keyless, at, base = list[int](), list[int](), 0, header.base_timestamp
+    timestamps: list[int] = []
+    keyless: list[int] = []
+    at, base = 0, header.base_timestamp
     for index in range(header.record_count):
         size, at = (n, at + 1) if (n := data[at]) < 0x80 else _read_varint(data, at)
         end = at + (size >> 1)

@@ -29,11 +29,11 @@ class TopicChange(TermEvent):
     async def process(self, term: Term) -> None:
         context = term.context
         names = await topic_names(term)
-        existing = frozenset(names)
-        for deleted in [name for name in context.topics() if name not in existing]:
+        known = frozenset(context.topics())
+        for deleted in sorted(known.difference(names)):
             context.drop_topic(deleted)
         new: list[TopicPartition] = []
-        for topic in await read_topics(term, [name for name in names if not context.has_topic(name)]):
+        for topic in await read_topics(term, [name for name in names if name not in known]):
             context.add_topic(topic.name, topic.topic_id)
             new += context.assign(topic.name, topic.partitions)
         await on_new_partition_creation(term, new, self.name)

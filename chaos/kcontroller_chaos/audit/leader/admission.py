@@ -54,7 +54,8 @@ def rejections(
     led: Led, config: Config, records: bytes, header: BatchHeader | None, acks: int, wall_ms: int | None
 ) -> tuple[set[int], set[int]]:
     """Returns the errors that the batch certainly deserves, and those that it may. `wall_ms` is None if unknown."""
-    certain, possible = set[int](), set[int]()
+    certain: set[int] = set()
+    possible: set[int] = set()
     if acks == ACKS_ALL and len(led.isr) < min(config.min_isr, len(led.replicas)):
         certain.add(ErrorCode.NOT_ENOUGH_REPLICAS)
     if len(records) > config.max_bytes:
