@@ -8,20 +8,18 @@ rewritten its topic without the reassignment, because the controller may or may 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Mapping
+from functools import lru_cache
 
+from kcontroller_chaos.analysis.facts.changes import PlanChange, TopicChange
+from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.violations import first_of
-from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, Write, is_topic, writes
+from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import with_replaced_ids
+from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
-from pytest_kcontroller.zookeeper.znodes import (
-    REASSIGN_PARTITIONS,
-    CorruptZnodeError,
-    decode_reassignments,
-    decode_topic,
-)
 
 Targets = dict[str, list[int]]
 
@@ -79,7 +77,7 @@ def _requested_targets(history: History) -> Targets:
     failed = [e for e in history.of(ReassignmentFailed) if not _starts(history, e, e["target"], e["t_us"])]
     rejected = [(f"{e['topic']}-{e['partition']}", e["target"]) for e in failed]
     written = _znode_requests(history)
-    deleted_us = _deletion_times(history)
+    deleted_us = {change.name: change.write.t_us for change in facts_of(history).topics if change.deleted}
     requests: dict[str, Event] = {
         f"{e['topic']}-{e['partition']}": e
         for e in history.of(ReassignmentRequested)
@@ -103,35 +101,18 @@ def _requested_targets(history: History) -> Targets:
 
 def _withdrawal_times(history: History) -> dict[str, int]:
     """Maps each partition to the last time that a tool removed its reassignment from the plan or from its topic."""
-    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
-    pending: dict[str, list[str]] = {}
-    """The partitions that each znode lists as being reassigned."""
     withdrawn: dict[str, int] = {}
-    for write in writes(history):
-        if write.path == REASSIGN_PARTITIONS or is_topic(write.path):
-            before, pending[write.path] = pending.get(write.path, []), _reassigning(write)
-            if write.own is None:
-                withdrawn |= {name: times[write.zxid] for name in before if name not in pending[write.path]}
+    for change in (one for one in facts_of(history).changes if one.write.own is None):
+        if isinstance(change, PlanChange):
+            withdrawn |= {str(tp): change.write.t_us for tp in change.before if tp not in change.targets}
+        elif isinstance(change, TopicChange):
+            ended = _reassigning(change.before) - _reassigning(change.partitions)
+            withdrawn |= {f"{change.name}-{number}": change.write.t_us for number in ended}
     return withdrawn
 
 
-def _reassigning(write: Write) -> list[str]:
-    if write.type not in WRITES:
-        return []
-    if write.path == REASSIGN_PARTITIONS:
-        return list(_decode_plan(write.data))
-    try:
-        topic = decode_topic(write.path.rpartition("/")[2], str(write.data).encode())
-    except CorruptZnodeError:
-        return []
-    return [f"{topic.name}-{number}" for number, assignment in topic.partitions.items() if assignment.reassigning]
-
-
-def _deletion_times(history: History) -> dict[str, int]:
-    """Maps each deleted topic to the time of its last deletion, which voids all earlier requests."""
-    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
-    deleted = [write for write in writes(history) if is_topic(write.path) and write.type == "delete"]
-    return {write.path.rpartition("/")[2]: times[write.zxid] for write in deleted}
+def _reassigning(partitions: Mapping[int, Assignment]) -> set[int]:
+    return {number for number, assignment in partitions.items() if assignment.reassigning}
 
 
 def _started(history: History, request: Event) -> bool:
@@ -147,7 +128,7 @@ def _started_after(history: History, request: Event, written_us: int, target: li
     another write of it.
     """
     current = None
-    for event in _of_partition(history.of(ReassignmentRequested, ReplicasReassigned), request):
+    for event in _of_partition(history, request):
         before, current = current, _target(event)
         if event["kind"] == ReplicasReassigned.kind and current == target and event["t_us"] >= written_us:
             if event["t_us"] >= request["t_us"]:
@@ -158,12 +139,21 @@ def _started_after(history: History, request: Event, written_us: int, target: li
 
 
 def _starts(history: History, request: Event, target: list[int], since_us: int) -> list[Event]:
-    events = _of_partition(history.of(ReplicasReassigned), request)
+    events = (event for event in _of_partition(history, request) if event["kind"] == ReplicasReassigned.kind)
     return [event for event in events if event["t_us"] >= since_us and _target(event) == target]
 
 
-def _of_partition(events: Iterable[Event], other: Event) -> list[Event]:
-    return [event for event in events if (event["topic"], event["partition"]) == (other["topic"], other["partition"])]
+def _of_partition(history: History, other: Event) -> list[Event]:
+    """Returns the recorded requests and writes of the partition of `other`."""
+    return _by_partition(history).get((other["topic"], other["partition"]), [])
+
+
+@lru_cache(maxsize=1)
+def _by_partition(history: History) -> dict[tuple[str, int], list[Event]]:
+    events: dict[tuple[str, int], list[Event]] = {}
+    for event in history.of(ReassignmentRequested, ReplicasReassigned):
+        events.setdefault((event["topic"], event["partition"]), []).append(event)
+    return events
 
 
 def _target(event: Event) -> list[int]:
@@ -172,26 +162,12 @@ def _target(event: Event) -> list[int]:
 
 def _znode_requests(history: History) -> dict[str, tuple[int, list[int]]]:
     """Maps each partition to the time and target of its last entry written by a client other than a controller."""
-    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
-    plan: Targets = {}
-    targets: dict[str, tuple[int, list[int]]] = {}
-    for write in writes(history):
-        if write.path == REASSIGN_PARTITIONS:
-            before, plan = plan, _decode_plan(write.data) if write.type in WRITES else {}
-            if write.own is None:
-                new = {name: target for name, target in plan.items() if before.get(name) != target}
-                targets |= {name: (times[write.zxid], target) for name, target in new.items()}
-        elif is_topic(write.path) and write.type != "set":
-            topic = write.path.rpartition("/")[2]
-            targets = {name: entry for name, entry in targets.items() if name.rpartition("-")[0] != topic}
-    return targets
-
-
-def _decode_plan(data: object) -> Targets:
-    """Decodes a plan as the controller does. An unreadable plan requests nothing, not even its valid entries."""
-    if not isinstance(data, str):
-        return {}
-    try:
-        return {str(tp): list(target) for tp, target in decode_reassignments(data.encode()).items()}
-    except CorruptZnodeError:
-        return {}
+    topics: dict[str, dict[str, tuple[int, list[int]]]] = {}
+    for change in facts_of(history).changes:
+        if isinstance(change, PlanChange) and change.write.own is None:
+            for tp, target in change.targets.items():
+                if change.before.get(tp) != target:
+                    topics.setdefault(tp.topic, {})[str(tp)] = change.write.t_us, list(target)
+        elif isinstance(change, TopicChange) and change.write.type != "set":
+            topics.pop(change.name, None)
+    return {name: entry for targets in topics.values() for name, entry in targets.items()}

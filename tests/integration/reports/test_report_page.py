@@ -64,6 +64,8 @@ def hostile_run(out: Path) -> Path:
 
     def txn(t_us: int, session: str, type: str = "multi", cxid: int = 1, **written: Any) -> None:
         ops = [{"type": "set", "path": path, "data": json.dumps(value)} for path, value in written.items()]
+        if "/controller" in written:
+            ops[0] |= {"type": "create", "ephemeral": True}
         witness(t_us, "zk.txn", zxid=t_us, session=session, type=type, cxid=cxid, time_ms=0, ops=ops)
 
     engine(100_000, "run.started")

@@ -35,7 +35,9 @@ def txn(t_us: int, session: str, type: str = "multi", cxid: int = 1, **written: 
 
 
 def elected(t_us: int, session: str, node: int, epoch: int) -> dict[str, Any]:
-    return txn(t_us, session, **{"/controller": {"brokerid": node}, "/controller_epoch": epoch})
+    election = txn(t_us, session, **{"/controller": {"brokerid": node}, "/controller_epoch": epoch})
+    election["ops"][0] |= {"type": "create", "ephemeral": True}
+    return election
 
 
 def state(t_us: int, session: str, epoch: int, leader: int, leader_epoch: int) -> dict[str, Any]:
