@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from heapq import merge
@@ -77,12 +77,17 @@ def facts_of(history: History) -> Facts:
     """Returns the facts of a history. Do not modify them, because they are cached."""
     replay = _Replay(Facts(nodes_of_sessions(history), {txn["zxid"]: txn for txn in history.txns}))
     sessions = (txn for txn in history.txns if txn["type"] in ("create-session", "close-session", WIPE))
-    for step in merge(writes(history), sessions, key=lambda one: one.zxid if isinstance(one, Write) else one["zxid"]):
+    steps: Iterable[Write | Event] = merge(writes(history), sessions, key=_zxid)
+    for step in steps:
         if not isinstance(step, Write):
             replay.session(step)
         elif (change := replay.write(step)) is not None:
             replay.facts.changes.append(change)
     return replay.facts
+
+
+def _zxid(step: Write | Event) -> int:
+    return step.zxid if isinstance(step, Write) else int(step["zxid"])
 
 
 class _Replay:

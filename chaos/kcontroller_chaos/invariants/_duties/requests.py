@@ -44,13 +44,10 @@ def _defects(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
     return (*(["fails-failovers"] if fatal else ()), *(["leaderless-election"] if no_leader else ()))
 
 
-def _ignored_change(facts: Facts, t_us: int) -> tuple[str, ...]:
-    """Recognises a plan that a client wrote into the existing znode."""
+def _changed_plans(facts: Facts) -> list[RequestPeriod]:
+    """The plans that a client wrote into the existing znode."""
     plans = (one for one in facts.requests if one.opened.path == REASSIGN_PARTITIONS)
-    changed = any(
-        one.opened.type == "set" and one.opened.own is None and one.start_us <= t_us < one.end_us for one in plans
-    )
-    return ("changed-plan",) if changed else ()
+    return [one for one in plans if one.opened.type == "set" and one.opened.own is None]
 
 
 def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
@@ -69,12 +66,14 @@ def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
 
 def reassignments(facts: Facts) -> Iterator[Due]:
     """An entry of the znode is started or removed, and a reassignment completes once its target is in sync."""
+    changed = _changed_plans(facts)
     for period in facts.maintained:
         tp, assignment, state = period.tp, period.assignment, period.state
         target = assignment.target if assignment and assignment.reassigning else None
         if period.requested not in (None, target):
             what = f"the request in {REASSIGN_PARTITIONS} to move {tp} to {list(period.requested or ())}"
-            yield Due(what, tp, span_of(period), facts.health.controller, signs=_ignored_change(facts, period.start_us))
+            is_changed = any(one.start_us <= period.start_us < one.end_us for one in changed)
+            yield Due(what, tp, span_of(period), facts.health.controller, signs=("changed-plan",) if is_changed else ())
         if target and state and all(node in state.isr for node in target):
             what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
             yield Due(what, tp, span_of(period), reduce(and_, map(facts.electable, target)))
