@@ -79,7 +79,7 @@ class _Runner:
         if known or first.exit_code == ExitCode.VIOLATED:
             return first
         second = self.run(replace(spec, assignment="striped"), schedule_of(spec, self.campaign))
-        worst = worst_exit_code((first.exit_code, second.exit_code))
+        worst = worst_exit_code([run.exit_code for run in (first, second) if _fits(run)] or [first.exit_code])
         if max(first, second, key=lambda run: (run.exit_code == worst, bool(run.violated))) is first:
             return first
         if second.details:
@@ -96,6 +96,12 @@ class _Runner:
             details=result.details,
             error=result.error,
         )
+
+
+def _fits(run: RunSummary) -> bool:
+    """A schedule whose faults or actions found no target was not written for this placement, so the run says nothing."""
+    steps = (run.parts[name]["verdict"] for name in ("injected", "operations") if name in run.parts)
+    return bool(run.violated or run.error) or all(verdict == Outcome.HELD for verdict in steps)
 
 
 class _InMemoryRunner(_Runner):

@@ -65,7 +65,8 @@ class RunSpec(Options):
     """Replaces the schedule that the seed would generate.
 
     If every node has a rack and no `assignment` is chosen, the schedule may come from a release with either default
-    placement. It then runs with `rack-aware` and, unless that violates, with `striped`. The worse run is the result.
+    placement. It then runs with `rack-aware` and, unless that violates, with `striped`. The worse run is the result,
+    unless it could not apply the schedule and the other could.
     """
     recorded: bool = field(default=False, repr=False)
     """Whether the spec repeats a run directory, which records its placement. `StoredRun` sets it."""

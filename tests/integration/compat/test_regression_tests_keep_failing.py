@@ -11,7 +11,16 @@ import pytest
 
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.toml_writer import with_defaults
-from kcontroller_chaos.search import InProcessExecutor, RunSpec, RunSummary, StoredRun, regression, run, shrink
+from kcontroller_chaos.search import (
+    InProcessExecutor,
+    RunSpec,
+    RunSummary,
+    StoredRun,
+    StoredSchedule,
+    regression,
+    run,
+    shrink,
+)
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from tests.tools.programs import run_pytest
 from tests.tools.stored_releases.recording import PYTEST_OPTIONS
@@ -66,6 +75,29 @@ def test_an_older_test_fails_and_names_the_run_that_violated(tmp_path: Path) -> 
 def test_a_stored_schedule_with_racks_runs_under_both_placements(changes, violated, ran, tmp_path: Path) -> None:
     assert result(OLD, out=tmp_path, **changes).violated == violated
     assert placements(tmp_path) == ran
+
+
+DEAD_RACK = """
+campaign = { name = "rack", duration_s = 12 }
+cluster = { nodes = [101, 102, 103, 104], racks = { 101 = "a", 102 = "a", 103 = "b", 104 = "b" }, session_timeout_ms = 1000 }
+topics = [{ name = "ledger", partitions = 2, replication_factor = 2 }]
+"""
+
+
+@pytest.mark.parametrize(
+    ("target", "changes", "verdict"),
+    [("ledger-0", {}, "held"), ("ledger-0", {"assignment": "striped"}, "environment"), ("ledger-5", {}, "environment")],
+    ids=["one placement fits", "the chosen one does not", "neither fits"],
+)
+def test_a_placement_that_the_schedule_does_not_fit_is_ignored(target, changes, verdict, tmp_path: Path) -> None:
+    kill = {"what": "fault", "kind": "kill", "mode": None, "parameters": {}}
+    actions = (
+        kill | {"id": "rack", "stream": "a", "target": "rack:a", "at_us": 1_000_000, "duration_us": 10_000_000},
+        kill
+        | {"id": "leader", "stream": "b", "target": f"leader-of:{target}", "at_us": 4_000_000, "duration_us": 1000},
+    )
+    spec = RunSpec(campaign=DEAD_RACK, schedule=StoredSchedule(2, actions), seed=2, backend="sim", out=tmp_path)
+    assert result(spec, **changes).verdict == verdict
 
 
 def test_a_replay_runs_only_the_recorded_placement(tmp_path: Path) -> None:
