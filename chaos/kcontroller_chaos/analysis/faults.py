@@ -34,6 +34,7 @@ from pytest_kcontroller.model.history import (
     FaultSkipped,
     TestAction,
 )
+from pytest_kcontroller.model.wording import abridge, inflect
 
 E = TypeVar("E", bound=Effect)
 
@@ -119,7 +120,7 @@ class FaultPeriod:
             name = self.name
         else:
             nodes = ", ".join(map(str, self.nodes))
-            target = f" on node{'s' if len(self.nodes) > 1 else ''} {nodes}" if nodes else ""
+            target = f" on {inflect(len(self.nodes), 'node')} {nodes}" if nodes else ""
             main_only = (self.request.get("parameters") or {}).get("processes") == "main"
             name = f"fault {self.fault} ({self.kind}{target}{', main process only' if main_only else ''})"
         if self.request.get("ends_process"):  # its healing is recorded only when the restarted node is ready
@@ -156,7 +157,7 @@ def describe_faults(history: History, from_us: int, to_us: int, since_us: int = 
     if not (begun := [one for one in every if one.asked_us >= since_us]):
         return "before any fault of this test" if every else "before any fault"
     if active := list(dict.fromkeys(str(one) for one in begun if one.to_us >= from_us)):
-        return f"during {' and '.join(active[:3])}" + (f" and {len(active) - 3} more" if len(active) > 3 else "")
+        return f"during {abridge(active, ' and ', limit=3)}"
     return f"after {max(begun, key=lambda one: one.to_us)}"
 
 

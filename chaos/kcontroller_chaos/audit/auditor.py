@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
-from kcontroller_chaos.analysis.clients.ledger import abridge
 from kcontroller_chaos.analysis.judge import Ruling
 from kcontroller_chaos.audit.exchanges import Exchange
 from kcontroller_chaos.audit.logs import LogChange, Logs
@@ -16,6 +15,7 @@ from kcontroller_chaos.audit.znodes import Znodes
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.sim.tap import DiskChange
 
 MAX_FINDINGS = 50
@@ -80,7 +80,7 @@ class Findings:
     def unchecked(self) -> list[str]:
         """Describes what was skipped, for `Verdict.unchecked`."""
         return [
-            f"{count:,} {noun}{'s' * (count > 1)} ({abridge(sorted(subjects))}), because {because}"
+            f"{count:,} {inflect(count, noun)} ({abridge(sorted(subjects))}), because {because}"
             for (noun, because), subjects in sorted(self._skipped.items())
             for count in [subjects.total()]
         ]

@@ -14,6 +14,7 @@ from kcontroller_chaos.evaluation.recovery import fault_failed
 from kcontroller_chaos.history.clocks import WallClockConverter
 from pytest_kcontroller.model.history.event import Writer
 from pytest_kcontroller.model.text import format_value, printable, printable_lines
+from pytest_kcontroller.model.wording import inflect
 
 MAX_LOG_LINES = 20
 MAX_EVENTS = 20
@@ -57,7 +58,7 @@ def format_window(window: Window, limit: int | None = None) -> str:
         for event in events
     ]
     if count := window["left_out"] + len(window["events"]) - len(events):
-        lines.append(f"  and {count} less relevant {'event' if count == 1 else 'events'}")
+        lines.append(f"  and {count} less relevant {inflect(count, 'event')}")
     return "\n".join(lines) or "  no events were recorded in this window"
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeRefusedRequest
+from pytest_kcontroller.model.wording import pluralize
 
 MAX_LISTED = 10
 
@@ -21,7 +22,7 @@ def refusal_notes(history: History, since_us: int = 0) -> list[str]:
     if (more := len(lines) - MAX_LISTED) > 0:
         lines[MAX_LISTED:] = [f"the history has {more} more reasons, as {NodeRefusedRequest.kind}"]
     if earlier := {event["why"] for event in history.of(NodeRefusedRequest)} - first.keys():
-        count = f"{len(earlier)} reason{'s' * (len(earlier) > 1)}"
+        count = pluralize(len(earlier), "reason")
         lines.append(
             f"not listed: {count} from earlier tests; a node records each once, so run this test alone to see all"
         )

@@ -13,12 +13,13 @@ from kcontroller_chaos.audit.leader.report import NEEDS_CONTROLLER, NEEDS_PROCES
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._audited import AuditedInvariant, Finding
 from pytest_kcontroller.model.history import NodeStopping, RunTiming
+from pytest_kcontroller.model.wording import inflect
 
 
 class LeaderInvariant(AuditedInvariant):
     def unchecked(self, history: History, result: Event) -> Sequence[str]:
         count = 0 if history.of(RunTiming) else sum(map(is_excusable, result["findings"]))
-        steps = f"{count:,} step{'s' * (count > 1)} that only a delay can explain, because `timed_invariants` is off"
+        steps = f"{count:,} {inflect(count, 'step')} that only a delay can explain, because `timed_invariants` is off"
         return [*super().unchecked(history, result), *([steps] if count else [])]
 
     def ruling(self, history: History, finding: Finding) -> Ruling:

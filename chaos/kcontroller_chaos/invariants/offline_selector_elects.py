@@ -16,6 +16,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import SelectorCalled, SelectorNoLeader
+from pytest_kcontroller.model.wording import pluralize
 
 FIRST_SCHEMA = 3
 
@@ -35,7 +36,7 @@ class OfflineSelectorElects(Invariant):
         for event in missed:
             partition = f"{event['topic']}-{event['partition']}"
             seen = (
-                f"{event['plugin']} chose no leader in {count} election{'' if count == 1 else 's'} with a live in-sync "
+                f"{event['plugin']} chose no leader in {pluralize(count, 'election')} with a live in-sync "
                 f"replica; {'one' if found else 'the first'}: broker {event['candidate']} could have led {partition}"
             )
             witness = {key: event[key] for key in ("plugin", "topic", "partition", "candidate", "t_us", "writer")}

@@ -13,6 +13,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._plugins import selector_calls
 from pytest_kcontroller.model.history import SelectorBadAnswer
+from pytest_kcontroller.model.wording import pluralize
 
 
 class SelectorResultsValid(Invariant):
@@ -30,7 +31,7 @@ class SelectorResultsValid(Invariant):
         if not invalid:
             return Verdict.of(checks, "no chosen selector was called" if chosen else "")
         first = invalid[0]
-        count = "1 invalid result" if len(invalid) == 1 else f"{len(invalid)} invalid results"
+        count = pluralize(len(invalid), "invalid result")
         where = f"{first['topic']}-{first['partition']}, on {first['writer']}"
         witness = {key: first[key] for key in ("plugin", "topic", "partition", "t_us")} | {"writer": first["writer"]}
         seen = f"{first['plugin']} gave {count}, so the built-in rule decided; the first: {first['why']}"

@@ -13,6 +13,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._plugins import strategy_calls
 from pytest_kcontroller.model.history import StrategyBadAnswer
+from pytest_kcontroller.model.wording import pluralize
 
 
 class StrategyResultsValid(Invariant):
@@ -32,7 +33,7 @@ class StrategyResultsValid(Invariant):
         if not invalid:
             return Verdict.of(checks, "the chosen strategy was never called" if chosen else "")
         first = invalid[0]
-        count = "1 invalid result" if len(invalid) == 1 else f"{len(invalid)} invalid results"
+        count = pluralize(len(invalid), "invalid result")
         seen = f"{first['plugin']} gave {count}, so the striped strategy decided; the first: {first['why']}"
         witness = {key: first[key] for key in ("plugin", "topic", "t_us")}
         return Verdict.violated(checks, seen=seen, where=f"the topic {first['topic']}", witness=witness)

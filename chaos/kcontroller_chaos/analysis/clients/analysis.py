@@ -25,7 +25,6 @@ from kcontroller_chaos.analysis.clients.ledger import (
     Record,
     Sighting,
     Tally,
-    abridge,
     describe_record,
 )
 from kcontroller_chaos.analysis.clients.replicas import Replicas
@@ -37,6 +36,7 @@ from kcontroller_chaos.history.operations import FAIL, OK, PROBE
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import NodeStatus, WorkloadStarted
+from pytest_kcontroller.model.wording import abridge
 from pytest_kcontroller.wire.errors import ErrorCode
 
 _DELETED = "the topic's deletion had begun"

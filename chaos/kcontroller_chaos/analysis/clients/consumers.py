@@ -10,6 +10,7 @@ from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.history.operations import EXITED, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.wording import abridge
 
 
 class Consumers:
@@ -69,8 +70,7 @@ class Consumers:
                 behind.append(f"{value!r} at offset {offset}")
         if behind:
             end = "it exited" if ended.get("error") == EXITED else "its `catch_up_s` had passed"
-            more = f" and {len(behind) - 1} more" * (len(behind) > 1)
-            self._doubt(f"the consumer {name} was still behind in {tp} when {end}: it lacks {behind[0]}{more}")
+            self._doubt(f"the consumer {name} was still behind in {tp} when {end}: it lacks {abridge(behind, limit=1)}")
 
     def _is_final(self, skip: Skip, application: Application) -> bool:
         """A consumer with several threads may finish a record after later ones, so it gets time for that."""

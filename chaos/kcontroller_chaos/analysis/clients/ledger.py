@@ -6,7 +6,7 @@ It keeps one entry per record, however many consumers and replicas returned that
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
@@ -28,11 +28,11 @@ from kcontroller_chaos.history.operations import (
     Operation,
 )
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.wording import abridge
 
 _OF_PARTITIONS = (PRODUCE, CONSUME, FINAL_READ, READ_REPLICA)
 RECORD_OPERATIONS = (*_OF_PARTITIONS, CLIENT_PRODUCE, CATCH_UP)
 ACKS_ALL = -1
-MAX_LISTED = 4
 COMPACTION, TRANSACTIONS = "compaction", "transactions"
 """Why a correct log may have offsets without a record."""
 MARKER_EPOCH = -2
@@ -165,11 +165,6 @@ class Tally:
         if not self.checks:
             return Verdict.of(0, skipped or idle)
         return replace(Verdict.of(self.checks), seen=skipped and f"not checked: {skipped}")
-
-
-def abridge(items: Sequence[object], separator: str = ", ") -> str:
-    more = f" and {len(items) - MAX_LISTED} more" if len(items) > MAX_LISTED else ""
-    return separator.join(map(str, items[:MAX_LISTED])) + more
 
 
 @dataclass(slots=True)

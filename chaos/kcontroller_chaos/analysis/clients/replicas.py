@@ -10,6 +10,7 @@ from kcontroller_chaos.analysis.clients.ledger import LogRead, PartitionLedger, 
 from kcontroller_chaos.analysis.clients.terms import RESTART_DURING_FAILOVER
 from kcontroller_chaos.history.read import Event
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.wording import inflect, pluralize
 from pytest_kcontroller.wire.errors import ErrorCode
 
 _NO_RESPONSE = (ErrorCode.NETWORK_EXCEPTION.name, ErrorCode.BROKER_NOT_AVAILABLE.name, ErrorCode.REQUEST_TIMED_OUT.name)
@@ -58,7 +59,7 @@ class Replicas:
             return
         if allowed:
             self.diverged[RESTART_DURING_FAILOVER] += allowed
-            differ = f"{allowed} record{'s' * (allowed > 1)} of broker {node} differ{'s' * (allowed == 1)}"
+            differ = f"{pluralize(allowed, 'record')} of broker {node} {inflect(allowed, 'differs', 'differ')}"
             self.tally.excused.append(f"{tp}: {differ} from the leader's ({RESTART_DURING_FAILOVER})")
         if not replica.complete:
             self.tally.undecided = f"the read of {tp} from broker {node} is missing or incomplete"
