@@ -319,7 +319,9 @@ def generator_section(catalogue: Catalogue) -> Section:
                 minimum=0,
                 maximum=1,
             ),
-            Key("quiet_s", "number", "in half of the seeds, one pause in which faults last", 0, "s", minimum=0),
+            Key(
+                "quiet_s", "number", "length of one period without new actions, in half of the seeds", 0, "s", minimum=0
+            ),
         ),
         optional=True,
     )

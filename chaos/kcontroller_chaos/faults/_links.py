@@ -2,26 +2,6 @@
 
 A probe is an ApiVersions request sent over the link, so it has no side effects and does not depend on the injector. The
 node at the far end responds or, for a user's program, the relay in front of it (peer_relay.py).
-
-Campaigns cut links with `reset = false` by default (docs/faults.md). A stored schedule without that key has the reset.
-On `sim`, the key has no effect: connections continue, and no close crosses a cut, except that of a node that is killed
-at a crash point on that link.
-
-Two things differ from a real network, because a proxy makes the cut:
-
-- `connect` succeeds during the cut. If the client then waits for a response and closes, the target never sees the
-  connection, unless it goes to an advertised address.
-- Delayed data arrives as soon as the link is healed, without waiting for TCP's next retransmission.
-
-Shopify's toxiproxy server delays data and closes too, but not new connections. The target accepts them during the cut,
-and gets their data after healing even if the client has closed them. If the target is down, they are closed at once.
-Another fault that begins or ends on the same link can release or lose delayed data. The run has a note, and `net` and
-`chaos` issue a `NeverExercisedWarning`.
-
-Kafka 2.2 and later separates the planes with `control.plane.listener.name`. Its brokers send ControlledShutdown over
-the data plane.
-
-While a broker is down, its client link refuses connections, except on `docker`, where they are accepted and closed.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ from pytest_kcontroller.model.shapes import (
 )
 from pytest_kcontroller.model.text_files import parse_json, read_text
 
-_HINT = "docs/api/internals.md lists the keys of a view file"
+_HINT = "docs/cli.md lists the keys of a view file"
 _Count = Annotated[int, integer(0)]
 _CountOrNone = Annotated[int, integer(-1)]
 """-1 stands for none."""

@@ -244,7 +244,7 @@ def _settings(name: str) -> Finding:
     from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
     try:
-        return Finding(name, OK, f"every timeout is multiplied by {scaled(1):g} (${VARIABLE})")
+        return Finding(name, OK, f"real-time limits are multiplied by {scaled(1):g} (${VARIABLE})")
     except UsageError as error:
         return Finding(name, MISSING, f"{error.where}: {error.what}", f"unset {VARIABLE}, or export {VARIABLE}=3")
 

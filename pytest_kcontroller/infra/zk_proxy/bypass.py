@@ -29,7 +29,7 @@ Connections = Mapping[int, tuple[Address, ClientConnection]]
 
 MAX_CHECKS, RECHECK_S = 20, 0.05
 """ZooKeeper may list a connection briefly after it closed, so a suspected bypass is checked this many times."""
-HINT = "give the program only zk_proxy.connect_string; see 'zk_proxy' in docs/fixtures.md"
+HINT = "give the program only zk_proxy.connect_string; see 'zk_proxy' in docs/zookeeper.md"
 
 
 @dataclass(frozen=True, slots=True)
