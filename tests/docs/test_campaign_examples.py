@@ -45,10 +45,10 @@ def test_a_campaign_without_a_command_holds(docs_project: Callable[..., Any], bl
 
 def test_requests_held_across_a_controller_change_are_rejected(docs_project: Callable[..., Any]) -> None:
     project = docs_project([block for block in blocks() if block.title == "late-orders.toml"])
-    ran = project.kcontroller("campaign", "run", "late-orders.toml", "--backend", "sim", "--seeds", "1..3")
+    ran = project.kcontroller("campaign", "run", "late-orders.toml", "--backend", "sim", "--seeds", "1..10")
     assert ran.returncode == 0, ran.stdout + ran.stderr
     runs = [read_history(path) for path in project.path.glob("runs/late-orders/*/history")]
-    assert len(runs) == 3
+    assert len(runs) == 10
     for history in runs:
         roles = history.rows("broker.become-leader", "broker.become-follower")
         taken = {(row["writer"], row["epoch"]) for row in roles if row["topic"] == "late"}

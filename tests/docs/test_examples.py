@@ -24,9 +24,6 @@ from tests.tools.programs import run_pytest
 
 PARSER = cli._parser(cli._commands())
 
-SLOW_PAGES = [ROOT / f"docs/{name}.md" for name in ("index", "fixtures", "nodes", "zookeeper", "guides/comparing")]
-"""Their examples start many real clusters, an ensemble or 20 runs. The fast tier runs the first three on `sim`."""
-
 _INCLUDED = "--8<--"
 
 
@@ -34,22 +31,12 @@ def named(found: Block | Command) -> str:
     return found.where
 
 
-def run_examples(docs_project: Callable[..., Any], examples: list[Block], *, more_parameters: int = 0) -> None:
-    written = sum(len(re.findall(r"(?m)^ *def test_", block.text)) for block in examples)
-    passed(docs_project([*examples, *OF_TESTS]).pytest(), written + more_parameters)
-
-
 def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     """The README's example runs as a walk-through, in test_fixture_examples.py."""
-    examples = [block for block in of("python") if block.page not in (*SLOW_PAGES, ROOT / "README.md")]
+    examples = [block for block in of("python") if block.page != ROOT / "README.md"]
     assert len({block.page for block in examples}) > 3
-    run_examples(docs_project, examples)
-
-
-@pytest.mark.slow
-def test_the_slow_python_examples_pass(docs_project: Callable[..., Any]) -> None:
-    examples = [block for block in of("python") if block.page in SLOW_PAGES]
-    run_examples(docs_project, examples, more_parameters=1)  # one test runs on two backends
+    written = sum(len(re.findall(r"(?m)^ *def test_", block.text)) for block in examples)
+    passed(docs_project([*examples, *OF_TESTS]).pytest(), written + 1)  # one test runs on two backends
 
 
 def test_every_included_file_exists() -> None:
