@@ -279,6 +279,23 @@ def test_latest_reassignment_request_counts(events, verdict):
     assert check(*GOOD, *events)["reassignments-end-in-target"]["verdict"] == verdict
 
 
+@pytest.mark.parametrize(
+    ("origin", "later", "verdict"),
+    [
+        (9, (), "never exercised"),
+        (1, (), "violated"),
+        (9, (register(6, "0xd", 3),), "violated"),
+        (9, (ended(6, "0xb", "/controller"), made(7, "0xc", "/controller", brokerid=2)), "violated"),
+    ],
+    ids=["waits", "had a live replica", "a broker started", "a failover"],
+)
+def test_a_reassignment_alone_elects_no_first_leader(origin, later, verdict):
+    replicas = {"replicas": [2, origin], "adding": [2], "removing": [origin]}
+    tree = {**TREE, "t_us": 300_000, "partitions": [{**LED, **replicas, "leader": None, "isr": None}]}
+    events = (BEGUN | replicas, *(txn | {"t_us": 200_000} for txn in later), tree)
+    assert check(*GOOD, *events)["all-led-after-healing"]["verdict"] == verdict
+
+
 FAILED = [node(6 + n, "controller.resigned", epoch=3 + n, reason="its failover failed: None.get") for n in range(3)]
 DONE = node(9, "controller.failover", epoch=6, partitions=1, duration_us=1, zxid=8)
 
