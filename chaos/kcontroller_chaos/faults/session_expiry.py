@@ -88,6 +88,7 @@ class Client(SessionExpiry):
 
     mode = "client"
     needs = (SESSION_CLOSE,)
+    keeps_session = True
 
     def declared_effects(self) -> Sequence[effects.Effect]:
         return (effects.SessionEnd(),)
