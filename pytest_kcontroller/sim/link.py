@@ -16,7 +16,17 @@ from itertools import islice
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Protocol
 
-from pytest_kcontroller.model.toxics import CUT, LATENCY, RESET_PEER, TIMEOUT, Direction, Toxic
+from pytest_kcontroller.model.toxics import (
+    BANDWIDTH,
+    CUT,
+    LATENCY,
+    RESET_PEER,
+    SLICER,
+    SLOW_CLOSE,
+    TIMEOUT,
+    Direction,
+    Toxic,
+)
 from pytest_kcontroller.runtime.ports import Rng
 from pytest_kcontroller.runtime.scheduler import SimHandle, SimLoop
 from pytest_kcontroller.sim.toxics import Shaping
@@ -106,6 +116,17 @@ class LinkDirection:
     def holding(self) -> int:
         """The number of held packets."""
         return len(self._holding)
+
+
+def releases_data(toxic: Toxic) -> bool:
+    """Whether removing the toxic forwards the data that it delays.
+
+    Data in flight keeps a latency of up to 2 s, which covers every generated fault. Stored schedules and regression tests
+    depend on that order of events, and the timed invariants allow for it.
+    """
+    if toxic.type == LATENCY:
+        return toxic.attributes.get("latency", 0) + toxic.attributes.get("jitter", 0) > 2000
+    return toxic.type in (BANDWIDTH, SLICER, SLOW_CLOSE)
 
 
 class Channel:
@@ -292,7 +313,6 @@ class Link:
         side.impair(toxic)
         for channel in self._channels(side):
             channel.restart_silence_timer()
-            channel.expedite()
 
     def _channels(self, side: LinkDirection) -> list[Channel]:
         return [each.upstream if side is self.upstream else each.downstream for each in self.open]
@@ -303,7 +323,7 @@ class Link:
         dropped = side.shaping is not None and side.shaping.silence_us is not None
         if side.restore(toxic.type) and dropped and toxic.type == TIMEOUT:
             self._break_all()
-        for channel in self._channels(side):
+        for channel in self._channels(side) if releases_data(toxic) else ():
             channel.expedite()
 
     def hold(self, direction: Direction = "both") -> None:

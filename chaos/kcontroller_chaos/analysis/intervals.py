@@ -42,12 +42,13 @@ class Slowdown(NamedTuple):
 
 
 class Block(NamedTuple):
-    """A period in which the fault `cause` prevents work or, unless `is_certain`, can be why it is prevented."""
+    """A period in which the fault `cause` prevents work or can be why it is prevented."""
 
     start_us: int
     end_us: int
     cause: str
-    is_certain: bool = True
+    aftermath_us: int = 0
+    """For how long afterwards it can still be the reason."""
 
 
 class Overdue(NamedTuple):
@@ -108,8 +109,8 @@ class Stretches:
         added = frozenset(blocks)
         return replace(self.without(block[:2] for block in added), blocks=self.blocks | added)
 
-    def covers(self, at_us: int) -> bool:
-        return any(start <= at_us < end for start, end in self.spans)
+    def covers(self, at_us: int, or_within_us: int = 0) -> bool:
+        return any(start - or_within_us <= at_us < end for start, end in self.spans)
 
     def overdue(self, since_us: int, until_us: int, bound_us: int, resume_us: int | None = None) -> Overdue | None:
         """Returns the first deadline that work missed if it was due at `since_us` and not done before `until_us`.
@@ -133,14 +134,14 @@ class Stretches:
         return [one for one in self.slowdowns if one.start_us <= until_us and since_us <= one.end_us]
 
     def hindrance(self, since_us: int, until_us: int) -> str:
-        """Names the fault behind the longest gap in this period that has one, or else the largest slowdown."""
+        """Names the fault that covers most of the longest gap that has any, or else the largest slowdown."""
         ends = sorted({since_us, *(end_us for _, end_us in self._parts(since_us, until_us) if end_us < until_us)})
         resumptions = [*(start_us for start_us, _ in self._parts(since_us, until_us)), until_us]
         pauses = [(t_us, min(start_us for start_us in resumptions if start_us >= t_us)) for t_us in ends]
         for from_us, to_us in sorted(pauses, key=lambda pause: pause[0] - pause[1]):
-            found = [one for one in self.blocks if one.start_us <= to_us and from_us <= one.end_us]
+            found = [one for one in self.blocks if one.start_us <= to_us and from_us <= one.end_us + one.aftermath_us]
             if found and (from_us < to_us or from_us > since_us):
-                return max(found, key=lambda one: (one.is_certain, one.start_us <= from_us, one)).cause
+                return max((min(one.end_us, to_us) - max(one.start_us, from_us), one) for one in found)[1].cause
         slow = self._slowdowns(since_us, until_us)
         return max(slow, key=lambda one: one.extra_us).cause if slow else ""
 

@@ -58,7 +58,8 @@ def decide(obligation: Obligation, end_us: int = FOREVER) -> Ruling:
         return _MET
     if (missed := needs.overdue(since_us, until_us, bound_us, obligation.resume_us)) is not None:
         return Ruling(VIOLATED, missed=missed)
-    done = until_us <= end_us and needs.covers(until_us - 1)
+    # Health is a cautious estimate, so work is often done just before a stretch begins.
+    done = until_us <= end_us and needs.covers(until_us - 1, bound_us)
     if min(until_us, end_us) - since_us > bound_us and (fault := needs.hindrance(since_us, min(until_us, end_us))):
         return Ruling(WAIVED, fault, enforced=done)
     return _MET if done else _UNDECIDED

@@ -9,12 +9,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth
+from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties import DUTIES
 from kcontroller_chaos.invariants._duties.facts import Facts
 from kcontroller_chaos.invariants._timed import TimedInvariant
+from pytest_kcontroller.model.history import AdminInvoke, FaultAsked, TestAction, WorkloadStarted
 
 
 class DueWorkIsDone(TimedInvariant):
@@ -24,13 +26,16 @@ class DueWorkIsDone(TimedInvariant):
     source = "kafka.controller.KafkaController (its events and timers); KIP-112, KIP-455, KIP-460, KIP-497"
 
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
-        facts = Facts(history)
+        facts, actions = Facts(history), history.of(FaultAsked, AdminInvoke, TestAction, WorkloadStarted)
+        set_up_us = actions[0]["t_us"] if actions else FOREVER
         for duty in DUTIES:
             for due in duty(facts):
                 (start_us, end_us), subject = due.span, due.subject
                 bound_us = end_us - start_us - 1 if due.wait_us is None else model.bound_us + due.wait_us
-                if end_us - start_us <= bound_us and not due.needs.covers(end_us - 1):
-                    continue  # something other than this work changed the state
+                if end_us - start_us <= bound_us and (
+                    end_us <= set_up_us or not due.needs.covers(end_us - 1, model.bound_us)
+                ):
+                    continue  # it was part of the set-up, or something other than this work changed the state
                 where = {"path": subject} if isinstance(subject, str) else subject._asdict()
                 seen, witness = f"{due.what} was not done", {"duty": duty.__name__, **where}
                 yield Obligation(

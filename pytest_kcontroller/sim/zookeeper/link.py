@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.model.toxics import LATENCY, RESET_PEER, STREAMS, Stream, Toxic
 from pytest_kcontroller.runtime.scheduler import SimHandle
+from pytest_kcontroller.sim.link import releases_data
 from pytest_kcontroller.sim.zookeeper.replica import Follower
 from pytest_kcontroller.zookeeper.session import Request, WatchKind
 
@@ -306,7 +307,7 @@ class ZkLink:
 
     def restore(self, toxic: Toxic) -> None:
         """Removes a toxic. Like toxiproxy, forwards what it delayed."""
-        if self._toxics.pop((toxic.type, toxic.stream), None) is None or toxic.type != LATENCY:
+        if (removed := self._toxics.pop((toxic.type, toxic.stream), None)) is None or not releases_data(removed):
             return
         for connection in self._connections:
             if toxic.stream == "upstream":

@@ -24,6 +24,7 @@ def ruled(span, needs=ALWAYS, **more):
         ((0, 600), CUT, ("waived", "cut", True)),
         ((0, 601), CUT, ("violated", "", True)),
         ((0, 400), CUT, ("waived", "cut", False)),
+        ((0, 401), CUT, ("waived", "cut", True)),
         ((0, 400), SLOW, ("waived", "latency", True)),
         ((0, 401), SLOW, ("violated", "", True)),
         ((0, 400), UNREGISTERED, ("undecided", "", False)),
@@ -45,12 +46,19 @@ def test_the_fault_behind_the_longest_gap_is_named():
     assert ruled((0, 350), needs) == ("waived", "long", True)
 
 
+def test_a_short_fault_is_not_named_for_the_gap_of_a_long_one():
+    killed = UNREGISTERED & Stretches(ALWAYS.spans, blocks=frozenset([Block(50, 480, "kill", 9000)]))
+    assert ruled((0, 400), killed.blocked([Block(60, 70, "pause")]))[1] == "kill"
+    earlier = Stretches(ALWAYS.spans, blocks=frozenset([Block(-90, -10, "kill", 9000)]))
+    assert ruled((0, 400), earlier & CUT)[1] == "cut"
+
+
 def test_a_suspect_is_named_only_for_a_gap_that_it_touches():
     def suspect(from_us, to_us):
-        return UNREGISTERED & Stretches(ALWAYS.spans, blocks=frozenset([Block(from_us, to_us, "kill", False)]))
+        return UNREGISTERED & Stretches(ALWAYS.spans, blocks=frozenset([Block(from_us, to_us, "kill", 5)]))
 
-    assert ruled((0, 400), suspect(40, 60))[:2] == ("waived", "kill")
-    assert ruled((0, 400), suspect(10, 40))[:2] == ("undecided", "")
+    assert ruled((0, 400), suspect(10, 45))[:2] == ("waived", "kill")
+    assert ruled((0, 400), suspect(10, 44))[:2] == ("undecided", "")
 
 
 def test_an_invariant_that_enforced_no_deadline_is_never_exercised():

@@ -211,6 +211,18 @@ def test_removing_a_toxic_forwards_what_it_delayed(toxic: Toxic, during_a_cut: b
         assert world.received("server").count("end") == 1
 
 
+@pytest.mark.parametrize(("latency_ms", "received"), [(2000, []), (2001, ["a"])])
+def test_data_in_flight_keeps_a_short_latency(latency_ms: int, received: list[str]) -> None:
+    with World() as world:
+        world.listen()
+        stream = world.connect()
+        world.link.impair(toxic := Toxic("latency", "upstream", {"latency": latency_ms, "jitter": 0}))
+        stream.write(b"a")
+        world.link.restore(toxic)
+        world.advance_us(MAX_DELAY_US)
+        assert world.received("server") == received
+
+
 @pytest.mark.parametrize("staying", DELAYING, ids=lambda toxic: toxic.type)
 def test_removing_a_toxic_leaves_the_delay_of_another(staying: Toxic) -> None:
     with World() as world:

@@ -18,7 +18,7 @@ from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.backlogs import backlogs
 from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.health.model import Health
-from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, merged
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Span, Stretches, merged
 from kcontroller_chaos.analysis.tolerances import CONTROLLER_WORK
 from kcontroller_chaos.checking import node_of
 from kcontroller_chaos.effects import Exit
@@ -176,7 +176,9 @@ class ClusterHealth(Health):
     def in_term(self, term: Tenure) -> Stretches:
         assert term.node is not None
         able = self.responsive(term.node).within([self.held(term)]) & self.suspects(term.node, *_LOSES_SESSION)
-        during = (one for one in able.blocks if one.start_us <= term.end_us and term.start_us <= one.end_us)
+        during = (
+            one for one in able.blocks if one.start_us <= term.end_us and term.start_us <= one.end_us + one.aftermath_us
+        )
         return replace(able, blocks=frozenset(during))
 
     @_cached
@@ -234,9 +236,11 @@ class ClusterHealth(Health):
         return Stretches.joined(parts)
 
     @_cached
-    def appending(self, node: int) -> Stretches:
-        """No fault keeps the node from storing records."""
-        return self._working(Part.APPENDS, node)
+    def catching_up(self, follower: int, leader: int) -> Stretches:
+        """The follower can store records, and no rate limit keeps it from copying them faster than they arrive."""
+        links = self.impairments(Part.DATA, node=follower, peer=leader)
+        throttles = (Block(one.start_us, one.end_us, one.cause) for one in links if one.delay and one.delay.rate_kb_s)
+        return self._working(Part.APPENDS, follower).blocked(throttles)
 
     def _working(self, part: Part, node: int, peer: int | None = None) -> Stretches:
         if node == peer and part in (Part.CONTROL, Part.DATA):

@@ -187,7 +187,9 @@ def _holds(history: History) -> Iterator[Impairment]:
 
 def _at_point(history: History, point: str, node: int | None, start_us: int, end_us: int) -> Impairment:
     name, _, suffix = point.partition(":")
-    holding = (one for one in reversed(attempts(history)) if not one.effects and node in one.nodes)
+    holding = (
+        one for one in reversed(attempts(history)) if node in one.nodes and (one.evidence or {}).get("point") == point
+    )
     cause = next((one.name for one in holding if one.asked_us <= start_us <= one.end_us), f"the hold point {point}")
     if name == SENDER:
         return Impairment(Part.TO_BROKER, node, int(suffix) if suffix else None, start_us, end_us, cause)

@@ -53,7 +53,11 @@ class Health:
         """Excludes no time, but names the faults that can explain a gap which the node's own events or its znodes show."""
         aftermath_us = AFTERMATH_TIMEOUTS * self.session_timeout_ms * 1000
         found = self.impairments(*parts, node=node)
-        blocks = (Block(one.start_us, one.end_us + aftermath_us, one.cause, is_certain=False) for one in found)
+        # A fault without effects, such as `depose`, acts at its injection. Its hold points have their own impairments.
+        blocks = (
+            Block(one.start_us, one.start_us if one.part is Part.TASKS else one.end_us, one.cause, aftermath_us)
+            for one in found
+        )
         return Stretches(ALWAYS.spans, blocks=frozenset(blocks))
 
     @cached_property

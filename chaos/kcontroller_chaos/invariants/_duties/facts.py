@@ -93,6 +93,14 @@ class Facts:
         lasting = self.lasting if tp is None else self._lasting_of.get(tp, ())
         return [led for led in lasting if led[0].start_us < start_us and led[0].end_us >= end_us]
 
+    def has_records(self, topic: str) -> bool:
+        """Whether a client may have written to the topic. A user's client need not name its topics."""
+        return not self._used_topics.isdisjoint((topic, None))
+
+    @cached_property
+    def _used_topics(self) -> set[str | None]:
+        return {step.get("topic") for step in self.history.operations()}
+
     @cached_property
     def operations(self) -> list[tuple[int, Operation, Operation | None]]:
         """For each batch and fetch that expects to succeed: its start, its result and its client's previous result."""

@@ -36,13 +36,16 @@ def first_leaders(facts: Facts) -> Iterator[Due]:
 
 def isr_expansions(facts: Facts) -> Iterator[Due]:
     """A follower rejoins the ISR. The leader may be backing off, and so may a follower that has records to fetch."""
-    health, has_records = facts.health, bool(facts.history.of(WorkloadStarted))
-    wait_us = MAX_BACKOFF_US + (facts.fetch_delay_us if has_records else 0)
+    health = facts.health
+    wait_us = MAX_BACKOFF_US + (facts.fetch_delay_us if facts.history.of(WorkloadStarted) else 0)
 
     @cache
-    def needs(follower: int, leader: int) -> Stretches:
-        copying = facts.serving(follower, leader) & health.replication(follower, leader)
-        return copying & health.appending(follower) if has_records else copying
+    def needs(follower: int, leader: int, topic: str) -> Stretches:
+        fetching, copying = (
+            facts.serving(follower, leader) & health.replication(follower, leader),
+            health.catching_up(follower, leader),
+        )
+        return fetching & copying if copying.blocks and facts.has_records(topic) else fetching
 
     for period, assignment, state in facts.led:
         for node in assignment.replicas:
@@ -52,7 +55,9 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
             if all(facts.periods.orphans.get((one, period.tp), FOREVER) > period.start_us for one in pair):
                 what = f"the return of replica {node} to the ISR {list(state.isr)} of {period.tp}"
                 signs = ("awaited-replica",) if assignment.reassigning and node in assignment.target else ()
-                yield Due(what, period.tp, span_of(period), needs(*pair), wait_us, nodes=pair, signs=signs)
+                yield Due(
+                    what, period.tp, span_of(period), needs(*pair, period.tp.topic), wait_us, nodes=pair, signs=signs
+                )
 
 
 def failed_log_dirs(facts: Facts) -> Iterator[Due]:

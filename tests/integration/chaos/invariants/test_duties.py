@@ -248,6 +248,18 @@ def test_a_follower_need_not_catch_up_only_while_its_disk_is_full(
     assert (violated["due-work-is-done"]["witness"] or {})["duty"] == "isr_expansions"
 
 
+@pytest.mark.parametrize(("topic", "found"), [("orders", False), ("other", True)])
+def test_a_rate_limit_excuses_only_a_follower_with_records_to_copy(
+    topic: str, found: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The leaders request no ISR change, so node 1 stays out of the ISRs of `orders` once it is back."""
+    throttle = fault("bandwidth", "node:2", 0.3, 9) + 'mode = "data"\nrate_kb_s = 100\n'
+    produce = f'[[workload]]\nkind = "produce"\ntopic = "{topic}"\nrate = 2\n'
+    monkeypatch.setattr(IsrSender, "wake", lambda _: None)
+    witness = run(tmp_path, BOUNCE + throttle + produce)["due-work-is-done"]["witness"] or {}
+    assert (witness["duty"], witness["t_us"] < 9_300_000) == ("isr_expansions", found)
+
+
 def test_waived_work_is_counted_by_fault_and_shown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (file := tmp_path / "c.toml").write_text(
         CAMPAIGN.format(cluster="") + fault("pause", "node:1", 1, 4) + 'id = "nap"\n'
@@ -261,9 +273,7 @@ def test_waived_work_is_counted_by_fault_and_shown(tmp_path: Path, capsys: pytes
 
 
 def test_a_cluster_without_due_work_does_not_exercise_the_invariant(tmp_path: Path) -> None:
-    (file := tmp_path / "c.toml").write_text(
-        '[campaign]\nname = "idle"\nduration_s = 3\n' + fault("depose", "controller", 1)
-    )
+    (file := tmp_path / "c.toml").write_text(CAMPAIGN.format(cluster="") + fault("depose", "controller", 1))
     result = asyncio.run(run_once(load_campaign(file), 1, Options(out=tmp_path, backend=backends.simulated().name)))
     verdicts = {entry["name"]: entry["verdict"] for entry in result.details["invariants"]}
     assert (verdicts["due-work-is-done"], verdicts["controller-in-time"]) == ("never exercised", "held")
