@@ -64,7 +64,7 @@ class Stretches:
 
     spans: tuple[Span, ...] = ()
     slowdowns: tuple[Slowdown, ...] = ()
-    blocks: frozenset[Block] = frozenset()
+    blocks: tuple[Block, ...] = ()
     """The faults behind the gaps."""
 
     @classmethod
@@ -78,7 +78,7 @@ class Stretches:
             for start, end, extra, cause in part.slowdowns
         ]
         spans = sorted(span for part in parts for span in part.spans)
-        blocks = frozenset(block for part in parts for block in part.blocks)
+        blocks = tuple(dict.fromkeys(block for part in parts for block in part.blocks))
         return cls(tuple(spans), tuple(one for one in slowdowns if one.start_us < one.end_us), blocks)
 
     def __and__(self, other: Stretches) -> Stretches:
@@ -89,7 +89,9 @@ class Stretches:
             if other_start < end and start < other_end
         ]
         return Stretches(
-            tuple(spans), tuple(dict.fromkeys(self.slowdowns + other.slowdowns)), self.blocks | other.blocks
+            tuple(spans),
+            tuple(dict.fromkeys(self.slowdowns + other.slowdowns)),
+            tuple(dict.fromkeys(self.blocks + other.blocks)),
         )
 
     def within(self, spans: Iterable[Span]) -> Stretches:
@@ -106,8 +108,8 @@ class Stretches:
 
     def blocked(self, blocks: Iterable[Block]) -> Stretches:
         """Like `without`, for spans that have a cause."""
-        added = frozenset(blocks)
-        return replace(self.without(block[:2] for block in added), blocks=self.blocks | added)
+        added = tuple(blocks)
+        return replace(self.without(block[:2] for block in added), blocks=self.blocks + added)
 
     def covers(self, at_us: int, or_within_us: int = 0) -> bool:
         return any(start - or_within_us <= at_us < end for start, end in self.spans)

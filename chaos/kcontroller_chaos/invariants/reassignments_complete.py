@@ -107,7 +107,7 @@ def _withdrawal_times(history: History) -> dict[str, int]:
             withdrawn |= {str(tp): change.write.t_us for tp in change.before if tp not in change.targets}
         elif isinstance(change, TopicChange):
             ended = _reassigning(change.before) - _reassigning(change.partitions)
-            withdrawn |= {f"{change.name}-{number}": change.write.t_us for number in ended}
+            withdrawn |= {f"{change.name}-{number}": change.write.t_us for number in sorted(ended)}
     return withdrawn
 
 

@@ -47,15 +47,15 @@ def test_the_fault_behind_the_longest_gap_is_named():
 
 
 def test_a_short_fault_is_not_named_for_the_gap_of_a_long_one():
-    killed = UNREGISTERED & Stretches(ALWAYS.spans, blocks=frozenset([Block(50, 480, "kill", 9000)]))
+    killed = UNREGISTERED & Stretches(ALWAYS.spans, blocks=(Block(50, 480, "kill", 9000),))
     assert ruled((0, 400), killed.blocked([Block(60, 70, "pause")]))[1] == "kill"
-    earlier = Stretches(ALWAYS.spans, blocks=frozenset([Block(-90, -10, "kill", 9000)]))
+    earlier = Stretches(ALWAYS.spans, blocks=(Block(-90, -10, "kill", 9000),))
     assert ruled((0, 400), earlier & CUT)[1] == "cut"
 
 
 def test_a_suspect_is_named_only_for_a_gap_that_it_touches():
     def suspect(from_us, to_us):
-        return UNREGISTERED & Stretches(ALWAYS.spans, blocks=frozenset([Block(from_us, to_us, "kill", 5)]))
+        return UNREGISTERED & Stretches(ALWAYS.spans, blocks=(Block(from_us, to_us, "kill", 5),))
 
     assert ruled((0, 400), suspect(10, 45))[:2] == ("waived", "kill")
     assert ruled((0, 400), suspect(10, 44))[:2] == ("undecided", "")

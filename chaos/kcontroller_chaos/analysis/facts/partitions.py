@@ -197,7 +197,7 @@ class _Builder:
         for number, last in change.before.items():
             tp = TopicPartition(name, number)
             ever = {node for one in self.result.partitions[tp] if one.assignment for node in one.assignment.replicas}
-            for node in ever.difference(last.replicas):
+            for node in sorted(ever.difference(last.replicas)):
                 self.result.orphans.setdefault((node, tp), t_us)
         if name in self._topics:
             self._topics[name].end(t_us)

@@ -179,7 +179,7 @@ class ClusterHealth(Health):
         during = (
             one for one in able.blocks if one.start_us <= term.end_us and term.start_us <= one.end_us + one.aftermath_us
         )
-        return replace(able, blocks=frozenset(during))
+        return replace(able, blocks=tuple(during))
 
     @_cached
     def responsive(self, controller: int) -> Stretches:

@@ -58,7 +58,7 @@ class Health:
             Block(one.start_us, one.start_us if one.part is Part.TASKS else one.end_us, one.cause, aftermath_us)
             for one in found
         )
-        return Stretches(ALWAYS.spans, blocks=frozenset(blocks))
+        return Stretches(ALWAYS.spans, blocks=tuple(blocks))
 
     @cached_property
     def txn_times(self) -> list[int]:

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from typing import Literal, TypedDict
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
-from kcontroller_chaos.analysis.intervals import end_us
 from kcontroller_chaos.analysis.health.programs import session_timeout_us
+from kcontroller_chaos.analysis.intervals import end_us
 from kcontroller_chaos.analysis.ownership.znodes import Ownership, Pattern, ownerships
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import ZooKeeperWipe

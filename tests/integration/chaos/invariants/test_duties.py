@@ -257,7 +257,7 @@ def test_a_rate_limit_excuses_only_a_follower_with_records_to_copy(
     produce = f'[[workload]]\nkind = "produce"\ntopic = "{topic}"\nrate = 2\n'
     monkeypatch.setattr(IsrSender, "wake", lambda _: None)
     witness = run(tmp_path, BOUNCE + throttle + produce)["due-work-is-done"]["witness"] or {}
-    assert (witness["duty"], witness["t_us"] < 9_300_000) == ("isr_expansions", found)
+    assert (witness["duty"], witness["healthy_us"] < 9_300_000) == ("isr_expansions", found)
 
 
 def test_waived_work_is_counted_by_fault_and_shown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
