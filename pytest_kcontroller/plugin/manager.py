@@ -362,6 +362,7 @@ def load_plugins(modules: Sequence[str] = (), *, installed: bool = True, builtin
     Raises UsageError if a plugin cannot be imported, implements no hook or an unknown one, or registers a duplicate
     name.
     """
+    importing.extend_path()
     manager = _prepared.pop() if _prepared else _manager_with_builtins()
     for source in _extra_sources(modules, installed=installed, builtin=builtin):
         register(manager, source)

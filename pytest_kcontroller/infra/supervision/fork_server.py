@@ -55,6 +55,7 @@ def main(fd: int) -> None:
 
 def _prepare() -> None:
     """Does the shared start-up work. Third-party plugins are left to each node, as they may start threads or hang."""
+    path = list(sys.path)
     for module in PRELOADED:
         with contextlib.suppress(Exception):
             importlib.import_module(module)
@@ -62,6 +63,7 @@ def _prepare() -> None:
         from pytest_kcontroller.plugin.manager import prepare_plugins
 
         prepare_plugins()
+    sys.path[:] = path  # loading plugins adds the first program's import path, and each fork has its own
     _keep_imported()
 
 

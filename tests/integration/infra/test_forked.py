@@ -61,6 +61,8 @@ def parse_probe(lines: list[str]) -> dict[str, Any]:
 
 
 def test_fork_sees_the_same_state_as_a_new_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    forked.discard_server()
+    asyncio.run(run_probe(tmp_path, "first", KCONTROLLER_PLUGIN_PATH="/the/path/of/another/program"))
     monkeypatch.setenv("KC_OURS", "as it is now")
 
     async def both() -> list[tuple[int, list[str]]]:

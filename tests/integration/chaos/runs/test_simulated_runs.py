@@ -66,11 +66,18 @@ NOT_EXERCISED = (  # these need admin actions or several log directories, which 
     *("deleted-by-every-replica", "deleted-topics-are-gone", "reassignments-end-in-target"),
     *("relieved-stay-out-of-isr", "removed-replicas-are-gone"),
 )
-SMOKE_ONLY = ("answers-are-true", "isr-changes-have-causes", "dead-leave-isr-at-failover", "dead-leave-isr-in-time", "offline-selector-elects")
+SMOKE_ONLY = (
+    "answers-are-true",
+    "isr-changes-have-causes",
+    "dead-leave-isr-at-failover",
+    "dead-leave-isr-in-time",
+    "offline-selector-elects",
+)
 
 
 @pytest.mark.parametrize(
-    ("name", "also_idle"), [("smoke", ()), ("zombie", SMOKE_ONLY), ("links", (*SMOKE_ONLY, "deposed-resign-in-time"))]
+    ("name", "also_idle"),
+    [("smoke", ()), ("zombie", SMOKE_ONLY), ("links", (*SMOKE_ONLY, "deposed-resign-in-time", "due-work-is-done"))],
 )
 def test_example_campaigns_hold_in_simulation(tmp_path: Path, name: str, also_idle: tuple[str, ...]) -> None:
     idle = sorted((*NOT_EXERCISED, *also_idle))
