@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
-from functools import cached_property, lru_cache, wraps
+from functools import cached_property, lru_cache, reduce, wraps
+from operator import and_
 from typing import Any, NamedTuple, TypeVar, cast
 
 from kcontroller_chaos.analysis.facts.periods import Tenure
@@ -188,7 +189,7 @@ class ClusterHealth(Health):
         if not any(event["reason"] for event in self.history.of(PluginChosen)):
             return stretches
         for broker, registrations in self.brokers.items():
-            answers = self._serving(broker) & self._working(Part.CONTROL, controller, broker)
+            answers = self._answering(broker) & self._working(Part.CONTROL, controller, broker)
             silent = ALWAYS.within((one.start_us, one.end_us) for one in registrations).without(answers.spans)
             waits = [(start_us, end_us + LOG_ENDS_TIMEOUT_US) for start_us, end_us in silent.spans]
             stretches = (stretches & replace(answers, spans=ALWAYS.spans)).without(waits)
@@ -207,7 +208,7 @@ class ClusterHealth(Health):
                 self._working(Part.CONTROL, controller, node) & self._working(Part.TO_BROKER, controller, node)
             )
         )
-        return links & self._serving(node)
+        return links & self._answering(node)
 
     @_cached
     def from_broker(self, node: int) -> Stretches:
@@ -217,7 +218,18 @@ class ClusterHealth(Health):
                 self._working(Part.CONTROL, node, controller) & self._working(Part.TO_CONTROLLER, node, controller)
             )
         )
-        return links & self._serving(node)
+        return links & self._answering(node)
+
+    @_cached
+    def electable(self, node: int) -> Stretches:
+        """The controller is healthy, and may elect the node."""
+        return self.controller & self.eligible(node) if node in self.nodes else Stretches()
+
+    @_cached
+    def serving(self, *nodes: int) -> Stretches:
+        """The controller is healthy, and these nodes are eligible and in touch with it."""
+        each = (self.electable(node) & self.to_broker(node) & self.from_broker(node) for node in nodes)
+        return reduce(and_, each, self.controller)
 
     @_cached
     def replication(self, follower: int, leader: int) -> Stretches:
@@ -225,7 +237,7 @@ class ClusterHealth(Health):
         return self.running(follower) & self.running(leader) & self._working(Part.DATA, follower, leader)
 
     @_cached
-    def _serving(self, node: int) -> Stretches:
+    def _answering(self, node: int) -> Stretches:
         """The node runs and is registered. It needs ZooKeeper only until it has the response to its registration."""
         zookeeper = self.running(node) & self._working(Part.ZOOKEEPER, node)
         parts = [self.registered(node).within([])]  # only for the causes of its gaps

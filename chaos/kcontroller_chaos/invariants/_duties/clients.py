@@ -91,7 +91,7 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
             span = (min(sent_us, cut_us), checked_us + MAX_BACKOFF_US + health.bound_us)
             if period.start_us < span[0] and span[1] < min(period.end_us, healed_us):
                 what = f"the removal of replica {follower}, which cannot fetch, from the ISR of {period.tp}"
-                needs = facts.serving(state.leader).blocked(facts.faults(state.leader))
+                needs = facts.health.serving(state.leader).blocked(facts.faults(state.leader))
                 yield Due(what, period.tp, span, needs, None)
 
 

@@ -45,7 +45,7 @@ def preferred_elections(facts: Facts) -> Iterator[Due]:
         for period, assignment, state in facts.covering(request.start_us, request.end_us):
             if period.tp in listed and (node := _displaced(assignment, state)) is not None:
                 what = f"the requested election of the preferred replica {node} of {period.tp}"
-                yield Due(what, period.tp, (request.end_us, period.end_us), facts.electable(node))
+                yield Due(what, period.tp, (request.end_us, period.end_us), facts.health.electable(node))
 
 
 def _on_request(facts: Facts, action: str, period: PartitionPeriod, node: int, what: str) -> Iterator[Due]:
@@ -57,7 +57,7 @@ def _on_request(facts: Facts, action: str, period: PartitionPeriod, node: int, w
         span = (request["t_us"] - health.bound_us, request["t_us"] + health.bound_us)
         for term in health.terms if period.start_us <= span[0] and span[1] <= period.end_us else ():
             if term.node is not None and term.start_us <= request["t_us"] < term.end_us:
-                yield Due(what, period.tp, span, facts.electable(node) & facts.serving(term.node), None)
+                yield Due(what, period.tp, span, facts.health.electable(node) & facts.health.serving(term.node), None)
 
 
 def _displaced(assignment: Assignment, state: LeaderAndIsr) -> int | None:
@@ -79,7 +79,7 @@ def rebalances(facts: Facts) -> Iterator[Due]:
     for period, assignment, state in facts.lasting:
         if (node := _displaced(assignment, state)) is None:
             continue
-        needs = facts.electable(node)
+        needs = facts.health.electable(node)
         if needs.overdue(*span_of(period), bound_us) is not None:  # otherwise the costly balance does not matter
             needs = needs.without(balanced(node))
         what = f"the automatic election of the preferred replica {node} of {period.tp}"
@@ -117,7 +117,7 @@ def unclean_elections(facts: Facts) -> Iterator[Due]:
             # As in Kafka, a reassignment that adds a replica triggers no election.
             spans = [span for span in allowed if node not in assignment.adding or span[0] > period.start_us]
             if ALWAYS.within(spans).within([span_of(period)]).spans:
-                yield Due(what, period.tp, span_of(period), facts.electable(node).within(spans))
+                yield Due(what, period.tp, span_of(period), facts.health.electable(node).within(spans))
             yield from _on_request(facts, "elect_unclean", period, node, what)
 
 

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import cached_property, reduce
-from operator import and_
+from functools import cached_property
 
 from kcontroller_chaos.analysis.facts.changes import decoded
 from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod, timelines
@@ -62,27 +61,9 @@ class Facts:
         self._lasting_of: dict[TopicPartition, list[Led]] = {}
         for led in self.lasting:
             self._lasting_of.setdefault(led[0].tp, []).append(led)
-        self._serving: dict[tuple[int, ...], Stretches] = {}
-        self._electable: dict[int, Stretches] = {}
 
     def _lasts(self, period: PartitionPeriod) -> bool:
         return min(period.end_us, self.health.end_us) - period.start_us >= self.health.bound_us
-
-    def serving(self, *nodes: int) -> Stretches:
-        """The stretches in which the controller is healthy, and these nodes are eligible and in touch with it."""
-        health = self.health
-        if nodes not in self._serving:
-            each = (self.electable(node) & health.to_broker(node) & health.from_broker(node) for node in nodes)
-            self._serving[nodes] = reduce(and_, each, health.controller)
-        return self._serving[nodes]
-
-    def electable(self, node: int) -> Stretches:
-        """The stretches in which the controller is healthy and may elect the node."""
-        if node not in self.health.nodes:
-            return Stretches()
-        if node not in self._electable:
-            self._electable[node] = self.health.controller & self.health.eligible(node)
-        return self._electable[node]
 
     def has_default_selector(self, reason: ElectionReason) -> bool:
         """Whether the default selector decides. Another one may decline, or choose another leader."""
@@ -121,7 +102,7 @@ class Facts:
     @cached_property
     def calm(self) -> Stretches:
         """The stretches without any fault, in which every node is serving."""
-        return self.serving(*self.health.nodes).blocked(self.faults())
+        return self.health.serving(*self.health.nodes).blocked(self.faults())
 
     def faults(self, node: int | None = None) -> list[Block]:
         """The periods of all faults, or of those on one node."""

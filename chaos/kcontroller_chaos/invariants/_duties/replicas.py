@@ -31,7 +31,7 @@ def first_leaders(facts: Facts) -> Iterator[Due]:
         if period.state is None and period.assignment and not period.assignment.reassigning:
             for node in period.assignment.replicas:
                 what = f"the first leader election of {period.tp}, whose replica {node} is live,"
-                yield Due(what, period.tp, span_of(period), facts.electable(node))
+                yield Due(what, period.tp, span_of(period), facts.health.electable(node))
 
 
 def isr_expansions(facts: Facts) -> Iterator[Due]:
@@ -42,7 +42,7 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
     @cache
     def needs(follower: int, leader: int, topic: str) -> Stretches:
         fetching, copying = (
-            facts.serving(follower, leader) & health.replication(follower, leader),
+            facts.health.serving(follower, leader) & health.replication(follower, leader),
             health.catching_up(follower, leader),
         )
         return fetching & copying if copying.blocks and facts.has_records(topic) else fetching
@@ -99,7 +99,7 @@ def controlled_shutdowns(facts: Facts) -> Iterator[Due]:
         before = (began_us - health.bound_us, began_us)
         if not event["done"] and not event["remaining"]:
             what = f"the controlled shutdown of node {node} ({event['why']})"
-            yield Due(what, f"/brokers/ids/{node}", before, facts.serving(node), None)
+            yield Due(what, f"/brokers/ids/{node}", before, facts.health.serving(node), None)
         if not facts.has_default_selector(ElectionReason.CONTROLLED_SHUTDOWN):
             continue
         for period, assignment, state in facts.covering(before[0], ended_us):
@@ -107,4 +107,4 @@ def controlled_shutdowns(facts: Facts) -> Iterator[Due]:
             heirs = [one for one in in_sync if one != node and contains(health.eligible(one), before[0], ended_us)]
             if node in in_sync and heirs:
                 what = f"the handover of {period.tp} in the controlled shutdown of node {node}"
-                yield Due(what, period.tp, before, facts.serving(node), None)
+                yield Due(what, period.tp, before, facts.health.serving(node), None)

@@ -26,7 +26,7 @@ def request_znodes(facts: Facts) -> Iterator[Due]:
         path = request.opened.path
         if path.startswith(DELETE_TOPICS):
             topic = path.rpartition("/")[2]
-            needs = facts.serving(*_replicas(facts, topic, request))
+            needs = facts.health.serving(*_replicas(facts, topic, request))
             yield Due(f"the deletion of the topic {topic}", path, span_of(request), needs, signs=("topic-deletion",))
         elif path != REASSIGN_PARTITIONS and (path != PREFERRED_ELECTION or to_elect(request) is not None):
             signs = (*["election-request"] * (path == PREFERRED_ELECTION), *_defects(facts, request))
@@ -76,7 +76,7 @@ def reassignments(facts: Facts) -> Iterator[Due]:
             yield Due(what, tp, span_of(period), facts.health.controller, signs=("changed-plan",) if is_changed else ())
         if target and state and all(node in state.isr for node in target):
             what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
-            yield Due(what, tp, span_of(period), reduce(and_, map(facts.electable, target)))
+            yield Due(what, tp, span_of(period), reduce(and_, map(facts.health.electable, target)))
 
 
 def accepted_reassignments(facts: Facts) -> Iterator[Due]:
