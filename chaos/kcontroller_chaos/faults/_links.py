@@ -28,6 +28,8 @@ WAKEUPS_PER_PROBE = 4
 """How often the proxy and the server must get a CPU for one probe response. Each may be starved like this process."""
 MAX_PROBE_US = 5 * PROBE_US
 RETRY_US = 50_000
+SHORT_SESSION_MS = 2000
+"""Every observation can outwait a session of this length. Stored schedules depend on the probes that it then sends."""
 Pair = tuple[str, str]
 """The (client, server) ends of a link."""
 
@@ -157,9 +159,13 @@ async def responsive_links(on: Injection, pairs: list[Pair]) -> list[Pair]:
 
 
 async def _is_responsive(on: Injection, node: int) -> bool:
+    """A restarted node holds all requests until it has registered, which can take as long as its former session lasts."""
     if on.cluster.process_state(node) in (None, "T"):
         return False
-    return not on.cluster.has(REPORTS) or await on.cluster.capability(REPORTS).status(node) is not None
+    if not on.cluster.has(REPORTS):
+        return True
+    status = await on.cluster.capability(REPORTS).status(node)
+    return status is not None and (status.phase != "registering" or on.cluster.session_timeout_ms <= SHORT_SESSION_MS)
 
 
 async def round_trips(on: Injection, pairs: list[Pair], planes: Sequence[str], timeout_us: int) -> list[int | None]:
