@@ -1,7 +1,8 @@
-"""The base class of the built-in invariants that need the events of a run with `timed_invariants`."""
+"""The base classes of the built-in invariants that need the events of a run with `timed_invariants`."""
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth, health
@@ -14,8 +15,6 @@ from pytest_kcontroller.model.history import RunTiming
 
 
 class TimedInvariant(Invariant):
-    """A subclass defines `obligations`, or overrides `check_timed` if it has no deadlines."""
-
     timed = True
 
     def check(self, history: History) -> Verdict:
@@ -29,10 +28,15 @@ class TimedInvariant(Invariant):
         why = "when another client changed /controller_epoch or deleted a parent znode"
         return verdict.except_for([f"the time after {seconds(tampered_us)}, {why}"])
 
+    @abstractmethod
     def check_timed(self, history: History) -> Verdict:
         """Checks a history that has a `run.timing` event."""
+
+
+class DeadlineInvariant(TimedInvariant):
+    def check_timed(self, history: History) -> Verdict:
         return judge(self.obligations(history, health(history)), health(history).end_us)
 
+    @abstractmethod
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
         """Yields each piece of work that became due, whether or not it was done or could be done."""
-        raise NotImplementedError

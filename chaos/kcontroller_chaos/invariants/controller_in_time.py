@@ -13,11 +13,11 @@ from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import ControllerElected, ControllerFailover
 
 
-class ControllerInTime(TimedInvariant):
+class ControllerInTime(DeadlineInvariant):
     name = "controller-in-time"
     kind = LIVENESS
     expected = "a healthy node becomes the controller in time when there is none, and finishes its failover in time"

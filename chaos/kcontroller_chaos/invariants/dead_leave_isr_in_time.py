@@ -16,10 +16,10 @@ from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 
 
-class DeadLeaveIsrInTime(TimedInvariant):
+class DeadLeaveIsrInTime(DeadlineInvariant):
     name = "dead-leave-isr-in-time"
     kind = LIVENESS
     expected = "a dead broker stops being a leader in time, and leaves every ISR that has another member"

@@ -12,11 +12,11 @@ from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import ControllerElected, ControllerResigned
 
 
-class DeposedResignInTime(TimedInvariant):
+class DeposedResignInTime(DeadlineInvariant):
     name = "deposed-resign-in-time"
     kind = LIVENESS
     expected = "a controller that has lost /controller resigns in time"

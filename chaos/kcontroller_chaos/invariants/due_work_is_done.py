@@ -15,11 +15,11 @@ from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties import DUTIES
 from kcontroller_chaos.invariants._duties.facts import Facts
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import AdminInvoke, FaultAsked, TestAction, WorkloadStarted
 
 
-class DueWorkIsDone(TimedInvariant):
+class DueWorkIsDone(DeadlineInvariant):
     name = "due-work-is-done"
     kind = LIVENESS
     expected = "requested and periodic work is done in time whenever the controller and the nodes involved are healthy"

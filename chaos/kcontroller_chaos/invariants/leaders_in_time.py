@@ -14,12 +14,12 @@ from kcontroller_chaos.analysis.intervals import ALWAYS, Span, Stretches
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 
 
-class LeadersInTime(TimedInvariant):
+class LeadersInTime(DeadlineInvariant):
     name = "leaders-in-time"
     kind = LIVENESS
     expected = "a partition with a live replica that may lead gets a live leader in time"

@@ -15,13 +15,13 @@ from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._lag import NEVER, Step, lags
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import BrokerMetadata
 
 _STATE = "(leader, leader epoch, ISR, version)"
 
 
-class MetadataInTime(TimedInvariant):
+class MetadataInTime(DeadlineInvariant):
     name = "metadata-in-time"
     kind = LIVENESS
     expected = "a reachable broker's metadata catches up with each change in ZooKeeper in time"

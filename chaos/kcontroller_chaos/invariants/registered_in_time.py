@@ -12,10 +12,10 @@ from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 
 
-class RegisteredInTime(TimedInvariant):
+class RegisteredInTime(DeadlineInvariant):
     name = "registered-in-time"
     kind = LIVENESS
     expected = "a healthy node whose id is free registers in time"

@@ -14,12 +14,12 @@ from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._lag import NEVER, Step, lags
-from kcontroller_chaos.invariants._timed import TimedInvariant
+from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, BrokerStopReplica
 from pytest_kcontroller.wire.errors import ErrorCode
 
 
-class RolesInTime(TimedInvariant):
+class RolesInTime(DeadlineInvariant):
     name = "roles-in-time"
     kind = LIVENESS
     expected = "a reachable broker takes the role and leader epoch that ZooKeeper has for each of its replicas in time"

@@ -99,9 +99,14 @@ class _Runner:
 
 
 def _fits(run: RunSummary) -> bool:
-    """A schedule whose faults or actions found no target was not written for this placement, so the run says nothing."""
+    """A schedule whose faults or actions found no target was not written for this placement, so the run says nothing.
+
+    On a real backend a fault can also fail by accident, which must not hide the placement that shows the bug.
+    """
     steps = (run.parts[name]["verdict"] for name in ("injected", "operations") if name in run.parts)
-    return bool(run.violated or run.error) or all(verdict == Outcome.HELD for verdict in steps)
+    return (
+        bool(run.violated or run.error) or not run.spec.simulated or all(verdict == Outcome.HELD for verdict in steps)
+    )
 
 
 class _InMemoryRunner(_Runner):

@@ -66,7 +66,7 @@ class RunSpec(Options):
 
     If every node has a rack and no `assignment` is chosen, the schedule may come from a release with either default
     placement. It then runs with `rack-aware` and, unless that violates, with `striped`. The worse run is the result,
-    unless it could not apply the schedule and the other could.
+    unless it is simulated and could not apply the schedule and the other could.
     """
     recorded: bool = field(default=False, repr=False)
     """Whether the spec repeats a run directory, which records its placement. `StoredRun` sets it."""

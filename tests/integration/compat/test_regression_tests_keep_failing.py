@@ -21,6 +21,7 @@ from kcontroller_chaos.search import (
     run,
     shrink,
 )
+from kcontroller_chaos.search.in_process import _fits
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from tests.tools.programs import run_pytest
 from tests.tools.stored_releases.recording import PYTEST_OPTIONS
@@ -98,6 +99,13 @@ def test_a_placement_that_the_schedule_does_not_fit_is_ignored(target, changes, 
     )
     spec = RunSpec(campaign=DEAD_RACK, schedule=StoredSchedule(2, actions), seed=2, backend="sim", out=tmp_path)
     assert result(spec, **changes).verdict == verdict
+
+
+@pytest.mark.parametrize(("backend", "counts"), [("sim", False), ("process", True)])
+def test_a_fault_that_failed_on_a_real_backend_is_not_ignored(backend: str, counts: bool) -> None:
+    details = {"parts": {"injected": {"verdict": "environment"}}, "invariants": []}
+    summary = RunSummary(spec=replace(OLD, backend=backend), verdict="environment", seconds=0, details=details)
+    assert _fits(summary) is counts
 
 
 def test_a_replay_runs_only_the_recorded_placement(tmp_path: Path) -> None:
