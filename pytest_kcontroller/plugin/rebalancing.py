@@ -30,10 +30,10 @@ class StrategyFailedError(Exception):
 
 
 class BrokerLoads:
-    """The replicas, preferred leaders and bytes of each broker."""
+    """The replicas, preferred leaders and bytes of each broker. The bytes include its `fixed_bytes`."""
 
-    def __init__(self, topics: Topics, sizes: Sizes) -> None:
-        self.replicas, self.leaders, self.bytes = Counter[int](), Counter[int](), Counter[int]()
+    def __init__(self, topics: Topics, sizes: Sizes, fixed_bytes: Mapping[int, int] | None = None) -> None:
+        self.replicas, self.leaders, self.bytes = Counter[int](), Counter[int](), Counter[int](fixed_bytes)
         for topic, partitions in topics.items():
             self.add(dict(enumerate(partitions)), sizes.get(topic, {}))
 
@@ -57,15 +57,18 @@ def rebalance(
     draw: Callable[[int], int],
     *,
     limit_s: float,
+    fixed_bytes: Mapping[int, int] | None = None,
 ) -> Topics:
     """Returns the new placement of `topics` on the brokers in `racks`. Raises StrategyFailedError.
 
     There is one request for each run of a topic's partitions with equally many replicas, in the order of the topics'
     names. `assign` gets one at a time, and sees its earlier results in `existing` and in the brokers' load. A strategy
     with the method `assign_all` gets all requests in one call instead. `limit_s` is the timeout of each call.
+    `fixed_bytes` is each broker's load outside `topics`, which every request includes.
     """
     placed = {topic: dict(enumerate(topics[topic])) for topic in sorted(topics)}
-    brokers = tuple(AssignableBroker(broker, racks[broker]) for broker in sorted(racks))
+    fixed = BrokerLoads({}, {}, fixed_bytes)
+    brokers = tuple(fixed.broker(broker, racks[broker]) for broker in sorted(racks))
     requests = list(_requests(placed, brokers, sizes))
     if (assign_all := getattr(strategy, "assign_all", None)) is not None:
         results = _call("", limit_s, lambda: list(map(_copy, assign_all(list(map(copy_request, requests)), draw))))
@@ -74,7 +77,7 @@ def rebalance(
         for request, result in zip(requests, results, strict=True):
             placed[request.topic].update(_validated(result, request))
     else:
-        loads = BrokerLoads(topics, sizes)
+        loads = BrokerLoads(topics, sizes, fixed_bytes)
         for request in requests:
             numbers = range(request.first_partition, request.first_partition + request.partitions)
             loads.add({number: request.existing[number] for number in numbers}, request.sizes, sign=-1)

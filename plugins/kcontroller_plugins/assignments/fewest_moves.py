@@ -45,7 +45,7 @@ class FewestMovesStrategy:
         placed = [_partitions(request) for request in requests]
         partitions = [partition for numbered in placed for partition in numbered.values()]
         cluster = Cluster(requests[0].brokers, partitions)
-        filled = [broker for broker, count in cluster.counts.items() if not count or broker in self._fill]
+        filled = [b.id for b in requests[0].brokers if not (cluster.counts[b.id] or b.bytes) or b.id in self._fill]
         cluster.place_missing()
         if any(partition.before for partition in partitions):
             cluster.fill(filled)

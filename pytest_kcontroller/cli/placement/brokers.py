@@ -23,7 +23,7 @@ _API_VERSIONS = re.compile(r"\(id: ([0-9]{1,10}) rack: (.*?)(?: isFenced: \w+)?\
 def parse_brokers(text: str) -> list[int]:
     """Returns the sorted ids in a list such as `1,2,5-8`. Raises UsageError."""
     brokers: list[int] = []
-    for word in re.split(r"[\s,]+", text.strip("[], \t\n")):
+    for word in re.split(r"[\s,\[\]]+", text.strip("[], \t\n")):
         found = _RANGE.fullmatch(word)
         ids = range(int(found[1]), int(found[2] or found[1]) + 1) if found else range(0)
         if not 0 < len(ids) <= MAX_RANGE or ids[-1] > MAX_BROKER_ID:

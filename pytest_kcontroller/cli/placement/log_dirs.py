@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -23,35 +23,41 @@ _PARTITION = re.compile(r"(.+)-([0-9]{1,10})")
 class LogDirs:
     sizes: dict[str, dict[int, int]] = field(default_factory=dict)
     """Topic -> partition number -> bytes of its largest replica, since a new replica copies the whole log."""
+    replicas: dict[int, dict[tuple[str, int], int]] = field(default_factory=dict)
+    """Broker -> topic and partition number -> bytes on that broker. It has every listed broker, also an empty one."""
     failed: list[tuple[int, str]] = field(default_factory=list)
     """The broker and path of each directory that reported an error."""
 
 
-def read_log_dirs(path: Path) -> LogDirs:
+def read_log_dirs(paths: Iterable[Path]) -> LogDirs:
     """Reads the output of one or more calls of the tool. Raises UsageError.
 
     Skips status lines, failed directories, and future replicas, which are partial copies within one broker.
+    A replica that is listed several times counts once, with its largest size.
     """
     found = LogDirs()
-    for broker, directory in _directories(path):
+    for path, broker, directory in ((file, *entry) for file in paths for entry in _directories(file)):
+        found.replicas.setdefault(broker, {})
         match directory:
             case {"logDir": str(name), "error": str()}:
                 found.failed.append((broker, name))
             case {"partitions": list(replicas)}:
                 for replica in replicas:
-                    _add(found.sizes, replica, path)
+                    _add(found, broker, replica, path)
             case _:
                 raise _invalid(directory, "a log directory", path)
     return found
 
 
-def _add(sizes: dict[str, dict[int, int]], replica: object, path: Path) -> None:
+def _add(found: LogDirs, broker: int, replica: object, path: Path) -> None:
     match replica:
         case {"isFuture": True}:
             pass
         case {"partition": str(name), "size": int(size)} if size >= 0 and (parts := _PARTITION.fullmatch(name)):
-            topic, number = sizes.setdefault(parts[1], {}), int(parts[2])
-            topic[number] = max(size, topic.get(number, 0))
+            topic, number = parts[1], int(parts[2])
+            sizes, hosted = found.sizes.setdefault(topic, {}), found.replicas[broker]
+            sizes[number] = max(size, sizes.get(number, 0))
+            hosted[topic, number] = max(size, hosted.get((topic, number), 0))
         case _:
             raise _invalid(replica, "a partition with a size", path)
 

@@ -35,8 +35,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "racks, such as 1=a,2=b, or a file with such pairs or the output of kafka-broker-api-versions; may be repeated"
     )
     parser.add_argument("--racks", action="append", default=[], metavar="RACKS", help=text)
-    text = "output of kafka-log-dirs --describe, for the partition sizes"
-    parser.add_argument("--log-dirs", type=arguments.nonempty_path, metavar="FILE", help=text)
+    text = "output of kafka-log-dirs --describe, for the partition sizes and the brokers' load; may be repeated"
+    parser.add_argument("--log-dirs", action="append", type=arguments.nonempty_path, metavar="FILE", help=text)
     text = "new file for the plan (default: stdout, with the summary on stderr)"
     parser.add_argument("-o", "--out", type=arguments.nonempty_path, metavar="FILE", help=text)
     arguments.add_plugin(parser)
@@ -72,15 +72,20 @@ def run(args: argparse.Namespace) -> int:
     # A file lists the whole cluster, which may include brokers that an earlier plan has drained.
     from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
     notes += _check_racks(racks, brokers, layout.brokers, allow_unused=from_files)
-    sizes, size_notes = ({}, []) if args.log_dirs is None else _read_sizes(args.log_dirs, layout.topics)
+    sizes, fixed_bytes, size_notes = (
+        _read_sizes(args.log_dirs, layout.topics, brokers) if args.log_dirs else ({}, {}, [])
+    )
     notes += size_notes
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
-            name, placed = _place(args, layout.topics, {broker: racks.get(broker) for broker in brokers}, sizes)
+            name, placed = _place(
+                args, layout.topics, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
+            )
     except StrategyFailedError as error:
         _report_failure(args, error)
         return ExitCode.VIOLATED
-    plan, figures = plan_of(layout.topics, placed), figures_of(layout.topics, placed, brokers, racks, sizes)
+    plan = plan_of(layout.topics, placed)
+    figures = figures_of(layout.topics, placed, brokers, racks, sizes, fixed_bytes)
     if not plan["partitions"]:
         notes.append("the plan is empty: there is nothing to execute")
     elif not racks:
@@ -99,7 +104,11 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _place(
-    args: argparse.Namespace, topics: Topics, racks: Mapping[int, str | None], sizes: Sizes
+    args: argparse.Namespace,
+    topics: Topics,
+    racks: Mapping[int, str | None],
+    sizes: Sizes,
+    fixed_bytes: Mapping[int, int],
 ) -> tuple[str, Topics]:
     """Returns the strategy's name and its placement."""
     from pytest_kcontroller.plugin.manager import load_plugins
@@ -110,7 +119,8 @@ def _place(
     choice = arguments.plugin_choice(args.assignment, "--assignment")
     strategy = load_plugins(args.plugin).assignments.make(choice, where="--assignment")
     draw = NamedRng(args.seed).stream("assignment").randrange
-    return strategy.name, rebalance(strategy, topics, racks, sizes, draw, limit_s=scale_timeout(args.limit_s))
+    limit_s = scale_timeout(args.limit_s)
+    return strategy.name, rebalance(strategy, topics, racks, sizes, draw, limit_s=limit_s, fixed_bytes=fixed_bytes)
 
 
 def _header(status: int) -> dict[str, object]:
@@ -150,23 +160,38 @@ def _check_racks(
     return [f"these brokers stay empty, because --brokers does not list them: {unknown}"] if unknown else []
 
 
-def _read_sizes(path: Path, topics: Topics) -> tuple[Sizes, list[str]]:
-    """Returns the sizes of the layout's partitions, and notes on what the file lacks or adds."""
+def _read_sizes(
+    paths: Sequence[Path], topics: Topics, brokers: Sequence[int]
+) -> tuple[Sizes, dict[int, int], list[str]]:
+    """Returns the sizes of the layout's partitions, each broker's bytes outside the layout, and notes on both."""
     from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
 
-    found = read_log_dirs(path)
+    found = read_log_dirs(paths)
     sizes = {
         topic: {number: size for number, size in sorted(found.sizes.get(topic, {}).items()) if number < len(partitions)}
         for topic, partitions in topics.items()
     }
     if not any(sizes.values()):
         hint = "describe the log directories of the same cluster"
-        raise UsageError("has the size of no partition in the layout", where=str(path), hint=hint)
-    notes = [f"the log directory {directory} of broker {broker} has failed" for broker, directory in found.failed]
+        raise UsageError("has the size of no partition in the layout", where=", ".join(map(str, paths)), hint=hint)
+    notes = [f"the log directory {name} of broker {broker} has failed" for broker, name in dict.fromkeys(found.failed)]
     unknown = [f"{topic}-{n}" for topic in topics for n in range(len(topics[topic])) if n not in sizes[topic]]
     if unknown:
         notes.append(f"partitions without a size count as 0 bytes: {len(unknown)}, such as {unknown[0]}")
     absent = [f"{topic}-{n}" for topic, known in found.sizes.items() for n in known if n not in sizes.get(topic, ())]
+    fixed_bytes: dict[int, int] = {}
+    for broker, hosted in sorted(found.replicas.items()):
+        if others := [size for (topic, number), size in hosted.items() if number not in sizes.get(topic, ())]:
+            fixed_bytes[broker] = sum(others)
     if absent:
-        notes.append(f"partitions in {path} that the layout lacks do not move: {len(absent)}, such as {absent[0]}")
-    return sizes, notes
+        notes.append(
+            f"partitions outside the layout do not move, and count as fixed load: {len(absent)}, such as {absent[0]}"
+        )
+        used = {broker for partitions in topics.values() for replicas in partitions for broker in replicas}
+        affected = {
+            "are not in the new placement, but keep partitions outside the layout": fixed_bytes.keys() - brokers,
+            "are not empty, because they hold partitions outside the layout": (fixed_bytes.keys() - used) & {*brokers},
+            "count no fixed load, because --log-dirs does not list them": {*brokers} - found.replicas.keys(),
+        }
+        notes += [f"these brokers {text}: {sorted(ids)}" for text, ids in affected.items() if ids]
+    return sizes, fixed_bytes, notes

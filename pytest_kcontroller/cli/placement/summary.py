@@ -27,7 +27,12 @@ def plan_text(plan: Mapping[str, Any]) -> str:
 
 
 def figures_of(
-    before: Topics, after: Topics, brokers: Sequence[int], racks: Mapping[int, str], sizes: Sizes
+    before: Topics,
+    after: Topics,
+    brokers: Sequence[int],
+    racks: Mapping[int, str],
+    sizes: Sizes,
+    fixed_bytes: Mapping[int, int],
 ) -> dict[str, Any]:
     """Returns what moves, and the balance before and after. `brokers` are the brokers of the new placement."""
     changes = list(_changes(before, after))
@@ -41,8 +46,8 @@ def figures_of(
         "preferred_leaders_changed": sum(old[0] != new[0] for _, _, old, new in changes),
         "drained": [broker for broker in used if broker not in brokers],
         "added": [broker for broker in brokers if broker not in used],
-        "before": _balance(before, sorted({*used, *brokers}), racks, sizes),
-        "after": _balance(after, brokers, racks, sizes),
+        "before": _balance(before, sorted({*used, *brokers}), racks, sizes, fixed_bytes),
+        "after": _balance(after, brokers, racks, sizes, fixed_bytes),
     }
 
 
@@ -53,9 +58,12 @@ def _changes(before: Topics, after: Topics) -> Iterator[tuple[str, int, tuple[in
                 yield topic, number, old, new
 
 
-def _balance(topics: Topics, brokers: Sequence[int], racks: Mapping[int, str], sizes: Sizes) -> dict[str, Any]:
+def _balance(
+    topics: Topics, brokers: Sequence[int], racks: Mapping[int, str], sizes: Sizes, fixed_bytes: Mapping[int, int]
+) -> dict[str, Any]:
     """A partition shares a rack if it uses fewer racks than it could. A broker without a rack shares none."""
-    loads, available = BrokerLoads(topics, sizes), len({racks[broker] for broker in brokers if broker in racks})
+    loads = BrokerLoads(topics, sizes, fixed_bytes)
+    available = len({racks[broker] for broker in brokers if broker in racks})
     sharing = sum(
         len({racks.get(broker, broker) for broker in replicas}) < min(len(replicas), available)
         for partitions in topics.values()
@@ -68,6 +76,7 @@ def _balance(topics: Topics, brokers: Sequence[int], racks: Mapping[int, str], s
             "replicas": loads.replicas[broker],
             "leaders": loads.leaders[broker],
             "bytes": loads.bytes[broker] if sizes else None,
+            "fixed_bytes": fixed_bytes.get(broker, 0) if sizes else None,
         }
         for broker in brokers
     ]
@@ -88,7 +97,7 @@ def summary_lines(strategy: str, figures: Mapping[str, Any]) -> list[str]:
     sharing = [figures[side]["partitions_sharing_a_rack"] for side in ("before", "after")]
     rows = [["broker", "rack", *(_MEASURES[measure] for measure in measures), ""]]
     for broker, old in before.items():
-        new = after.get(broker, {})
+        new = after.get(broker, {"bytes": old["fixed_bytes"]})
         cells = [f"{_amount(one, old[one])} -> {_amount(one, new.get(one, 0))}" for one in measures]
         state = next((state for state in ("drained", "added") if broker in figures[state]), "")
         rows.append([str(broker), old["rack"] or "-", *cells, state])

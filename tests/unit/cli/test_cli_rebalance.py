@@ -110,12 +110,64 @@ def test_sizes_come_from_the_largest_current_replica(capsys: Capture) -> None:
     schemas.validate(document, SCHEMA)
     assert document["plan"] == json.loads(Path("plan.json").read_text()) == PLAN
     assert document["bytes_moved"] == 2048
-    assert [broker["bytes"] for broker in document["after"]["brokers"]] == [10, 2048, 2058]
+    assert [broker["bytes"] for broker in document["after"]["brokers"]] == [11, 2048, 2058]
     assert document["notes"] == [
         "the log directory /bad of broker 2 has failed",
         "partitions without a size count as 0 bytes: 1, such as my-orders-2",
-        "partitions in dirs.txt that the layout lacks do not move: 1, such as other-0",
+        "partitions outside the layout do not move, and count as fixed load: 1, such as other-0",
+        "these brokers count no fixed load, because --log-dirs does not list them: [3]",
     ]
+
+
+def log_dirs(name: str, brokers: dict[int, dict[str, int]]) -> str:
+    """Writes the sizes of each broker's replicas, and returns the option. A trailing `+` marks a future replica."""
+    entries = []
+    for broker, sizes in brokers.items():
+        replicas = [{"partition": key.rstrip("+"), "size": size, "isFuture": "+" in key} for key, size in sizes.items()]
+        entries.append({"broker": broker, "logDirs": [{"logDir": "/a", "error": None, "partitions": replicas}]})
+    Path(name).write_text(json.dumps({"version": 1, "brokers": entries}))
+    return f"--log-dirs={name}"
+
+
+@pytest.mark.parametrize(("full", "target"), [(1, 3), (3, 1)])
+def test_a_drain_avoids_the_broker_that_other_topics_fill(full: int, target: int, capsys: Capture) -> None:
+    sizes = log_dirs("sizes.json", {1: {}, 2: {"my-orders-1": 100}, 3: {}, full: {"other-0": 900}})
+    assert run("--brokers", "1-3", sizes) == 0
+    assert set(json.loads(capsys.readouterr().out)["partitions"][0]["replicas"]) == {2, target}
+
+
+def test_fixed_load_counts_each_current_replica_once_with_its_own_size(capsys: Capture) -> None:
+    first = log_dirs("first.json", {1: {"other-0": 500, "other-0+": 700}, 2: {"other-0": 30, "my-orders-0": 1}})
+    second = log_dirs("second.json", {2: {"other-0": 20, "other-1": 4}, 3: {"my-orders-3": 7}, 4: {}})
+    SEEN.clear()
+    assert run(first, second, first, "--json", strategy="odd") == 0
+    rows = json.loads(capsys.readouterr().out)["before"]["brokers"]
+    assert [(row["bytes"], row["fixed_bytes"]) for row in rows] == [(501, 500), (34, 34), (8, 7), (0, 0)]
+    assert [broker.bytes for broker in SEEN[0].brokers] == [500, 34, 7, 0]
+
+
+def test_a_drained_broker_keeps_its_fixed_load(capsys: Capture) -> None:
+    sizes = log_dirs("sizes.json", {4: {"my-orders-1": 100, "other-0": 900}, 9: {"other-1": 0}})
+    assert run("--brokers", "1-3", sizes) == 0
+    err = capsys.readouterr().err
+    assert "1000 B -> 900 B" in err and "but keep partitions outside the layout: [4, 9]" in err
+
+
+@pytest.mark.parametrize(
+    ("hosted", "strategy", "filled"),
+    [
+        ({}, "fewest-moves", True),
+        ({"other-0": 900}, "fewest-moves", False),
+        ({"other-0": 900}, "fewest-moves:fill=[5]", True),
+    ],
+)
+def test_a_broker_with_fixed_load_is_not_empty(
+    hosted: dict[str, int], strategy: str, filled: bool, capsys: Capture
+) -> None:
+    assert run("--brokers", "1-5", log_dirs("sizes.json", {1: {"my-orders-0": 1}, 5: hosted}), strategy=strategy) == 0
+    out, err = capsys.readouterr()
+    assert bool(json.loads(out)["partitions"]) == filled
+    assert ("are not empty, because they hold partitions outside the layout: [5]" in err) == bool(hosted)
 
 
 def test_a_drain_without_racks_has_a_note(capsys: Capture) -> None:
