@@ -52,4 +52,4 @@ class ControllerContract:
         text = "\n".join([describe.headline(result), *describe.detail_lines(result)])
         if result.outcome is not Outcome.EQUAL:
             pytest.fail(text, pytrace=False)
-        print(text)
+        print(text, describe.not_compared_line(), sep="\n")

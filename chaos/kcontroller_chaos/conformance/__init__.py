@@ -7,6 +7,8 @@ scene        the steps, on two nodes and several stub brokers
 simulated    a scene's cluster in simulation
 real         a scene's cluster as processes
 player       plays a scenario and logs each step's results
+audit        checks a step's requests and deletions against ZooKeeper
+fields       which fields of the requests are compared
 differences  compares one step of two logs
 situation    what a log says about the cluster before a step
 causes       recognises the situations in which controllers may differ

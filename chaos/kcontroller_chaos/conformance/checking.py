@@ -132,7 +132,7 @@ def check_against(scenario: Scenario, controller: Controller, reference: Control
         log = reference.play(scenario, directory / "reference", quiet_s=2 * QUIET_S)
         recording = Recording(scenario, reference.name, log)
         result = _check(recording, controller, directory)
-        if result.comparison.differences:
+        if any(one.aspect is not Aspect.AUDIT for one in result.comparison.differences):
             again = _play(recording.up_to(result.comparison.steps - 1), reference, directory / "reference-again", 2)
             if not _repeats(again):
                 result = replace(result, outcome=Outcome.UNKNOWN, unstable=reference.name)

@@ -10,7 +10,8 @@ from typing import Any
 
 from kcontroller_chaos.conformance.causes import SETTLING
 from kcontroller_chaos.conformance.checking import Outcome, Result
-from kcontroller_chaos.conformance.differences import Difference
+from kcontroller_chaos.conformance.differences import Aspect, Difference
+from kcontroller_chaos.conformance.fields import not_compared
 from kcontroller_chaos.conformance.recordings import NO_RESPONSE, Step
 from pytest_kcontroller.model.wording import abridge
 
@@ -41,6 +42,10 @@ def headline(result: Result) -> str:
     return f"differs {at}"
 
 
+def not_compared_line() -> str:
+    return f"request fields that are not compared: {', '.join(not_compared())}"
+
+
 def step_text(step: Step) -> str:
     return " ".join(part if isinstance(part, str) else json.dumps(part) for part in step if part is not None)
 
@@ -57,7 +62,8 @@ def detail_lines(result: Result) -> list[str]:
         lines.append(f"this matches neither {result.recording.system} nor the built-in controller: check it yourself")
     if comparison.differences and result.outcome is not Outcome.NEVER_SETTLES:
         first, *others = comparison.differences
-        lines += [f"{first.what}:", *side_by_side(first, result.against, result.controller)]
+        against = "expected" if first.aspect is Aspect.AUDIT else result.against
+        lines += [f"{first.what}:", *side_by_side(first, against, result.controller)]
         if NO_RESPONSE in (first.recorded, first.actual):
             lines.append("one controller sent no valid response; an older release may lack this request")
         if others:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from itertools import pairwise
 from typing import Any
 
-from kcontroller_chaos.conformance.recordings import Entry
+from kcontroller_chaos.conformance.recordings import MISMATCHES, Entry
 from kcontroller_chaos.conformance.situation import Situation, assignments_in, topic_of
 from pytest_kcontroller.zookeeper.znodes import DELETE_TOPICS, TOPICS, parse_state_path
 
@@ -28,6 +28,8 @@ class Aspect(StrEnum):
     BROKERS = "the live brokers and their racks on broker {broker}"
     PLAN = "the entry for {partition} in /admin/reassign_partitions"
     ZNODE = "whether {path} exists"
+    AUDIT = "{subject}"
+    """Its `recorded` side is the value that follows from ZooKeeper. No deliberate difference excuses it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,10 +43,13 @@ class Difference:
     """Such as `t0-1`."""
     broker: str = ""
     path: str = ""
+    subject: str = ""
 
     @property
     def what(self) -> str:
-        return self.aspect.format(topic=self.topic, partition=self.partition, broker=self.broker, path=self.path)
+        return self.aspect.format(
+            topic=self.topic, partition=self.partition, broker=self.broker, path=self.path, subject=self.subject
+        )
 
 
 def differences(step: int, recorded: Entry, actual: Entry, before: tuple[Situation, Situation]) -> list[Difference]:
@@ -58,6 +63,10 @@ def differences(step: int, recorded: Entry, actual: Entry, before: tuple[Situati
         for key in sorted({*one, *other})
         if one.get(key) != other.get(key)
         for aspect, subject in [key]
+    ]
+    found += [
+        Difference(step=step, aspect=Aspect.AUDIT, recorded=expected, actual=value, subject=subject)
+        for subject, expected, value in actual.get(MISMATCHES, ())
     ]
     return sorted(found, key=lambda difference: list(Aspect).index(difference.aspect))
 

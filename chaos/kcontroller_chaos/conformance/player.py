@@ -7,7 +7,8 @@ import json
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
-from kcontroller_chaos.conformance.recordings import Entry, Scenario, Step
+from kcontroller_chaos.conformance.audit import Audit, decoded
+from kcontroller_chaos.conformance.recordings import MISMATCHES, Entry, Scenario, Step
 from kcontroller_chaos.conformance.scene import QUIET_S, Scene, Testbed
 from pytest_kcontroller.errors import WaitTimeoutError
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -20,7 +21,8 @@ from pytest_kcontroller.wire.messages import (
     UpdateMetadataPartitionState,
     UpdateMetadataRequest,
 )
-from pytest_kcontroller.zookeeper.session import NodeExistsError, NoNodeError
+from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path
+from pytest_kcontroller.zookeeper.session import Create, NodeExistsError, NoNodeError
 from pytest_kcontroller.zookeeper.txn import Txn
 from pytest_kcontroller.zookeeper.znodes import (
     BROKER_IDS,
@@ -54,7 +56,7 @@ class Player:
         self._steps: Mapping[str, Callable[..., Awaitable[Any]]] = {
             "create": scene.create,
             "extend": scene.extend,
-            "delete": scene.delete,
+            "delete": self._delete,
             "stop": scene.stop_stub,
             "start": scene.start_stub,
             "bounce": scene.bounce,
@@ -108,19 +110,29 @@ class Player:
         entry = {"step": step, "ans": response, "nodes": await scene.children(), "plan": await self._plan()}
         cluster = scene.testbed.cluster
         upto = entry["upto"] = cluster.admin.last_zxid
-        entry["znodes"] = written([txn for txn in await scene.testbed.txns() if after < txn.zxid <= upto])
+        txns = [txn for txn in await scene.testbed.txns() if txn.zxid <= upto]
+        entry["znodes"] = written([txn for txn in txns if txn.zxid > after])
         stubs = scene.stubs.items()
+        received = {number: stub.requests[self._received[number] :] for number, stub in stubs}
         entry["got"] = {
-            number: [each for request in stub.requests[self._received[number] :] for each in partition_entries(request)]
-            for number, stub in stubs
+            number: [each for request in requests for each in partition_entries(request)]
+            for number, requests in received.items()
         }
         entry["cache"] = {
             number: {str(tp): _as_dict(state) for tp, state in stub.metadata.items()} for number, stub in stubs
         }
         entry["brokers"] = {number: _racks(stub) for number, stub in stubs}
+        if mismatches := Audit(txns, after).mismatches(received):
+            entry[MISMATCHES] = mismatches
         if exited := sorted({*cluster.nodes} - {*cluster.running}):
             entry["exited"] = exited
         return json.loads(json.dumps(entry)), {number: len(stub.requests) for number, stub in stubs}
+
+    async def _delete(self, topic: str) -> None:
+        """Gives the topic a config znode first, which Kafka's tools create for every topic and a deletion removes."""
+        with contextlib.suppress(NodeExistsError, NoNodeError):
+            await self._scene.zk(Create(config_path(TOPIC_CONFIGS, topic), b'{"version":1,"config":{}}'))
+        await self._scene.delete(topic)
 
     async def _plan(self) -> dict[str, Any]:
         try:
@@ -201,15 +213,8 @@ def written(txns: Sequence[Txn]) -> dict[str, list[Any]]:
             if op.type == "delete":
                 found.setdefault(path, []).append("deleted")
             elif op.data or op.type in ("create", "set"):
-                found.setdefault(path, []).append(_decoded(op.data or b""))
+                found.setdefault(path, []).append(decoded(op.data or b""))
         elif op.type == "set" and path.startswith(f"{TOPICS}/") and path.count("/") == 3:
-            value = _decoded(op.data or b"")
+            value = decoded(op.data or b"")
             found.setdefault(path, []).append({k: v for k, v in value.items() if k not in ("topic_id", "version")})
     return found
-
-
-def _decoded(data: bytes) -> dict[str, Any]:
-    with contextlib.suppress(ValueError):
-        if isinstance(value := json.loads(data), dict):
-            return value
-    return {"invalid": data.decode(errors="replace")}

@@ -57,6 +57,8 @@ MAX_BYTES = 32 * MIB
 """The limit of a recording, both compressed and not."""
 NO_RESPONSE = "ConnectionClosedError"
 """The `ans` of a request that got no valid response."""
+MISMATCHES = "mismatches"
+"""The key of an entry's results that contradict ZooKeeper (see `audit`). It is not saved: it fails only that play."""
 _SUFFIX = re.compile(r"\.json(\.gz)?$", re.IGNORECASE)
 _HINT = "use a recording that `kcontroller conform --against` has saved"
 
@@ -149,7 +151,8 @@ def save_recording(recording: Recording, directory: Path) -> Path:
     """Writes a new file, whose name gets a number if it is taken. Raises OSError."""
     scenario = recording.scenario
     value = {"seed": scenario.seed, "stubs": scenario.stubs, "racks": scenario.racks, "system": recording.system}
-    data = json.dumps({"format": FORMAT} | value | {"steps": scenario.steps, "log": recording.log}).encode()
+    log = [{key: entry[key] for key in entry if key != MISMATCHES} for entry in recording.log]
+    data = json.dumps({"format": FORMAT} | value | {"steps": scenario.steps, "log": log}).encode()
     directory.mkdir(parents=True, exist_ok=True)
     paths = (directory / f"{scenario.name}{f'-{number}' if number > 1 else ''}.json.gz" for number in count(1))
     path = next(path for path in paths if not path.exists())

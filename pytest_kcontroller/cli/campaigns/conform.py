@@ -145,7 +145,9 @@ class _Command:
 
     def _finish(self) -> int:
         from kcontroller_chaos.conformance.checking import exit_status
+        from kcontroller_chaos.conformance.describe import not_compared_line
 
+        self._screen.print(not_compared_line())
         counts = Counter(result.outcome for result in self._results)
         self._screen.print(", ".join(f"{outcome}: {count}" for outcome, count in counts.items()))
         return exit_status(self._results)
@@ -162,11 +164,14 @@ class _Command:
         return {kind: self._coverage.never_reached[kind] for kind in self._reached()}
 
     def document(self) -> dict[str, Any]:
+        from kcontroller_chaos.conformance.fields import not_compared
+
         coverage = {"reached": self._reached(), "never_reached": self._never_reached()}
         return {
             "controller": self._controller.name,
             "digests": self._digests,
             "scenarios": [self._scenario_document(result) for result in self._results],
+            "not_compared": not_compared(),
             "coverage": coverage if self._args.against else None,
         }
 

@@ -31,6 +31,7 @@ def test_equal_recordings_leave_no_files_and_name_the_deliberate_differences(tmp
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "short-moves  equal in 7 steps\n" in ran.stdout
     assert "never had a leader is reassigned; not compared with the recording: t2-0 from step 8" in ran.stdout
+    assert "request fields that are not compared: UpdateMetadataPartitionState.controller_epoch\n" in ran.stdout
     assert list(tmp_path.iterdir()) == []
 
 
@@ -51,6 +52,7 @@ def test_a_mutant_fails(mutant, name, outcome, tmp_path):
     schemas.validate(document := json.loads(ran.stdout), SCHEMA)
     (scenario,) = document["scenarios"]
     assert (ran.returncode, scenario["outcome"]) == (1, outcome)
+    assert document["not_compared"] == ["UpdateMetadataPartitionState.controller_epoch"]
 
 
 def test_both_sides_of_a_difference_are_next_to_each_other(tmp_path):
