@@ -18,6 +18,7 @@ from pytest_kcontroller import __version__
 from pytest_kcontroller.cli.output.failures import exit_status_of, print_error
 from pytest_kcontroller.cli.output.json_output import only_json
 from pytest_kcontroller.cli.output.streams import prepare_streams
+from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.platforms import require_posix
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
@@ -113,7 +114,7 @@ def _parser(commands: dict[str, ModuleType]) -> argparse.ArgumentParser:
     for title, (_, names) in GROUPS.items():
         overview += ["", f"{title}:"]
         overview += [f"  {name:<14}{commands[name].HELP}" for name in names.split() if name in commands]
-    parser = argparse.ArgumentParser(
+    parser = Parser(
         prog="kcontroller",
         usage="kcontroller [-h] [--version] COMMAND ...",
         description="\n".join(overview),

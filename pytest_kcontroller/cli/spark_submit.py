@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 import sys
 from contextlib import nullcontext
@@ -11,15 +10,16 @@ from pytest_kcontroller.cli.campaigns import report
 from pytest_kcontroller.cli.output.failures import exit_status_of, print_error
 from pytest_kcontroller.cli.output.json_output import only_json
 from pytest_kcontroller.cli.output.streams import prepare_streams
+from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
 
 
 def main() -> int:
     prepare_streams()
-    parser = argparse.ArgumentParser(prog="spark-submit spark_submit.py", description=report.HELP)
+    parser = Parser(prog="spark-submit spark_submit.py", description=report.HELP)
     report.add_arguments(parser)
-    args = parser.parse_args()
     try:
+        args = parser.parse_args()
         if "PYSPARK_GATEWAY_PORT" not in os.environ:
             raise UsageError("spark-submit did not start this script", hint="run `kcontroller report` instead")
         with only_json(permanently=True) if args.json else nullcontext():

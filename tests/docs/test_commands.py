@@ -57,6 +57,9 @@ def test_a_command_runs_without_a_checkout(docs_project: Callable[..., Any], com
     project = docs_project([block for block in blocks() if block.title in FILES])
     shutil.copy(ROOT / "docs/examples/view.json", project.path)
     (project.path / "topics.txt").write_text(TOPICS)
-    one_seed = ("--seeds", "1") if command.words[1] == "compare" else ()
-    ran = project.kcontroller(*command.words[1:], *one_seed)
+    words = list(command.words[1:])
+    if words[0] == "compare":
+        at = words.index("--seeds") if "--seeds" in words else len(words)
+        words[at : at + 2] = "--seeds", "1"
+    ran = project.kcontroller(*words)
     assert ran.returncode == (1 if "--mutant" in command.words else 0), f"{command.text}\n{ran.stdout}{ran.stderr}"

@@ -33,7 +33,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="Kafka's server.properties, in place of --id, --zookeeper, --host and --port",
     )
     parser.add_argument("--id", type=int, dest="node_id", help="broker id, 0 or more")
-    parser.add_argument("--zookeeper", metavar="HOST:PORT[/CHROOT]", help="ZooKeeper servers, comma-separated")
+    parser.add_argument(
+        "--zookeeper", action="append", metavar="HOST:PORT[/CHROOT]", help="ZooKeeper servers, comma-separated"
+    )
     parser.add_argument("--host", help=f"address to listen on (default: {HOST})")
     parser.add_argument("--port", type=int, help=f"port to listen on; 0 picks a free one (default: {PORT})")
     parser.add_argument(
@@ -101,7 +103,11 @@ def _from_options(args: argparse.Namespace) -> dict[str, Any]:
         raise UsageError(f"a broker id must be 0 to {MAX_ID}, not {args.node_id}", where="--id")
     if not 0 <= port <= 65535:
         raise UsageError(f"a port must be 0 to 65535, not {port}", where="--port")
-    return {"node_id": args.node_id, "zookeeper": args.zookeeper, "listen": f"{host}:{port}"}
+    if any("/" in servers for servers in args.zookeeper[:-1]):
+        raise UsageError(
+            "the chroot must follow the last server", where="--zookeeper", hint="write a:2181,b:2181/kafka"
+        )
+    return {"node_id": args.node_id, "zookeeper": ",".join(args.zookeeper), "listen": f"{host}:{port}"}
 
 
 def _from_properties(args: argparse.Namespace) -> dict[str, Any]:

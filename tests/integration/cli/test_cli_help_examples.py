@@ -55,6 +55,7 @@ def test_examples_work_in_an_empty_directory(name: str, tmp_path: Path) -> None:
     for example in examples(name):
         command, _, comment = example.partition("  # ")
         status = 1 if comment.endswith("status 1") else 0
+        command = re.sub(r" --seeds \S+", "", command)  # they would add up with those of SHORTENED
         lines.append(f"status=0; {command} || status=$?; test $status = {status}")
     assert len(lines) > 1
     env = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
