@@ -7,13 +7,7 @@ from types import MappingProxyType
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import selection
-from pytest_kcontroller.model.assignment import (
-    AssignableBroker,
-    AssignmentRequest,
-    RackMode,
-    assignable_brokers,
-    check_request,
-)
+from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, check_request
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LogEnd, PartitionView
 from pytest_kcontroller.model.suggestions import nearest
@@ -65,7 +59,7 @@ def partition_view(
         dead=dead,
         shutting_down=shutting_down,
         racks=racks,
-        leaders=leaders,
+        leaders=leaders.keys() - {NO_LEADER},
     )
     registered = {
         broker: BrokerView(id=broker, shutting_down=broker in shutting_down, rack=racks.get(broker))
@@ -79,12 +73,13 @@ def partition_view(
         controller_epoch=controller_epoch,
         partition_epoch=partition_epoch,
     )
+    last_racks = {broker: racks.get(broker) for broker in brokers if broker in registered or broker in racks}
     placement = _placement({**(existing or {}), partition: replicas})
     view = selection.partition_view(
         TopicPartition(topic, partition),
         Assignment(tuple(replicas), tuple(adding), tuple(removing)),
         state,
-        BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(racks)),
+        BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(last_racks)),
         election_reason(reason, where="reason"),
         controller_epoch=controller_epoch,
         unclean_allowed=unclean_allowed,
@@ -110,19 +105,22 @@ def assignment_request(
     existing: Mapping[int, Sequence[int]] | None = None,
     sizes: Mapping[int, int] | None = None,
     broker_bytes: Mapping[int, int] | None = None,
+    partial_racks: bool = False,
 ) -> AssignmentRequest:
     """Returns the request that a strategy gets. Raises AssignmentError if Kafka's own checks reject it first.
 
-    `racks` maps a broker to its rack. As in topic creation, racks are ignored unless every broker has one. `replicas`,
-    `leaders` and `broker_bytes` map a broker to its load without the requested partitions. `existing` and `sizes` map
-    the topic's partitions to their replicas and bytes. A replica that is not in `brokers` is on a broker to drain.
+    `racks` maps a broker to its rack. As in a CreateTopics request, racks are ignored unless every broker has one.
+    `partial_racks` keeps them, as `kcluster` and a campaign's admin actions do. `replicas`, `leaders` and `broker_bytes`
+    map a broker to its load without the requested partitions. `existing` and `sizes` map the topic's partitions to their
+    replicas and bytes. A replica that is not in `brokers` is on a dead broker, or on one to drain.
     """
     racks, replicas, leaders, stored = racks or {}, replicas or {}, leaders or {}, broker_bytes or {}
     _check_known(brokers, "`brokers`", racks=racks, replicas=replicas, leaders=leaders, broker_bytes=stored)
+    racks = racks if partial_racks or all(racks.get(broker) is not None for broker in brokers) else {}
     request = AssignmentRequest(
         brokers=tuple(
-            AssignableBroker(broker.id, broker.rack, *(load.get(broker.id, 0) for load in (replicas, leaders, stored)))
-            for broker in assignable_brokers({broker: racks.get(broker) for broker in brokers}, RackMode.SAFE)
+            AssignableBroker(broker, racks.get(broker), *(load.get(broker, 0) for load in (replicas, leaders, stored)))
+            for broker in sorted(set(brokers))
         ),
         partitions=partitions,
         replication_factor=replication_factor,

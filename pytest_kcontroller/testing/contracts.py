@@ -96,9 +96,11 @@ class _Contract(ABC):
 class LeaderSelectorContract(_Contract):
     """Checks a leader selector, with one test per rule. Subclass it as `Test...` and set `selector`.
 
-    The contract tries every state of 1 to 3 replicas in which an election can occur: each broker live, dead or shutting
-    down, each ISR in each order, each leader, and three rack layouts. Hypothesis adds 200 clusters of up to 12 brokers,
-    with sparse ids, racks, load and reassignments. Both also use the plugin's broker ids, racks and topics.
+    For 1 to 3 replicas, the contract tries each broker live, dead or shutting down, each ISR in each order, each leader
+    with which an election can occur, and three rack layouts. It adds 800 random views per reason, and 200 from
+    Hypothesis, on up to 12 brokers. In these every field varies: the previous leader may be out of sync, log ends may
+    tie, other partitions may have fewer replicas, and the ISR may hold replicas that a reassignment has dropped. All
+    inputs also use the plugin's broker ids, racks and topics.
 
     These safety rules always apply:
 
@@ -150,7 +152,9 @@ class AssignmentStrategyContract(_Contract):
 
     The contract tries new topics, added partitions, and existing topics with a drained or an added broker, on 1 to 4
     brokers with every replication factor and rack layout. It also tries clusters of the plugin's broker ids and racks,
-    with up to 4 brokers per rack. Hypothesis adds 200 clusters of up to 12 brokers, with sparse ids and load.
+    with up to 4 brokers per rack. It adds 600 random requests, and 200 from Hypothesis, on up to 12 brokers. In these
+    every field varies: some brokers may lack a rack, a topic's partitions may differ in their number of replicas, and
+    other topics may load the brokers. For a rebalanced topic, `assign_all` gets all requests of one or two topics.
 
     These safety rules always apply:
 
@@ -166,6 +170,8 @@ class AssignmentStrategyContract(_Contract):
     - `leader-balance` (opt-in): in an empty cluster, the brokers' numbers of preferred leaders differ by at most 1.
     - `replica-balance` (opt-in): in an empty cluster without racks, N partitions per broker give all brokers equally
       many replicas.
+
+    No policy rule applies if only some brokers have a rack, because Kafka's tools reject such a request.
 
     The rules from `unchanged-input` to `time` apply as in `LeaderSelectorContract`. A repeated call gets the same
     draws, and `time` covers 50 calls.

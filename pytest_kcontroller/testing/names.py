@@ -8,17 +8,15 @@ from dataclasses import dataclass
 from itertools import chain, count, islice
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import Generic, TypeVar
 
 from pytest_kcontroller.errors import UsageError
-
-if TYPE_CHECKING:
-    from hypothesis.strategies import SearchStrategy
 
 T = TypeVar("T", int, str)
 
 MAX_ID = 2**31 - 1
 BROKERS, RACKS, TOPICS = "brokers", "racks", "topics"
+OTHER_TOPICS = ("", "payments", "__consumer_offsets", "a.b-c", "t")
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,15 +42,6 @@ class Pool(Generic[T]):
     def pick(self, rng: random.Random, others: Sequence[T], share: float) -> T:
         """Returns a name with the probability `share`, and otherwise one of `others`."""
         return rng.choice(rng.choice(self.groups) if self and rng.random() < share else others)
-
-    def generate(self, others: SearchStrategy[T]) -> SearchStrategy[T]:
-        """Generates a name or one of `others`, about equally often."""
-        from hypothesis import strategies as st
-
-        if not self:
-            return others
-        named = st.one_of([st.sampled_from(group) for group in self.groups])
-        return st.booleans().flatmap(lambda other: others if other else named)
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,9 +93,20 @@ class Names:
             ids[self.brokers.pick(rng, others, 0.7)] = None
         return rng.sample(list(ids), number)
 
-    def pick_topic(self, rng: random.Random) -> str | None:
-        """Returns a named topic, or None for the builders' default."""
-        return self.topics.pick(rng, ("",), 0.6) or None
+    def pick_cluster(self, rng: random.Random) -> list[int]:
+        """Returns 1 to 12 different broker ids: named, small or sparse ones."""
+        others = rng.choice((range(13), range(13), range(MAX_ID + 1)))
+        size = rng.randint(1, rng.choice((4, 6, 12)))
+        return list(dict.fromkeys(self.brokers.pick(rng, others, 0.5) for _ in range(size)))
+
+    def pick_racks(self, rng: random.Random, brokers: Sequence[int]) -> dict[int, str]:
+        """Returns a rack for none, all or some of the brokers."""
+        others = rng.choice(((), ("a", "b", "c"), ("a", "b", "c", "d", "zone-1", "zone-2"), ("", "a", "zone-1")))
+        return {broker: rack for broker in brokers if others and (rack := self.racks.pick(rng, others, 0.7))}
+
+    def pick_topic(self, rng: random.Random, others: Sequence[str] = ("",)) -> str | None:
+        """Returns a named topic or one of `others`. None stands for the builders' default."""
+        return self.topics.pick(rng, others, 0.6) or None
 
 
 NO_NAMES = Names()

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
+import random  # noqa: TID251 - callers pass a seeded generator
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.testing.names import Names
-
-if TYPE_CHECKING:
-    from hypothesis.strategies import SearchStrategy
 
 Case = dict[str, Any]
 """One input, as keyword arguments of a builder."""
@@ -68,7 +66,14 @@ class Rules(Protocol):
         """Yields all small inputs, the smallest first."""
         ...
 
-    def large_cases(self, names: Names = ...) -> SearchStrategy[Case]: ...
+    @property
+    def samples(self) -> int:
+        """The number of random inputs, besides those of Hypothesis."""
+        ...
+
+    def random_case(self, rng: random.Random, names: Names = ...) -> Case:
+        """Returns any input that a plugin can get. Hypothesis shrinks it towards the first option of each choice."""
+        ...
 
     def build(self, case: Case) -> Any:
         """Returns a new view or request."""
@@ -100,6 +105,12 @@ class Violation:
     problem: str
     call: str
     result: str = ""
+
+
+def sampled_cases(rules: Rules, names: Names) -> list[Case]:
+    """Returns the same random inputs in every run, the smallest first. They cost far less than those of Hypothesis."""
+    rng = random.Random(0)
+    return sorted((rules.random_case(rng, names) for _ in range(rules.samples)), key=lambda case: len(repr(case)))
 
 
 def checked_waivers(waive: object, rules: Rules, *, where: str) -> frozenset[str]:

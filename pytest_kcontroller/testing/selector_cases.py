@@ -5,17 +5,14 @@ from __future__ import annotations
 import random  # noqa: TID251 - seeded below
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations, product
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.selection import LogEndsNeed
 from pytest_kcontroller.testing.builders import partition_view
-from pytest_kcontroller.testing.names import Names
+from pytest_kcontroller.testing.names import OTHER_TOPICS, Names
 from pytest_kcontroller.testing.rules import Case, compact
-
-if TYPE_CHECKING:
-    from hypothesis.strategies import DrawFn, SearchStrategy
 
 _STATES = _LIVE, _DEAD, _STOPPING = "live", "dead", "shutting down"
 _SMALL_RACKS = ((), ("a", "b", "a"), ("c", "d", "e"))
@@ -26,12 +23,13 @@ _SMALL_LOG_ENDS = (
     ((0, 5), (0, 7), (0, 9)),
     ((0, 9), (1, 5), _EMPTY_LOG),
     (None, (0, 5), (0, 5)),
+    ((0, 5), (0, 5), (0, 5)),
 )
 """The (last epoch, end offset) of the first, second and third live replica. None: the broker did not respond."""
 
 
 def small_cases(reasons: Sequence[ElectionReason], names: Names) -> Iterator[Case]:
-    """Yields every state of a partition with 1 to 3 replicas, for each of a few rack layouts.
+    """Yields every combination of broker states, ISR and leader for 1 to 3 replicas, in a few rack layouts.
 
     The user's names replace the last layout. They are distributed anew in each state, and the few states of one or two
     replicas are repeated, so that every name gets every role.
@@ -79,47 +77,47 @@ def _small_case(state: _State, ids: list[int], racks: Sequence[str]) -> Case:
     return _case(state.reason, ids, isr, leader, states) | extra
 
 
-def large_cases(reasons: Sequence[ElectionReason], names: Names) -> SearchStrategy[Case]:
-    """Generates clusters of up to 12 brokers, with sparse ids, racks, load, reassignments and other partitions."""
-    from hypothesis import assume
-    from hypothesis import strategies as st
+def random_case(rng: random.Random, reasons: Sequence[ElectionReason], names: Names, need: LogEndsNeed) -> Case:
+    """Returns an election in a cluster of up to 12 brokers, in which every field of the view varies."""
+    reason, cluster = rng.choice(reasons), names.pick_cluster(rng)
+    states = {broker: rng.choice((_LIVE, *_STATES)) for broker in cluster}
+    replicas = cluster[: rng.randint(1, min(len(cluster), 7))]
+    moving = rng.randrange(2) or reason is ElectionReason.REASSIGNED
+    target = replicas[: len(replicas) - rng.randrange(len(replicas))] if moving else replicas
+    adding = rng.sample(target, rng.randint(0, min(len(target), len(replicas) - 1))) if moving else []
+    # A cancelled or replaced reassignment drops replicas before the controller moves leadership and shrinks the ISR.
+    dropping = reason in (ElectionReason.OFFLINE, ElectionReason.REASSIGNED) and rng.randrange(3) == 2
+    dropped = cluster[len(replicas) :][:2] if dropping else []
+    isr = _some(rng, replicas + dropped)
+    if reason is ElectionReason.CONTROLLED_SHUTDOWN:
+        states[rng.choice(isr)] = _STOPPING
+    leader = rng.choice(_leaders(reason, target if reason is ElectionReason.REASSIGNED else replicas, isr, states))
+    count = rng.choice((1, 2, 2, 3, 4, 12))
+    partition, epoch = rng.randrange(count), rng.choice((0, 1, 5000))
+    leaders = {broker: led for broker in (NO_LEADER, *cluster) if (led := rng.choice((None, 0, 1, 1, 500))) is not None}
+    leaders[leader] = leaders.get(leader) or 1
+    case = _case(reason, replicas, isr, leader, states) | compact(
+        adding=[replica for replica in target if replica in adding],
+        removing=replicas[len(target) :],
+        previous_leader=rng.choice((None, *isr, *cluster)) if leader == NO_LEADER else None,
+        other_brokers=cluster[len(replicas) :],
+        racks=names.pick_racks(rng, cluster),
+        leaders=leaders,
+        unclean_allowed=reason is ElectionReason.OFFLINE and bool(rng.randrange(2)),
+        topic=names.pick_topic(rng, OTHER_TOPICS),
+        partition=partition or None,
+        existing={n: _some(rng, cluster[:7]) if rng.randrange(3) else replicas for n in range(count) if n != partition},
+        leader_epoch=epoch or None,
+        partition_epoch=epoch + rng.randrange(2) or None,
+        controller_epoch=rng.choice((None, 2, 70)),
+    )
+    ends = (None, _EMPTY_LOG, (0, 5), (epoch, 5), (epoch, 2**40))
+    asked = [] if need is LogEndsNeed.NEVER else need.replicas(partition_view(**case))
+    return case | compact(log_ends={replica: end for replica in asked if (end := rng.choice(ends))})
 
-    ids = names.brokers.generate(st.integers(0, 12) | st.integers(0, 2**31 - 1))
-    racks = names.racks.generate(st.sampled_from(("", *"abcdef")))
-    topics = names.topics.generate(st.sampled_from(("", "payments", "__consumer_offsets", "a.b-c")))
 
-    @st.composite
-    def cases(draw: DrawFn) -> Case:
-        reason = draw(st.sampled_from(reasons))
-        broker = st.tuples(ids, st.sampled_from(_STATES), racks, st.integers(0, 500))
-        size = draw(st.integers(1, 7))
-        brokers = draw(st.lists(broker, min_size=size, max_size=12, unique_by=lambda row: row[0]))
-        replicas = [row[0] for row in brokers[:size]]
-        state_of = {row[0]: row[1] for row in brokers}
-        isr = draw(st.permutations(replicas))[draw(st.integers(0, size - 1)) :]
-        moving = reason is ElectionReason.REASSIGNED or draw(st.booleans())
-        kept = size - draw(st.integers(0, size - 1)) if moving else size
-        leaders = _leaders(reason, replicas[:kept], isr, state_of)
-        assume(leaders)
-        leader = draw(st.sampled_from(leaders))
-        partition, cluster = draw(st.integers(0, 5000)), list(state_of)
-        siblings = [number for number in range(draw(st.integers(0, 6))) if number != partition]
-        extra = compact(
-            adding=replicas[: draw(st.integers(0, min(kept, size - 1)))] if moving else [],
-            removing=replicas[kept:],
-            previous_leader=draw(st.none() | st.sampled_from(isr)) if leader == NO_LEADER else None,
-            other_brokers=[row[0] for row in brokers[size:]],
-            racks={row[0]: row[2] for row in brokers if row[2]},
-            leaders={row[0]: row[3] for row in brokers if row[3]},
-            unclean_allowed=reason is ElectionReason.OFFLINE and draw(st.booleans()),
-            topic=draw(topics) or None,
-            partition=partition or None,
-            existing={number: (cluster * 8)[number + 1 :][:size] for number in siblings},
-            leader_epoch=draw(st.integers(0, 5000)) or None,
-        )
-        return {**_case(reason, replicas, isr, leader, state_of), **extra}
-
-    return cases()
+def _some(rng: random.Random, brokers: list[int]) -> list[int]:
+    return rng.sample(brokers, rng.randint(1, len(brokers)))
 
 
 def with_small_log_ends(cases: Iterator[Case], need: LogEndsNeed) -> Iterator[Case]:
@@ -131,27 +129,10 @@ def with_small_log_ends(cases: Iterator[Case], need: LogEndsNeed) -> Iterator[Ca
                 yield {**case, "log_ends": {r: end for r, end in zip(replicas, ends, strict=False) if end}}
 
 
-def with_large_log_ends(cases: SearchStrategy[Case], need: LogEndsNeed) -> SearchStrategy[Case]:
-    """Adds log ends for any of the replicas from which the controller would request them."""
-    from hypothesis import strategies as st
-
-    log_end = st.none() | st.just(_EMPTY_LOG) | st.tuples(st.integers(0, 3), st.integers(1, 2**63 - 1))
-
-    @st.composite
-    def extended(draw: DrawFn) -> Case:
-        case = draw(cases)
-        ends = {replica: end for replica in need.replicas(partition_view(**case)) if (end := draw(log_end))}
-        return {**case, **compact(log_ends=ends)}
-
-    return extended()
-
-
 def _leaders(reason: ElectionReason, target: list[int], isr: list[int], states: Mapping[int, str]) -> list[int]:
     """Returns the current leaders with which the controller runs an election for `reason`."""
     match reason:
-        case ElectionReason.OFFLINE:
-            return [*(broker for broker in isr if states[broker] == _DEAD), NO_LEADER]
-        case ElectionReason.REASSIGNED:
+        case ElectionReason.OFFLINE | ElectionReason.REASSIGNED:
             return [*(broker for broker in isr if broker not in target or states[broker] != _LIVE), NO_LEADER]
         case ElectionReason.PREFERRED:
             return [*(broker for broker in isr if broker != target[0]), NO_LEADER]

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import random  # noqa: TID251 - callers pass a seeded generator
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import LeaderSelector
@@ -19,9 +20,6 @@ from pytest_kcontroller.testing.builders import election_reason, partition_view
 from pytest_kcontroller.testing.names import NO_NAMES, Names
 from pytest_kcontroller.testing.rules import COMMON_RULES, EXCEPTIONS, Case, Outcome, keywords
 from pytest_kcontroller.testing.validation import choice_rejection
-
-if TYPE_CHECKING:
-    from hypothesis.strategies import SearchStrategy
 
 RULES = {
     EXCEPTIONS: "the selector raises no exception",
@@ -40,6 +38,8 @@ POLICIES = {
     "shutdown-election": ElectionReason.CONTROLLED_SHUTDOWN,
 }
 """Declining these elections is a policy, because the `offline` selector still decides for a partition without a leader."""
+SAMPLES = 800
+"""The number of random inputs per election reason."""
 _ELECTION_RULES = {ElectionReason.OFFLINE: "availability", **{reason: rule for rule, reason in POLICIES.items()}}
 
 
@@ -80,9 +80,12 @@ class SelectorRules:
         cases = selector_cases.small_cases(self.reasons, names)
         return cases if self.log_ends is LogEndsNeed.NEVER else selector_cases.with_small_log_ends(cases, self.log_ends)
 
-    def large_cases(self, names: Names = NO_NAMES) -> SearchStrategy[Case]:
-        cases = selector_cases.large_cases(self.reasons, names)
-        return cases if self.log_ends is LogEndsNeed.NEVER else selector_cases.with_large_log_ends(cases, self.log_ends)
+    @property
+    def samples(self) -> int:
+        return SAMPLES * len(self.reasons)
+
+    def random_case(self, rng: random.Random, names: Names = NO_NAMES) -> Case:
+        return selector_cases.random_case(rng, self.reasons, names, self.log_ends)
 
     def build(self, case: Case) -> PartitionView:
         return partition_view(**case)
@@ -109,7 +112,7 @@ def evaluate_choice(choice: Any, view: PartitionView, reason: ElectionReason) ->
     builtin = _builtin_selectors()[reason].select(view, reason)
     clean = builtin if builtin is not None and builtin.leader in view.isr else None
     if choice is None:
-        needless = reason is ElectionReason.OFFLINE and view.brokers.live(view.leader)  # only in a user's view
+        needless = reason is ElectionReason.OFFLINE and view.brokers.live(view.leader)
         if clean is not None and not needless:
             yield _ELECTION_RULES[reason], f"no leader is elected, although broker {clean.leader} is live and in sync"
         return

@@ -5,14 +5,10 @@ from __future__ import annotations
 import random  # noqa: TID251 - seeded below
 from collections.abc import Iterator, Sequence
 from heapq import merge
-from itertools import cycle, product
-from typing import TYPE_CHECKING
+from itertools import cycle, groupby, product
 
-from pytest_kcontroller.testing.names import Names
+from pytest_kcontroller.testing.names import OTHER_TOPICS, Names
 from pytest_kcontroller.testing.rules import Case, compact
-
-if TYPE_CHECKING:
-    from hypothesis.strategies import DrawFn, SearchStrategy
 
 MANY = 20
 """With this many partitions per broker, even a random placement uses every broker."""
@@ -114,41 +110,51 @@ def _rack_layouts(size: int) -> list[str]:
     return [layout + rack for layout in _rack_layouts(size - 1) for rack in "abcd"[: len(set(layout)) + 1]]
 
 
-def large_cases(names: Names) -> SearchStrategy[Case]:
-    """Generates clusters of up to 12 brokers, with sparse ids, uneven racks, load, and existing topics with sizes."""
-    from hypothesis import strategies as st
+def random_case(rng: random.Random, names: Names) -> Case:
+    """Returns a request for a cluster of up to 12 brokers, in which every field varies."""
+    hosts, task = names.pick_cluster(rng), rng.choice(("create", "add", "rebalance", "rebalance"))
+    brokers = sorted(hosts[rng.choice((0, 0, 1, 2)) % len(hosts) :])  # the others are dead or drained
+    racks, factor = names.pick_racks(rng, brokers), rng.randint(1, min(len(brokers), 5))
+    partial = 0 < len(racks) < len(brokers)
+    case = _request((brokers, {} if partial and task == "rebalance" else racks), rng.choice((1, 2, 5, 20, 50)), factor)
+    case |= compact(topic=names.pick_topic(rng, OTHER_TOPICS), seed=rng.randrange(1000) or None)
+    if task == "rebalance":
+        case |= _rebalanced(rng, hosts, len(brokers), case.get("topic", "orders"))
+    elif task == "add":
+        existing = _random_topic(rng, hosts, factor, len(hosts))
+        start = next((index for index, broker in enumerate(brokers) if broker >= existing[0][0]), 0)
+        case |= {"first_partition": len(existing), "start_index": start, "existing": existing}
+    counts = rng.choice(((0,), (0, 1, 2), (0, 1, 30, 1000)))
+    held = {broker: count for broker in brokers if (count := rng.choice(counts))}
+    stored = rng.choice(((0,), _SIZES)) if task == "rebalance" else ()
+    return case | compact(
+        partial_racks=partial and task != "rebalance",
+        replicas=held,
+        leaders={broker: count for broker in held if (count := rng.randint(0, held[broker]))},
+        broker_bytes={broker: size for broker in brokers if stored and (size := rng.choice(stored))},
+    )
 
-    ids = names.brokers.generate(st.integers(0, 12) | st.integers(0, 2**31 - 1))
-    racks = names.racks.generate(st.sampled_from("abcdef"))
-    topics = names.topics.generate(st.sampled_from(("", "payments", "__consumer_offsets", "a.b-c")))
-    row = st.tuples(ids, racks, st.integers(0, 500), st.integers(0, 1000))
 
-    @st.composite
-    def cases(draw: DrawFn) -> Case:
-        all_named_racks = bool(names.racks) and draw(st.booleans())
-        least = min(2 * len(names.racks.all), _GENERATED_BROKERS) if all_named_racks else 1
-        rows = sorted(draw(st.lists(row, min_size=least, max_size=_GENERATED_BROKERS, unique_by=lambda row: row[0])))
-        brokers = [row[0] for row in rows]
-        if all_named_racks:
-            cluster = brokers, dict(zip(brokers, cycle(draw(st.permutations(names.racks.all))), strict=False))
-        else:
-            cluster = brokers, {row[0]: row[1] for row in rows} if draw(st.booleans()) else {}
-        count, factor = draw(st.integers(1, 50)), draw(st.integers(1, min(len(rows), 5)))
-        loaded, task = draw(st.booleans()), draw(st.sampled_from(("create", "add", "replace")))
-        case = _request(cluster, count, factor)
-        if task == "add":
-            case = _added(cluster, count, factor, draw(st.integers(1, 100)), draw(st.integers(0, len(rows) - 1)))
-        elif task == "replace":
-            drained = [broker for broker in draw(st.lists(ids, max_size=2, unique=True)) if broker not in brokers]
-            hosts = draw(st.permutations([*brokers, *drained]))
-            case = _replaced(cluster, count, factor, hosts[draw(st.integers(0, len(hosts) - factor)) :])
-        held = {row[0]: row[2] + row[3] for row in rows if loaded and row[2] + row[3]}
-        return case | compact(
-            leaders={row[0]: row[2] for row in rows if loaded and row[2]},
-            replicas=held,
-            broker_bytes={broker: held[broker] * 2**27 for broker in held if "sizes" in case},
-            topic=draw(topics) or None,
-            seed=draw(st.integers(0, 1000)) or None,
-        )
+def _random_topic(rng: random.Random, hosts: list[int], factor: int, most: int) -> dict[int, list[int]]:
+    """Partition 0 has `factor` replicas. In some topics, other partitions have 1 to `most`."""
+    factors = rng.choice(((factor,), range(1, min(most, 5) + 1)))
+    count = rng.choice((1, 2, 3, 6, 12))
+    return {number: rng.sample(hosts, rng.choice(factors) if number else factor) for number in range(count)}
 
-    return cases()
+
+def _rebalanced(rng: random.Random, hosts: list[int], most: int, topic: str) -> Case:
+    """Returns one request of `kcontroller rebalance`. `before` and `after` are the others that `assign_all` gets."""
+    requests: list[Case] = []
+    for name in (topic, f"{topic}-2")[: rng.randint(1, 2)]:
+        used = rng.sample(hosts, rng.randint(1, len(hosts)))
+        existing = _random_topic(rng, used, rng.randint(1, min(len(used), most, 5)), min(len(used), most))
+        known = rng.choice(((None,), _SIZES, (None, *_SIZES)))
+        sizes = {number: size for number in existing if (size := rng.choice(known)) is not None}
+        first = 0
+        for factor, run in groupby(map(len, existing.values())):
+            count = len(list(run))
+            request = {"topic": name, "partitions": count, "replication_factor": factor, "first_partition": first}
+            requests.append(request | {"existing": existing, "sizes": sizes})
+            first += count
+    index = rng.randrange(len(requests))
+    return requests[index] | compact(before=requests[:index], after=requests[index + 1 :])

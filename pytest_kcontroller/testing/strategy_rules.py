@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import random  # noqa: TID251 - callers pass a seeded generator
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.cluster import as_tuple
@@ -14,9 +15,6 @@ from pytest_kcontroller.testing.builders import assignment_request, seeded_draw
 from pytest_kcontroller.testing.names import NO_NAMES, Names
 from pytest_kcontroller.testing.rules import COMMON_RULES, EXCEPTIONS, Case, Outcome, keywords
 from pytest_kcontroller.testing.validation import assignment_rejection
-
-if TYPE_CHECKING:
-    from hypothesis.strategies import SearchStrategy
 
 RULES = {
     EXCEPTIONS: "the strategy raises no exception other than AssignmentError",
@@ -32,6 +30,8 @@ BALANCE_RULES = {
     "replica-balance": "in an empty cluster without racks, N partitions per broker give all brokers equally many replicas",
 }
 POLICIES = ("rejections", "spread", "racks", *BALANCE_RULES)
+_CALL_KEYS = ("seed", "before", "after")
+"""The keys of a case that are not arguments of the builder."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +43,7 @@ class StrategyRules:
     may_reject: bool = False
     batch: int = 50
     waived: Collection[str] = ()
+    samples: int = 600
 
     def __post_init__(self) -> None:
         implied = {"racks": self.rack_aware is False, "rejections": self.may_reject}
@@ -63,18 +64,23 @@ class StrategyRules:
     def small_cases(self, names: Names = NO_NAMES) -> Iterator[Case]:
         return strategy_cases.small_cases(names)
 
-    def large_cases(self, names: Names = NO_NAMES) -> SearchStrategy[Case]:
-        return strategy_cases.large_cases(names)
+    def random_case(self, rng: random.Random, names: Names = NO_NAMES) -> Case:
+        return strategy_cases.random_case(rng, names)
 
     def build(self, case: Case) -> AssignmentRequest:
-        return assignment_request(**_without(case, "seed"))
+        return assignment_request(**_without(case, *_CALL_KEYS))
 
     def call(self, plugin: Any, case: Case, argument: AssignmentRequest) -> Outcome:
         """Like `kcontroller rebalance`, places existing partitions with `assign_all` if the strategy has it."""
         draw, origin = seeded_draw(case.get("seed", 0)), ""
         if argument.first_partition in argument.existing and getattr(plugin, "assign_all", None) is not None:
-            results = list(plugin.assign_all([argument], draw))
-            result, origin = results[0] if len(results) == 1 else results, ", from assign_all([request], draw)"
+            before, after = ([self.build(case | other) for other in case.get(key, ())] for key in ("before", "after"))
+            listed = ", ".join([*map(repr, before), "request", *map(repr, after)])
+            results, origin = (
+                list(plugin.assign_all([*before, argument, *after], draw)),
+                f", from assign_all([{listed}], draw)",
+            )
+            result = results[len(before)] if len(results) == len(before) + 1 + len(after) else results
         else:
             result = plugin.assign(argument, draw)
         if isinstance(result, Mapping):
@@ -82,7 +88,7 @@ class StrategyRules:
         return Outcome(repr(result) + origin, result)
 
     def source(self, case: Case) -> str:
-        request = f"assignment_request({keywords(_without(case, 'seed'))})"
+        request = f"assignment_request({keywords(_without(case, *_CALL_KEYS))})"
         return f"strategy.assign({request}, seeded_draw({case.get('seed', 0)}))"
 
     def evaluate(
@@ -91,13 +97,15 @@ class StrategyRules:
         request, result, error = argument, outcome.value, outcome.error
         rejected = isinstance(error, AssignmentError)
         yield EXCEPTIONS, "" if error is None or rejected else f"the strategy raised {type(error).__name__}"
-        if error is None or rejected:
+        partial_racks = len({broker.rack is None for broker in request.brokers}) > 1  # Kafka's tools reject them
+        if (error is None or rejected) and not partial_racks:
             yield "rejections", "the strategy rejected a request that passes Kafka's checks" if rejected else ""
         if error is not None:
             return
         rejection = assignment_rejection(result, request)
-        yield "added-partitions" if request.first_partition else "placement", rejection or ""
-        if rejection is not None:
+        added = request.first_partition and request.first_partition not in request.existing
+        yield "added-partitions" if added else "placement", rejection or ""
+        if rejection is not None or partial_racks:
             return
         can_spread = min(request.replication_factor, len({broker.rack for broker in request.brokers})) > 1
         if can_spread and "racks" not in self.waived and (self.rack_aware or _uses_racks(case, outcome, call)):
@@ -121,8 +129,8 @@ class StrategyRules:
             yield "replica-balance", f"the replicas per broker are {held}" if len(set(held.values())) > 1 else ""
 
 
-def _without(case: Case, key: str) -> Case:
-    return {name: value for name, value in case.items() if name != key}
+def _without(case: Case, *keys: str) -> Case:
+    return {name: value for name, value in case.items() if name not in keys}
 
 
 def _counts(request: AssignmentRequest, brokers: Iterable[int]) -> dict[int, int]:

@@ -32,6 +32,7 @@ from pytest_kcontroller.testing.rules import (
     Outcome,
     Rules,
     Violation,
+    sampled_cases,
 )
 
 JOB, FINDINGS, PROGRESS = "job", "findings", "progress"
@@ -76,9 +77,10 @@ class _Checker:
         self.findings = Findings()
 
     def check(self, names: Names) -> None:
-        """Checks all small inputs, then searches larger ones for each rule that still holds."""
+        """Checks all small inputs, then searches random ones for each rule that still holds."""
         from hypothesis import HealthCheck, Phase, find, settings
         from hypothesis.errors import NoSuchExample
+        from hypothesis.strategies import randoms
 
         self.findings.names = names
         for case in self._rules.small_cases(names):
@@ -90,11 +92,13 @@ class _Checker:
             phases=(Phase.generate, Phase.shrink),
             suppress_health_check=(HealthCheck.too_slow, HealthCheck.filter_too_much, HealthCheck.data_too_large),
         )
-        cases = self._rules.large_cases(names)
+        cases = randoms(use_true_random=False).map(lambda rng: self._rules.random_case(rng, names))
         with contextlib.suppress(NoSuchExample):
             while True:
                 case = find(cases, lambda c: bool(self._new_violations(c)), settings=search, random=random.Random(0))
                 self._record(self._new_violations(case))
+        for case in sampled_cases(self._rules, names):
+            self._record(self._new_violations(case))
 
     def repeat(self, results: list[tuple[Case, str]]) -> None:
         """Repeats the calls of another process in reverse order, which also reveals a memory of earlier calls."""

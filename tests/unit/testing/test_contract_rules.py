@@ -22,6 +22,7 @@ from pytest_kcontroller.testing import selector_rules, strategy_rules
 from pytest_kcontroller.testing.checking import check
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.report import Report
+from pytest_kcontroller.testing.rules import Outcome
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
@@ -44,12 +45,13 @@ class Selector:
 
 
 def rotated(choice, steps):
-    return replace(choice, leader=choice.isr[steps % len(choice.isr)])
+    in_sync = [replica for replica in choice.isr if replica in choice.recipients]
+    return replace(choice, leader=in_sync[steps % len(in_sync)])
 
 
 class Raises(Selector):
     def spoil(self, choice, view):
-        return replace(choice, leader=choice.isr[1])
+        return [choice for _ in choice.isr][1]
 
 
 class Exits(Selector):
@@ -134,6 +136,33 @@ class IndexesById(Selector):
         return [choice, choice, choice, choice][choice.leader]
 
 
+class ElectsThePreviousLeader(Selector):
+    def spoil(self, choice, view):
+        returned = view.brokers.live(view.previous_leader) and view.previous_leader in view.assignment.replicas
+        return replace(choice, leader=view.previous_leader) if returned and not view.unclean_allowed else choice
+
+
+class ElectsADroppedReplica(Selector):
+    def spoil(self, choice, view):
+        return replace(choice, leader=choice.isr[0])
+
+
+class ReadsSecondReplicas(Selector):
+    def spoil(self, choice, view):
+        if len(view.assignment.replicas) > 1:
+            assert all(len(replicas) > 1 for replicas in view.existing.values())
+        return choice
+
+
+class TrustsEqualLogs(Selector):
+    needs_log_ends = "unclean"
+
+    def spoil(self, choice, view):
+        end = view.log_ends.get(choice.leader)
+        equal = [replica for replica in view.log_ends if view.log_ends[replica] == end]
+        return replace(choice, isr=equal) if end and end.end_offset else choice
+
+
 class Strategy:
     """The built-in `rack-aware` strategy, whose result a subclass spoils."""
 
@@ -172,7 +201,7 @@ class RepeatsABroker(Strategy):
 
 class NumbersFromZero(Strategy):
     def spoil(self, result, request):
-        return dict(enumerate(result.values()))
+        return result if request.first_partition in request.existing else dict(enumerate(result.values()))
 
 
 class Piles(Strategy):
@@ -226,7 +255,28 @@ class NeverReturns(Strategy):
             pass
 
 
+class SortsPartialRacks(Strategy):
+    def assign(self, request, draw):
+        if any(broker.rack for broker in request.brokers):
+            sorted(broker.rack for broker in request.brokers)
+        return super().assign(request, draw)
+
+
+class RebalancesFromZero(Strategy):
+    def spoil(self, result, request):
+        return dict(enumerate(result.values())) if request.first_partition in request.existing else result
+
+
+class PlansTheFirstRequest(Strategy):
+    def assign_all(self, requests, draw):
+        return [self.assign(requests[0], draw)]
+
+
 SELECTORS = {
+    ElectsThePreviousLeader: "safety",
+    ElectsADroppedReplica: "safety",
+    ReadsSecondReplicas: "exceptions",
+    TrustsEqualLogs: "safety",
     Raises: "exceptions",
     Exits: "exceptions",
     ElectsTheDead: "safety",
@@ -244,6 +294,9 @@ SELECTORS = {
     IsSlow: "time",
 }
 STRATEGIES = {
+    SortsPartialRacks: "exceptions",
+    RebalancesFromZero: "placement",
+    PlansTheFirstRequest: "placement",
     NeedsRacks: "exceptions",
     Rejects: "rejections",
     RepeatsABroker: "placement",
@@ -280,7 +333,7 @@ def test_every_rule_has_a_faulty_plugin() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("selector", "rule"), SELECTORS.items())
 def test_a_faulty_selector_breaks_its_rule(selector: type, rule: str) -> None:
-    assert broken(checked(selector, OFFLINE), rule) == {rule}
+    assert broken(checked(selector, SelectorRules.of(selector, ["offline"], where="")), rule) == {rule}
 
 
 @pytest.mark.slow
@@ -318,6 +371,13 @@ def test_a_check_is_reproducible() -> None:
     first, second = checked(RollsDice, OFFLINE), checked(RollsDice, OFFLINE)
     assert "same-across-calls" in first.violations
     assert first == second
+
+
+@pytest.mark.parametrize(("racks", "excused"), [({0: "a"}, True), ({0: "a", 1: "b"}, False), ({}, False)])
+def test_a_strategy_may_reject_partial_racks(racks: dict[int, str], excused: bool) -> None:
+    request = testing.assignment_request([0, 1], racks=racks, partial_racks=True)
+    outcome = Outcome("", error=AssignmentError("rejected"))
+    assert ("rejections" not in dict(StrategyRules().evaluate({}, request, outcome, lambda _: outcome))) == excused
 
 
 @pytest.mark.slow
