@@ -35,7 +35,7 @@ class _Store(argparse.Action):
         if self.dest in given and names & COMMA_LISTS:
             value = f"{earlier},{value}"
         elif self.dest in given and value != earlier and not names & OVERRIDABLE:
-            raise UsageError("is given twice, with different values", where=flag, hint="give it once")
+            raise UsageError("is given twice, with different values", where=str(flag), hint="give it once")
         given.add(self.dest)
         setattr(namespace, self.dest, value)
 
@@ -48,5 +48,7 @@ class _Append(argparse.Action):
         if str(self.metavar).endswith("=VALUE") and "=" in value and flag not in OVERRIDABLE:
             key = value.partition("=")[0].strip()
             if any(other != value and other.partition("=")[0].strip() == key for other in values):
-                raise UsageError(f"{key} is set twice, with different values", where=flag, hint="give each key once")
+                raise UsageError(
+                    f"{key} is set twice, with different values", where=str(flag), hint="give each key once"
+                )
         setattr(namespace, self.dest, [*values, value])
