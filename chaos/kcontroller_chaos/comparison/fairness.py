@@ -5,13 +5,21 @@ docs/figures.md (Comparisons) defines the conclusions.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from kcontroller_chaos.comparison.result import ALPHA, CLIENTS, ENDS_WORSE, LESS_WORK, FigureComparison, Shortfall
+from kcontroller_chaos.comparison.result import (
+    ALPHA,
+    CLIENTS,
+    ENDS_WORSE,
+    LESS_WORK,
+    OFFLINE,
+    FigureComparison,
+    Shortfall,
+)
 from kcontroller_chaos.comparison.statistics import compare_figure
-from kcontroller_chaos.evaluation.figures import PlacementFigure
+from kcontroller_chaos.evaluation.figures import FIGURES, IMPROVED_BY_OUTAGES, PlacementFigure
 from kcontroller_chaos.figures import Figure
 
 MIN_SHARE = 0.5
@@ -19,12 +27,22 @@ MIN_SHARE = 0.5
 
 
 def withhold_unfair(
-    results: Sequence[FigureComparison], figures: Sequence[Figure], shortfalls: Sequence[Shortfall]
+    results: Sequence[FigureComparison],
+    figures: Sequence[Figure],
+    shortfalls: Sequence[Shortfall],
+    unfinished: Mapping[tuple[str, str | None], Sequence[int]] | None = None,
 ) -> tuple[FigureComparison, ...]:
-    """Sets `withheld` where it applies. This only removes conclusions, so the error rate still holds."""
+    """Sets `withheld` where it applies. This only removes conclusions, so the error rate still holds.
+
+    `unfinished` maps a figure and a variant to the seeds in which only that variant failed to give the figure a value.
+    """
     declared, alpha = {figure.name: figure for figure in figures}, ALPHA / max(1, len(results))
     earned = [
-        replace(one, withheld=LESS_WORK) if _needs_less_work(one, declared[one.name], shortfalls, alpha) else one
+        replace(one, withheld=LESS_WORK)
+        if _needs_less_work(
+            one, declared[one.name], shortfalls, (unfinished or {}).get((one.name, one.ahead), ()), alpha
+        )
+        else one
         for one in results
     ]
     better = {one.name: one.better for one in earned if isinstance(declared[one.name], PlacementFigure)}
@@ -37,19 +55,30 @@ def withhold_unfair(
     return tuple(replace(one, withheld=ENDS_WORSE) if ends_worse(one) else one for one in earned)
 
 
-def _needs_less_work(result: FigureComparison, figure: Figure, shortfalls: Sequence[Shortfall], alpha: float) -> bool:
+def _needs_less_work(
+    result: FigureComparison, figure: Figure, shortfalls: Sequence[Shortfall], unfinished: Sequence[int], alpha: float
+) -> bool:
     """Whether the win disappears once the values of the runs that did less are discounted."""
-    ignored, shares = CLIENTS if isinstance(figure, PlacementFigure) else None, dict[int, float]()
+    shares = dict[int, float]()
     for one in shortfalls:
-        if one.variant == result.ahead and one.kind != ignored:
+        if one.variant == result.ahead and _can_improve(one.kind, figure):
             shares[one.seed] = min(one.share, shares.get(one.seed, 1))
-    if not shares:
+    if not shares and not unfinished:
         return False
-    pairs = {}
+    largest = max(abs(b - a) for a, b in zip(result.a, result.b, strict=True))
+    b_higher = (result.ahead == "B") == figure.lower_is_better
+    pairs = dict.fromkeys(unfinished, (0.0, largest) if b_higher else (largest, 0.0))
     for seed, a, b in zip(result.seeds, result.a, result.b, strict=True):
         discount = partial(_discounted, share=shares.get(seed, 1), lower_is_better=figure.lower_is_better)
         pairs[seed] = (discount(a, b), b) if result.ahead == "A" else (a, discount(b, a))
     return compare_figure(figure, pairs, alpha).ahead != result.ahead
+
+
+def _can_improve(kind: str, figure: Figure) -> bool:
+    """Whether a shortfall of this kind can improve the figure. Any kind can improve the figure of a plugin."""
+    if kind == OFFLINE:
+        return figure.name in IMPROVED_BY_OUTAGES or figure not in FIGURES
+    return kind != CLIENTS or not isinstance(figure, PlacementFigure)
 
 
 def _discounted(own: float, other: float, *, share: float, lower_is_better: bool) -> float:

@@ -11,7 +11,7 @@ from kcontroller_chaos.evaluation.outcome import exit_code, worst_exit_code
 from pytest_kcontroller.errors import ExitCode
 
 NOTHING_TESTED = "nothing tested"
-ADMIN, CLIENTS = "admin", "clients"
+ADMIN, CLIENTS, OFFLINE = "admin", "clients", "offline"
 """The kinds of `Shortfall`."""
 LESS_WORK, ENDS_WORSE, RUN_LENGTH = "did less work", "ends worse", "gains from run length"
 """The reasons to withhold a win."""
@@ -97,9 +97,9 @@ class Shortfall:
     variant: str
     """`A` or `B`: the variant that did less."""
     kind: str
-    """`admin` or `clients`."""
+    """`admin`, `clients` or `offline`."""
     cause: str
-    """The action or the workload, and its outcome."""
+    """The action or the workload and its outcome, or the outages of the partitions."""
     share: float = 0.0
     """For `clients`: the successful operations, as a share of those of the other run. Otherwise 0."""
 

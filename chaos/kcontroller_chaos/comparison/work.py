@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from kcontroller_chaos.comparison.result import ADMIN, CLIENTS
+from kcontroller_chaos.comparison.result import ADMIN, CLIENTS, OFFLINE
 from kcontroller_chaos.compat.plain_names import plain_name
 from kcontroller_chaos.evaluation.coverage import FAIL, OK
-from kcontroller_chaos.evaluation.documents import Operation, Work
+from kcontroller_chaos.evaluation.documents import Operation, Outages, Work
 
 CLIENT_SHARE, CLIENT_GAP = 0.9, 10
+OUTAGE_SLACK_US = 500_000
+"""The same outage can differ by this much between two runs, because a restart takes varying time."""
 _EXECUTE_PLAN = "execute_plan"
 _UNDOING = ("cancel_reassignment", "withdraw_request")
 
@@ -33,6 +35,13 @@ def shortfalls(own: Done, other: Done, *, same_plan: bool) -> Iterator[tuple[str
         mine = own.work["clients"].get(name, 0)
         if mine < CLIENT_SHARE * theirs and theirs - mine >= CLIENT_GAP:
             yield CLIENTS, f"{name} succeeded {mine:,} times instead of {theirs:,}", mine / theirs
+    ours, others = (one.work.get("outages", Outages(count=0, total_us=0)) for one in (own, other))
+    if ours["count"] > others["count"] or ours["total_us"] - others["total_us"] > OUTAGE_SLACK_US * ours["count"]:
+        yield OFFLINE, f"partition outages: {_describe(ours)} instead of {_describe(others)}", 0.0
+
+
+def _describe(outages: Outages) -> str:
+    return f"{outages['count']:,} ({outages['total_us'] / 1e6:,.1f} s in total)"
 
 
 def _admin_shortfalls(own: Done, other: Done, same_plan: bool) -> Iterator[str]:

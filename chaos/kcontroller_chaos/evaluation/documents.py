@@ -112,6 +112,13 @@ class FinalBroker(TypedDict):
     replicas: int
 
 
+class Outages(TypedDict):
+    """How often a partition was offline, and for how long in total."""
+
+    count: int
+    total_us: int
+
+
 class Work(TypedDict):
     """What a run left behind. `clients` counts the successful operations of each `WORKLOAD: F`."""
 
@@ -120,6 +127,7 @@ class Work(TypedDict):
     clients: dict[str, int]
     balance_us: int
     """The time over which the imbalance is averaged."""
+    outages: NotRequired[Outages]
 
 
 class KnownFailure(TypedDict):

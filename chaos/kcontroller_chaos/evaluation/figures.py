@@ -87,6 +87,11 @@ FIGURES = (
 """The built-in figures, in display order. A new one needs only an entry with a `measure`."""
 UNCOMPARED = ("records_acknowledged", "offsets_rewritten")
 """These mostly repeat `client_unavailable_s` and `records_lost`, and each compared figure costs the others power."""
+IMPROVED_BY_OUTAGES = (
+    "recovery_ms", "leader_moves",
+    "leader_imbalance", "final_leader_imbalance", "rack_leader_imbalance", "final_rack_leader_imbalance",
+)  # fmt: skip
+"""An offline partition needs no election, and adds no leader to a broker."""
 _RECORD_FIGURES = {
     "records_acknowledged": "acknowledged",
     "records_lost": "lost",

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 
 from kcontroller_chaos.analysis.facts.changes import RegistrationChange, StateChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.evaluation.recovery_waits import Waits
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import BrokerBecomeLeader, LeaderAnswered, LeaderElected
@@ -29,32 +31,48 @@ class LeaderChange:
     published_us: int
     answered_us: int | None
     """When this leader, or a later one that replaced it first, responded to LeaderAndIsr."""
+    waits: Sequence[Span]
+    """The periods in which the partition waited for a leader that was down, or for a healing to stop its leader."""
 
 
 @dataclass(frozen=True, slots=True)
 class _LeaderWrite:
     txn: Event
+    epoch: int
+    leader: int
     loss: Event
     """The transaction since which the partition had no live leader. It is `txn` if the former leader was still live."""
     returned_us: int | None
 
 
-def leader_changes(history: History) -> Iterator[LeaderChange]:
-    # A topic that is deleted and created again repeats its leader epochs, so times tell the two apart.
-    writes = defaultdict[tuple[_Partition, int], list[_LeaderWrite]](list)
-    for partition, epoch, write in _leader_writes(history):
-        writes[partition, epoch].append(write)
+def leader_changes(history: History, waits: Waits) -> Iterator[LeaderChange]:
+    writes = defaultdict[_Partition, list[_LeaderWrite]](list)
+    for partition, write in _leader_writes(history):
+        writes[partition].append(write)
     responses, takeovers = _steps(history.rows(LeaderAnswered)), _steps(history.rows(BrokerBecomeLeader))
     for row in history.rows(LeaderElected):
         partition, epoch, t_us = (row["topic"], row["partition"]), row["leader_epoch"], row["t_us"]
-        if row["reason"] in _PLANNED or (partition, epoch) not in writes:
+        # A topic that is deleted and created again repeats its leader epochs, so times tell the two apart.
+        found = [(abs(one.txn["t_us"] - t_us), n) for n, one in enumerate(writes[partition]) if one.epoch == epoch]
+        if row["reason"] in _PLANNED or not found:
             continue
-        write = min(writes[partition, epoch], key=lambda write: abs(write.txn["t_us"] - t_us))
+        write, *later = writes[partition][(index := min(found)[1]) :]
         answered_us = _answered_us(_first(responses[partition], t_us, epoch), _first(takeovers[partition], t_us, epoch))
+        waited = list(_leader_waits(write, later, waits, answered_us or t_us))
+        if row["reason"] == ElectionReason.CONTROLLED_SHUTDOWN and index:
+            waited += waits.for_shutdown(writes[partition][index - 1].leader, write.txn["t_us"])
         if row["reason"] == ElectionReason.OFFLINE:
-            yield LeaderChange(write.loss, write.returned_us, t_us, answered_us)
+            yield LeaderChange(write.loss, write.returned_us, t_us, answered_us, waited)
         else:
-            yield LeaderChange(write.txn, None, t_us, answered_us)
+            yield LeaderChange(write.txn, None, t_us, answered_us, waited)
+
+
+def _leader_waits(write: _LeaderWrite, later: Sequence[_LeaderWrite], waits: Waits, until_us: int) -> Iterator[Span]:
+    """Yields when the leader of this write or a later one was down, or had yet to register."""
+    for one, end_us in zip((write, *later), (*(one.txn["t_us"] for one in later), FOREVER), strict=True):
+        if one.returned_us is not None:
+            yield one.loss["t_us"], one.returned_us
+        yield from waits.for_leader(one.leader, one.txn["t_us"], min(end_us, until_us))
 
 
 def _steps(rows: Iterable[Event]) -> Mapping[_Partition, list[_Step]]:
@@ -75,7 +93,7 @@ def _answered_us(response: _Step | None, takeover: _Step | None) -> int | None:
     return None if response is None else response[0]
 
 
-def _leader_writes(history: History) -> Iterator[tuple[_Partition, int, _LeaderWrite]]:
+def _leader_writes(history: History) -> Iterator[tuple[_Partition, _LeaderWrite]]:
     """Yields the first write of each leader epoch of each partition."""
     facts = facts_of(history)
     registrations: dict[int, Event] = {}
@@ -98,4 +116,4 @@ def _leader_writes(history: History) -> Iterator[tuple[_Partition, int, _LeaderW
                 if (registration := registrations.get(state.leader)) is not None:
                     del lost[change.tp]
                     returned_us = registration["t_us"] if registration["zxid"] > loss["zxid"] else None
-                yield change.tp, state.leader_epoch, _LeaderWrite(txn, loss, returned_us)
+                yield change.tp, _LeaderWrite(txn, state.leader_epoch, state.leader, loss, returned_us)

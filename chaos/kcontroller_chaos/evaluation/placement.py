@@ -67,6 +67,11 @@ class Placement:
         """The number of partitions without a live leader."""
         return self.partitions - sum(self.leaders[broker] for broker in self.live)
 
+    @property
+    def offline(self) -> int:
+        """The number of partitions for which ZooKeeper names no leader. A dead leader is named until it is replaced."""
+        return self.leaders[_NO_LEADER]
+
     def each_partition(self) -> Iterator[Partition]:
         for topic, partitions in self._topics.items():
             if topic not in self.deleting:

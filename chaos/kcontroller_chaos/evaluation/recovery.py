@@ -11,9 +11,11 @@ from typing import Any
 
 from kcontroller_chaos.analysis.facts.changes import ControllerChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.intervals import Span
 from kcontroller_chaos.checking import controller_id
 from kcontroller_chaos.evaluation.documents import Election, FaultEntry, FaultSpan, Recovery
 from kcontroller_chaos.evaluation.leader_changes import LeaderChange, leader_changes
+from kcontroller_chaos.evaluation.recovery_waits import Waits
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
 
@@ -108,13 +110,17 @@ def recoveries(
     effects = sorted(_effects(history, faults, closes))
     end_us = min((event["t_us"] for event in history.of(RunEnded)), default=inf)  # then the harness stops the nodes
     repairs = defaultdict[FaultKey, dict[_Effect, _Repairs]](dict)
+    waits = Waits(history)
 
-    def repairs_after(cause: Event, returned_us: int | None = None) -> _Repairs:
+    def repairs_after(
+        cause: Event, done_us: int | None, returned_us: int | None = None, for_leaders: Sequence[Span] = ()
+    ) -> _Repairs:
         effect = _effect_behind(cause, effects) if cause["t_us"] <= end_us else None
         if effect is None:
             return _Repairs()
-        if returned_us is not None:  # how long a broker stays away is the campaign's choice
-            effect = replace(effect, t_us=returned_us)
+        # How long a node stays away is the campaign's choice.
+        from_us = effect.t_us if returned_us is None else returned_us
+        effect = replace(effect, t_us=from_us + waits.waited_us(from_us, done_us or from_us, for_leaders))
         return repairs[effect.fault].setdefault(effect, _Repairs())
 
     for index, election in enumerate(elected):
@@ -122,9 +128,11 @@ def recoveries(
         if index and (close := closes.get(elected[index - 1]["session"])) and close["zxid"] < election["zxid"]:
             cause = close
         ends_us = (later["failover_us"] for later in elected[index:])  # a successor finishes an interrupted failover
-        repairs_after(cause).failovers_us.append(next((t_us for t_us in ends_us if t_us is not None), None))
-    for change in leader_changes(history):
-        repairs_after(change.cause, change.returned_us).leaders.append(change)
+        done_us = next((t_us for t_us in ends_us if t_us is not None), None)
+        repairs_after(cause, done_us).failovers_us.append(done_us)
+    for change in leader_changes(history, waits):
+        done_us = change.answered_us or change.published_us
+        repairs_after(change.cause, done_us, change.returned_us, change.waits).leaders.append(change)
     observed = [fault for fault in faults if fault.begun_us is not None and fault.observed_us is not None]
     return [
         _recovery(fault, repairs[fault.id, fault.node], converged=converged)

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
 from kcontroller_chaos.analysis.clients.completed import Completed
-from kcontroller_chaos.evaluation.documents import Work
+from kcontroller_chaos.evaluation.documents import Outages, Work
 from kcontroller_chaos.evaluation.placement import Placement, replay
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import RunStarted
+
+_OUTAGE_US = 100_000
+"""A partition can be offline for less than this during its creation or an ordinary failover."""
 
 
 def completed_work(history: History) -> Work:
@@ -19,7 +23,7 @@ def completed_work(history: History) -> Work:
     tree = history.tree or {}
     partitions = [one for one in tree.get("partitions", ()) if one["topic"] not in temporary]
     moving = {f"{one['topic']}-{one['partition']}" for one in partitions if one.get("adding") or one.get("removing")}
-    return Work(
+    work = Work(
         partitions=len(partitions),
         unfinished={
             "reassignments": len(moving | set(tree.get("requested", ()))),
@@ -29,6 +33,9 @@ def completed_work(history: History) -> Work:
         clients=dict(sorted(completed.counts.items())),
         balance_us=_balance_us(history),
     )
+    if outages_us := [duration_us for duration_us in _offline_us(history) if duration_us > _OUTAGE_US]:
+        work["outages"] = Outages(count=len(outages_us), total_us=sum(outages_us))
+    return work
 
 
 def _completed(history: History) -> Completed:
@@ -44,3 +51,16 @@ def _balance_us(history: History) -> int:
         return 0
     placement = Placement()
     return sum(duration_us for duration_us in replay(history, placement) if placement.partitions and placement.live)
+
+
+def _offline_us(history: History) -> Iterator[int]:
+    """Yields the length of each period in which one more partition was offline."""
+    if history.log_error is not None or not history.of(RunStarted):
+        return
+    placement, now_us, since_us = Placement(), 0, list[int]()
+    for duration_us in replay(history, placement):
+        while len(since_us) > placement.offline:
+            yield now_us - since_us.pop()
+        since_us += [now_us] * (placement.offline - len(since_us))
+        now_us += duration_us
+    yield from (now_us - start_us for start_us in since_us)

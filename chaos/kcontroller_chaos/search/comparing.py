@@ -29,6 +29,7 @@ from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError, UsageError
 
 DEFAULT_SEEDS = range(1, 51)
+_RECOVERY, _FAILOVER = "recovery_ms", "failover_ms"
 
 
 @dataclass(slots=True)
@@ -49,8 +50,8 @@ class _Variant:
     """The notes on the figures of plugins that failed."""
     calls: Counter[str] = field(default_factory=Counter)
     known_failures: int = 0
-    unfinished_failovers: int = 0
-    """The number of held runs that have one."""
+    unfinished: dict[str, set[int]] = field(default_factory=lambda: {_RECOVERY: set(), _FAILOVER: set()})
+    """The seeds of the held runs in which a recovery or a failover did not finish."""
 
     def add(self, run: RunSummary) -> None:
         details: Mapping[str, Any] = run.details or {}
@@ -70,7 +71,19 @@ class _Variant:
                 )
             self.unmeasured[run.spec.seed] = [note for note in run.notes if note.startswith(UNMEASURED_NOTE)]
             self.known_failures += run.verdict != Outcome.HELD
-            self.unfinished_failovers += any(one["outcome"] == "unfinished" for one in details.get("failovers", ()))
+            if any(one["recovered"] == "no" for one in details.get("recovery", ())):
+                self.unfinished[_RECOVERY].add(run.spec.seed)
+            if any(one["outcome"] == "unfinished" for one in details.get("failovers", ())):
+                self.unfinished[_FAILOVER].add(run.spec.seed)
+
+    def lacks(self, figure: str, other: _Variant, seeds: Sequence[int]) -> list[int]:
+        """Returns the seeds in which only this variant has no value for the figure."""
+        values = ((seed, self.figures[seed].get(figure), other.figures[seed].get(figure)) for seed in seeds)
+        return [seed for seed, own, others in values if own is None and others is not None]
+
+    def spared(self, figure: str, seed: int) -> bool:
+        """Whether a run without a value for the figure needed no recovery or failover."""
+        return figure in self.unfinished and seed not in self.unfinished[figure]
 
 
 def compare(
@@ -129,6 +142,11 @@ def compare(
         for variant in (first, second)
     )
     unequal = tuple(_shortfalls(first, second, held))
+    unfinished: dict[tuple[str, str | None], list[int]] = {
+        (one.name, own.name): [seed for seed in own.lacks(one.name, other, held) if not own.spared(one.name, seed)]
+        for one in figures
+        for own, other in ((first, second), (second, first))
+    }
     return Comparison(
         campaign=campaign.name,
         backend=spec.backend,
@@ -137,7 +155,7 @@ def compare(
         seeds=tuple(seeds),
         diverged=tuple(seed for seed in held if first.targets[seed] != second.targets[seed]),
         excluded=tuple(sorted(excluded, key=lambda run: (run.seed, run.variant))),
-        figures=tuple(withhold_by_length(withhold_unfair(results, figures, unequal), *endings)),
+        figures=tuple(withhold_by_length(withhold_unfair(results, figures, unequal, unfinished), *endings)),
         notes=(
             *_file_notes(first, second),
             *_notes(first, second, held, figures),
@@ -209,8 +227,7 @@ def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequen
         yield f"{variant.name} never called {plugin}, so the figures do not show its effect."
     if variant.known_failures:
         yield f"The runs of {variant.name} with an [[expected]] violation ({variant.known_failures}) count as held."
-    if variant.unfinished_failovers:
-        count = variant.unfinished_failovers
+    if count := len(variant.unfinished[_FAILOVER]):
         yield f"A failover never finished in {count} of the runs of {variant.name}. The failover time leaves them out."
     if emptied := sorted({broker for seed in seeds for broker in _drained(variant, seed) - _drained(other, seed)}):
         ids = ", ".join(map(str, emptied))
@@ -218,8 +235,7 @@ def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequen
     failed = {note.partition(":")[0]: (seed, note) for seed in reversed(seeds) for note in variant.unmeasured[seed]}
     yield from (f"{variant.name}, first with seed {seed}: {note}" for seed, note in sorted(failed.values()))
     for figure in figures:
-        values = ((variant.figures[seed].get(figure.name), other.figures[seed].get(figure.name)) for seed in seeds)
-        if count := sum(own is None and others is not None for own, others in values):
+        if count := len(variant.lacks(figure.name, other, seeds)):
             yield f"{figure.label}: {variant.name} has no value in {count} of {len(seeds)} pairs, which are left out."
 
 

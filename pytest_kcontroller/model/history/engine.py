@@ -269,10 +269,10 @@ class WorkloadStarted(EngineEvent):
 
 @event
 class WorkloadStopping(EngineEvent):
-    """The clients of a `command` workload are told to stop."""
+    """The harness begins to stop the clients of a `command` workload."""
 
     kind = "workload.stopping"
-    text = "the workload {workload} is told to stop"
+    text = "stopping the workload {workload}"
     workload: Annotated[str, About("the id of the workload, such as produce-0")]
     copies: Annotated[int, About("the number of copies of the command")]
     exited_copies: Annotated[list[int], About("the copies that had already exited")]

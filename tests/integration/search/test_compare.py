@@ -81,6 +81,26 @@ def test_least_loaded_improves_leader_imbalance(balanced: Comparison) -> None:
     assert (balanced.pairs, balanced.diverged, balanced.exit_code) == (9, tuple(range(9)), 0)
 
 
+def test_a_failover_is_no_outage(balanced: Comparison) -> None:
+    assert balanced.shortfalls == ()
+
+
+def test_a_variant_does_not_win_on_moves_because_its_partitions_are_offline() -> None:
+    """Both followers leave the ISR before the leader dies. Only an unclean election keeps the partition online."""
+    kills = ((2, 0.5, 2.5), (0, 1.5, 1.5), (1, 2.5, 3))
+    campaign = CAMPAIGN.partition("[[faults]]")[0].replace("nodes = 3", "nodes = 4") + "".join(
+        f'[[faults]]\nkind = "kill"\ntarget = "node:{node}"\nat_s = {at_s}\nduration_s = {duration_s}\n'
+        for node, at_s, duration_s in kills
+    )
+    unclean = {"config.unclean.leader.election.enable": True}
+    comparison = compare(replace(SPEC, campaign=campaign), unclean, {}, range(9), executor=Remote())
+    conclusions = {one.name: wording.conclusion(comparison, one) for one in comparison.figures}
+    assert (conclusions["leaderless_partition_s"], conclusions["leader_moves"]) == ("A is better", "B did less work")
+    assert {(one.variant, one.kind) for one in comparison.shortfalls} == {("B", "offline")}
+    document = json.loads(json.dumps(storage.to_document(comparison)))
+    schemas.validate(document, {"$defs": SCHEMA["$defs"], "$ref": "#/$defs/comparison"})
+
+
 def test_the_built_in_selector_does_not_differ_from_itself() -> None:
     comparison = compare(SPEC, BUILT_IN, BUILT_IN, range(9), executor=Remote())
     assert {(one.interval, one.ties, one.better) for one in comparison.figures} == {((0, 0), 9, None)}

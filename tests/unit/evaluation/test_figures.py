@@ -15,6 +15,7 @@ from kcontroller_chaos.catalogue.figures import plugin_figures
 from kcontroller_chaos.evaluation.figures import FIGURES, figures, unmeasured
 from kcontroller_chaos.evaluation.final_balance import FinalImbalance
 from kcontroller_chaos.evaluation.verdict import evaluate_history, evaluate_run
+from kcontroller_chaos.evaluation.work import completed_work
 from kcontroller_chaos.figures import Figure
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.rundir import read_document
@@ -308,3 +309,17 @@ def test_a_simulated_run_shows_the_effect_of_a_selector():
     assert {name for name, value in stock["figures"].items() if value is None} == RECORD_FIGURES | SERVICE_FIGURES | {
         "plan_duration_s"
     }
+
+
+@pytest.mark.parametrize(
+    ("steps", "outages"),
+    [
+        ([(1, exited(1)), (5, expire(1), leads(0, -1)), (5.09, leads(0, 2))], None),
+        ([(5, leads(0, -1)), (5.11, leads(0, 2))], {"count": 1, "total_us": 110_000}),
+        ([(5, leads(0, -1), leads(1, -1)), (6, leads(0, 1))], {"count": 2, "total_us": 6_000_000}),
+        ([(5, write(0, "0xa", ops={MARKER: ""}), leads(0, -1))], None),
+    ],
+    ids=["failover", "short outage", "until the end", "deletion"],
+)
+def test_outages_of_partitions(steps, outages):
+    assert completed_work(history(*steps)).get("outages") == outages

@@ -87,3 +87,58 @@ def test_a_leader_whose_response_the_stopping_controller_missed_has_recovered(tm
     stops = [entry for entry in run.details["recovery"] if entry["kind"] == "graceful_stop"]
     assert stops
     assert all(entry["recovered"] == "yes" and entry["recovery_us"] < 1e6 for entry in stops)
+
+
+def overlapping(*faults, replicas="[[3, 2]]", nodes=4):
+    """Each fault is (kind, target, at_s, duration_s), optionally with more keys. Returns the run's `recovery_ms`."""
+    head = HEAD.replace("partitions = 8\nreplication_factor", "replicas").replace("nodes = 4", f"nodes = {nodes}")
+    sections = (fault(*one).replace('id = "', f'id = "f{number}-') for number, one in enumerate(faults))
+    spec = RunSpec(campaign=head.format(replicas=replicas) + "".join(sections), backend="sim", keep=False)
+    (run,) = InProcessExecutor().run([spec])
+    assert run.verdict == "held"
+    return run.details["figures"]["recovery_ms"]
+
+
+KILL = ("kill", "node:3", 1, 7)
+NATURAL = 'mode = "natural"'
+
+
+@pytest.mark.parametrize("replicas", ["[[3, 2]]", "[[3, 2, 1]]"])
+@pytest.mark.parametrize(
+    "faults",
+    [
+        [KILL, ("kill", "node:2", 1.5, 5)],
+        [KILL, ("kill", "node:2", 1, 5)],
+        [KILL, ("pause", "node:2", 1.5, 5)],
+        [KILL, ("pause", "node:2", 1.7, 0.5)],
+        [KILL, ("partition", "node:2", 1.5, 5)],
+        [KILL, ("kill", "controller", 1.5, 5)],
+        [KILL, ("pause", "controller", 1.5, 5)],
+        [KILL, ("session_expiry", "controller", 1.5, 5, NATURAL)],
+        [KILL, ("kill", "node:2", 1.5, 5), ("kill", "controller", 1.6, 8)],
+        [KILL, ("kill", "node:2", 1.5, 5), ("kill", "controller", 6.2, 2)],
+        [("pause", "node:3", 1, 7), ("pause", "node:2", 1.5, 5)],
+        [("kill", f"node:{node}", 1, 5) for node in range(4)],
+    ],
+    ids=lambda faults: ", ".join(" ".join(map(str, one[:4])) for one in faults),
+)
+def test_waiting_for_a_node_that_another_fault_took_down_is_not_recovery_time(faults, replicas):
+    assert 0 < overlapping(*faults, replicas=replicas) < 100
+
+
+@pytest.mark.parametrize("second", [(), [("kill", "node:2", 1.5, 5)]], ids=["alone", "interrupted"])
+def test_a_slow_controller_still_has_a_slow_recovery(second):
+    assert 200 < overlapping(KILL, ("latency", "controller", 0.5, 9, "delay_ms = 100"), *second) < 2000
+
+
+def test_a_fault_on_a_node_that_the_recovery_does_not_need_excuses_nothing():
+    slow = ("latency", "controller", 0.5, 9, "delay_ms = 100")
+    assert overlapping(KILL, slow, ("pause", "node:4", 1.9, 0.6), nodes=5) > 200
+
+
+def test_the_restart_that_heals_a_fault_does_not_count_the_time_before_it():
+    """Node 1 goes on leading the partitions in its other directory, until the healing stops it."""
+    head = HEAD.replace("nodes = 4", "nodes = 4\nlog_dirs = 2").replace("= 8", "= 24").format(replicas=3)
+    spec = RunSpec(campaign=head + fault("log_dir_failure", "node:1", 1, 4), backend="sim", keep=False)
+    (run,) = InProcessExecutor().run([spec])
+    assert 0 < run.details["figures"]["recovery_ms"] < 500

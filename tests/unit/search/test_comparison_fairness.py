@@ -16,8 +16,9 @@ from kcontroller_chaos.comparison.fairness import withhold_unfair
 from kcontroller_chaos.comparison.result import Comparison, Shortfall
 from kcontroller_chaos.comparison.statistics import compare_figures
 from kcontroller_chaos.comparison.work import Done, shortfalls
-from kcontroller_chaos.evaluation.documents import Operation, Work
+from kcontroller_chaos.evaluation.documents import Operation, Outages, Work
 from kcontroller_chaos.evaluation.figures import FIGURES
+from kcontroller_chaos.figures import Figure
 
 PAIRS = 12
 BY_NAME = {figure.name: figure for figure in FIGURES}
@@ -30,8 +31,11 @@ def done(
     moving: int = 0,
     partitions: int = 9,
     sent: int = 200,
+    offline_s: Sequence[float] = (),
 ) -> Done:
     work = Work(partitions=partitions, unfinished={"reassignments": moving}, clients={"p: produce": sent}, balance_us=1)
+    if offline_s:
+        work["outages"] = Outages(count=len(offline_s), total_us=round(sum(offline_s) * 1e6))
     return Done([Operation(id="admin-0", action=action, status=status, why=why)], work)
 
 
@@ -55,6 +59,10 @@ def done(
         (done(), done(sent=180), True, ""),
         (done(), done(sent=179), True, "B"),
         (done(sent=12), done(sent=3), True, ""),
+        (done(), done(offline_s=[0.2]), True, "B"),
+        (done(offline_s=[3, 3]), done(offline_s=[3.5, 3.5]), True, ""),
+        (done(offline_s=[3, 3]), done(offline_s=[3.5, 3.6]), True, "B"),
+        (done(offline_s=[9]), done(offline_s=[1, 1]), True, "AB"),
     ],
 )
 def test_which_run_did_less(a: Done, b: Done, same_plan: bool, less: str) -> None:
@@ -114,6 +122,26 @@ def test_a_win_must_not_come_from_less_work(
     assert wording.rows(comparison)[0][-1] == conclusion
     assert (comparison.figures[0].better is None) == ("less" in conclusion)
     assert f"B did less work in {len(less)} of {PAIRS} pairs" in wording.warning(comparison)
+
+
+def test_outages_cost_only_the_wins_that_they_can_explain() -> None:
+    figures = [*FIGURES, Figure("of_a_plugin", "of a plugin", "")]
+    results = compare_figures([(one, dict.fromkeys(range(PAIRS), (2, 1))) for one in figures if one.lower_is_better])
+    less = [Shortfall(seed=seed, variant="B", kind="offline", cause="why") for seed in range(PAIRS)]
+    assert {one.name for one in withhold_unfair(results, figures, less) if one.better != "B"} == {
+        "recovery_ms", "leader_moves", "leader_imbalance", "final_leader_imbalance", "rack_leader_imbalance",
+        "final_rack_leader_imbalance", "of_a_plugin",
+    }  # fmt: skip
+
+
+@pytest.mark.parametrize("name", ["recovery_ms", "writes_acknowledged"])
+@pytest.mark.parametrize("values", [(7, 1), (1, 7)])
+@pytest.mark.parametrize(("of_winner", "count", "wins"), [(True, 1, True), (True, 6, False), (False, 6, True)])
+def test_a_win_must_survive_the_pairs_that_the_winner_did_not_finish(name, values, of_winner, count, wins) -> None:
+    (result,) = compare_figures([(BY_NAME[name], dict.fromkeys(range(PAIRS), values))])
+    (variant,) = (one for one in "AB" if (one == result.ahead) == of_winner)
+    (fair,) = withhold_unfair([result], FIGURES, (), {(name, variant): range(PAIRS, PAIRS + count)})
+    assert fair.withheld == ("" if wins else "did less work")
 
 
 def test_a_balance_that_does_not_last_is_no_win() -> None:
