@@ -95,7 +95,8 @@ def random_case(rng: random.Random, reasons: Sequence[ElectionReason], names: Na
     count = rng.choice((1, 2, 2, 3, 4, 12))
     partition, epoch = rng.randrange(count), rng.choice((0, 1, 5000))
     leaders = {broker: led for broker in (NO_LEADER, *cluster) if (led := rng.choice((None, 0, 1, 1, 500))) is not None}
-    leaders[leader] = leaders.get(leader) or 1
+    if leader != NO_LEADER:
+        leaders[leader] = leaders.get(leader) or 1
     case = _case(reason, replicas, isr, leader, states) | compact(
         adding=[replica for replica in target if replica in adding],
         removing=replicas[len(target) :],
