@@ -138,7 +138,5 @@ def test_a_fault_on_a_node_that_the_recovery_does_not_need_excuses_nothing():
 
 def test_the_restart_that_heals_a_fault_does_not_count_the_time_before_it():
     """Node 1 goes on leading the partitions in its other directory, until the healing stops it."""
-    head = HEAD.replace("nodes = 4", "nodes = 4\nlog_dirs = 2").replace("= 8", "= 24").format(replicas=3)
-    spec = RunSpec(campaign=head + fault("log_dir_failure", "node:1", 1, 4), backend="sim", keep=False)
-    (run,) = InProcessExecutor().run([spec])
-    assert 0 < run.details["figures"]["recovery_ms"] < 500
+    failure = ("log_dir_failure", "node:1", 1, 4)
+    assert 0 < overlapping(failure, replicas="[[1, 2], [1, 2], [1, 3], [1, 3]]", nodes="4\nlog_dirs = 2") < 100
