@@ -77,9 +77,9 @@ class Audit:
         last = {request.api: request for request in requests} if broker_path(stub) in self._trees[-1] else {}
         for request in requests:
             trees = self._trees[-1:] if last.get(request.api) is request else reversed(self._trees)
-            closest = min(
-                ([one for one in self._fields(stub, request, tree) if one[1] != one[2]] for tree in trees), key=len
-            )
+            attempts = ([one for one in self._fields(stub, request, tree) if one[1] != one[2]] for tree in trees)
+            at_end = next(attempts)
+            closest = at_end and min([at_end, *attempts], key=len)
             name = type(request.message).__name__.removesuffix("Request")
             yield from ((f"the {field} in {name} to broker {stub}", *values) for field, *values in closest)
 

@@ -95,16 +95,16 @@ class Player:
         except WaitTimeoutError:  # no node became the controller
             settled = False
         settled = settled and await self._scene.settle()
-        entry, received = await self._observe(step, response)
+        entry, received = await self._observe(step, response, settled=settled)
         differs = not self._expected([*self._log, entry])
         is_last = len(self._log) + 1 == len(self._scenario.steps)  # no later step would show what comes late
         if settled and (differs or is_last):
             settled = await self._scene.settle(self._quiet_s * (PATIENCE if differs else 2))
-            entry, received = await self._observe(step, response)
+            entry, received = await self._observe(step, response, settled=settled)
         self._received = received
         return entry if settled else entry | {"restless": True}
 
-    async def _observe(self, step: Step, response: Any) -> tuple[Entry, dict[int, int]]:
+    async def _observe(self, step: Step, response: Any, *, settled: bool) -> tuple[Entry, dict[int, int]]:
         """Returns the results since the previous step, and the number of each stub's requests so far."""
         scene, after = self._scene, self._log[-1]["upto"] if self._log else 0
         entry = {"step": step, "ans": response, "nodes": await scene.children(), "plan": await self._plan()}
@@ -122,7 +122,7 @@ class Player:
             number: {str(tp): _as_dict(state) for tp, state in stub.metadata.items()} for number, stub in stubs
         }
         entry["brokers"] = {number: _racks(stub) for number, stub in stubs}
-        if mismatches := Audit(txns, after).mismatches(received):
+        if settled and (mismatches := Audit(txns, after).mismatches(received)):  # else there is no final state
             entry[MISMATCHES] = mismatches
         if exited := sorted({*cluster.nodes} - {*cluster.running}):
             entry["exited"] = exited
