@@ -103,7 +103,7 @@ class OneClaimant(ZnodeInvariant):
 
     rule = "one-believer"
     kind = SAFETY
-    expected = "no two nodes claim leadership at once without epochs, or ever with the same epoch"
+    expected = "only the owner claims leadership, in an epoch of its own"
     source = "the program's output: program.said events"
     path: str = parameter(..., LEADER_PATH)
 
