@@ -14,6 +14,7 @@ MANY = 20
 """With this many partitions per broker, even a random placement uses every broker."""
 _GENERATED_BROKERS, _MAX_BROKERS, _MAX_GROUPS = 12, 48, 3
 _SIZES = (0, 2**20, 2**40, 2**30, 2**20)
+_FULL_DISKS = (2**43, 2**47)
 
 _Cluster = tuple[list[int], dict[int, str]]
 """The brokers, and their racks if they have any."""
@@ -114,7 +115,7 @@ def random_case(rng: random.Random, names: Names) -> Case:
     """Returns a request for a cluster of up to 12 brokers, in which every field varies."""
     hosts, task = names.pick_cluster(rng), rng.choice(("create", "add", "rebalance", "rebalance"))
     brokers = sorted(hosts[rng.choice((0, 0, 1, 2)) % len(hosts) :])  # the others are dead or drained
-    racks, factor = names.pick_racks(rng, brokers), rng.randint(1, min(len(brokers), 5))
+    racks, factor = names.pick_racks(rng, brokers), _random_factor(rng, len(brokers))
     partial = 0 < len(racks) < len(brokers)
     case = _request((brokers, {} if partial and task == "rebalance" else racks), rng.choice((1, 2, 5, 20, 50)), factor)
     case |= compact(topic=names.pick_topic(rng, OTHER_TOPICS), seed=rng.randrange(1000) or None)
@@ -126,13 +127,18 @@ def random_case(rng: random.Random, names: Names) -> Case:
         case |= {"first_partition": len(existing), "start_index": start, "existing": existing}
     counts = rng.choice(((0,), (0, 1, 2), (0, 1, 30, 1000)))
     held = {broker: count for broker in brokers if (count := rng.choice(counts))}
-    stored = rng.choice(((0,), _SIZES)) if task == "rebalance" else ()
+    stored = rng.choice(((0,), _SIZES, _FULL_DISKS)) if task == "rebalance" else ()
     return case | compact(
         partial_racks=partial and task != "rebalance",
         replicas=held,
         leaders={broker: count for broker in held if (count := rng.randint(0, held[broker]))},
         broker_bytes={broker: size for broker in brokers if stored and (size := rng.choice(stored))},
     )
+
+
+def _random_factor(rng: random.Random, most: int) -> int:
+    """Most topics have up to 5 replicas, but one may be on every broker."""
+    return rng.randint(1, min(most, 5)) if rng.randrange(8) < 7 else most
 
 
 def _random_topic(rng: random.Random, hosts: list[int], factor: int, most: int) -> dict[int, list[int]]:
@@ -147,7 +153,7 @@ def _rebalanced(rng: random.Random, hosts: list[int], most: int, topic: str) -> 
     requests: list[Case] = []
     for name in (topic, f"{topic}-2")[: rng.randint(1, 2)]:
         used = rng.sample(hosts, rng.randint(1, len(hosts)))
-        existing = _random_topic(rng, used, rng.randint(1, min(len(used), most, 5)), min(len(used), most))
+        existing = _random_topic(rng, used, _random_factor(rng, min(len(used), most)), min(len(used), most))
         known = rng.choice(((None,), _SIZES, (None, *_SIZES)))
         sizes = {number: size for number in existing if (size := rng.choice(known)) is not None}
         first = 0

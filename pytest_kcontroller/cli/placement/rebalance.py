@@ -178,6 +178,17 @@ def _read_sizes(
     unknown = [f"{topic}-{n}" for topic in topics for n in range(len(topics[topic])) if n not in sizes[topic]]
     if unknown:
         notes.append(f"partitions without a size count as 0 bytes: {len(unknown)}, such as {unknown[0]}")
+    strays = [
+        f"{topic}-{number} on broker {broker}"
+        for broker, hosted in sorted(found.replicas.items())
+        for topic, number in hosted
+        if number in sizes.get(topic, ()) and broker not in topics[topic][number]
+    ]
+    if strays:
+        notes.append(
+            f"--log-dirs has replicas that the layout lacks: {len(strays)}, such as {strays[0]}; "
+            "they count only for their partition's size, so check that both files are current"
+        )
     absent = [f"{topic}-{n}" for topic, known in found.sizes.items() for n in known if n not in sizes.get(topic, ())]
     fixed_bytes: dict[int, int] = {}
     for broker, hosted in sorted(found.replicas.items()):

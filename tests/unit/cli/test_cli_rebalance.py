@@ -114,6 +114,8 @@ def test_sizes_come_from_the_largest_current_replica(capsys: Capture) -> None:
     assert document["notes"] == [
         "the log directory /bad of broker 2 has failed",
         "partitions without a size count as 0 bytes: 1, such as my-orders-2",
+        "--log-dirs has replicas that the layout lacks: 1, such as my-orders-1 on broker 1; "
+        "they count only for their partition's size, so check that both files are current",
         "partitions outside the layout do not move, and count as fixed load: 1, such as other-0",
         "these brokers count no fixed load, because --log-dirs does not list them: [3]",
     ]
@@ -144,6 +146,12 @@ def test_fixed_load_counts_each_current_replica_once_with_its_own_size(capsys: C
     rows = json.loads(capsys.readouterr().out)["before"]["brokers"]
     assert [(row["bytes"], row["fixed_bytes"]) for row in rows] == [(501, 500), (34, 34), (8, 7), (0, 0)]
     assert [broker.bytes for broker in SEEN[0].brokers] == [500, 34, 7, 0]
+
+
+@pytest.mark.parametrize(("broker", "noted"), [(4, False), (3, True)])
+def test_a_replica_that_the_layout_lacks_is_noted(broker: int, noted: bool, capsys: Capture) -> None:
+    assert run(log_dirs("sizes.json", {broker: {"my-orders-1": 100}})) == 0
+    assert ("the layout lacks: 1, such as my-orders-1 on broker 3" in capsys.readouterr().err) == noted
 
 
 def test_a_drained_broker_keeps_its_fixed_load(capsys: Capture) -> None:

@@ -267,6 +267,18 @@ class RebalancesFromZero(Strategy):
         return dict(enumerate(result.values())) if request.first_partition in request.existing else result
 
 
+class AllowsFiveReplicas(Strategy):
+    def spoil(self, result, request):
+        assert request.replication_factor <= 5
+        return result
+
+
+class NeedsASmallDisk(Strategy):
+    def spoil(self, result, request):
+        assert any(broker.bytes < 2**41 for broker in request.brokers)
+        return result
+
+
 class PlansTheFirstRequest(Strategy):
     def assign_all(self, requests, draw):
         return [self.assign(requests[0], draw)]
@@ -296,6 +308,8 @@ SELECTORS = {
 STRATEGIES = {
     SortsPartialRacks: "exceptions",
     RebalancesFromZero: "placement",
+    AllowsFiveReplicas: "exceptions",
+    NeedsASmallDisk: "exceptions",
     PlansTheFirstRequest: "placement",
     NeedsRacks: "exceptions",
     Rejects: "rejections",
