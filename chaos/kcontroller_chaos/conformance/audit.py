@@ -66,22 +66,27 @@ class Audit:
                 self._topic_ids[name] = decoded(data).get("topic_id")
 
     def mismatches(self, received: Mapping[int, Sequence[ReceivedRequest]]) -> list[Mismatch]:
-        """`received` has each stub's requests of the step. Only the first mismatch of each subject is returned."""
-        found = [one for stub, requests in received.items() for one in self._check_stub(stub, requests)]
+        """`received` has each stub's requests of the step. Only the first mismatch of each subject is returned.
+
+        A request may race with a change in the step. But the last one of its type must be current. Its mismatches
+        take precedence, because the moment at which an earlier request was built is only a guess.
+        """
+        end = self._trees[-1]
+        every = [(stub, request) for stub, requests in received.items() for request in requests]
+        last = {(stub, request.api): (stub, request) for stub, request in every if broker_path(stub) in end}
+        found = [one for stub, request in last.values() for one in self._check(stub, request, [end])]
+        found = found or [one for stub, request in every for one in self._check(stub, request, self._trees[::-1])]
         paths = [config_path(TOPIC_CONFIGS, topic) for topic in self._deleted]
-        found += [(f"whether {path} outlives its topic", False, True) for path in paths if path in self._trees[-1]]
+        found += [(f"whether {path} outlives its topic", False, True) for path in paths if path in end]
         return sorted({one[0]: one for one in reversed(found)}.values())
 
-    def _check_stub(self, stub: int, requests: Sequence[ReceivedRequest]) -> Iterator[Mismatch]:
-        """A request may race with a change in the step. But the last one of its type must be current."""
-        last = {request.api: request for request in requests} if broker_path(stub) in self._trees[-1] else {}
-        for request in requests:
-            trees = self._trees[-1:] if last.get(request.api) is request else reversed(self._trees)
-            attempts = ([one for one in self._fields(stub, request, tree) if one[1] != one[2]] for tree in trees)
-            at_end = next(attempts)
-            closest = at_end and min([at_end, *attempts], key=len)
-            name = type(request.message).__name__.removesuffix("Request")
-            yield from ((f"the {field} in {name} to broker {stub}", *values) for field, *values in closest)
+    def _check(self, stub: int, request: ReceivedRequest, trees: Sequence[Tree]) -> Iterator[Mismatch]:
+        """Yields the mismatches with the tree that has the fewest."""
+        attempts = ([one for one in self._fields(stub, request, tree) if one[1] != one[2]] for tree in trees)
+        first = next(attempts)
+        closest = first and min([first, *attempts], key=len)
+        name = type(request.message).__name__.removesuffix("Request")
+        yield from ((f"the {field} in {name} to broker {stub}", *values) for field, *values in closest)
 
     def _fields(self, stub: int, request: ReceivedRequest, tree: Tree) -> Iterator[Mismatch]:
         message = request.message

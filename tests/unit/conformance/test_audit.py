@@ -142,3 +142,9 @@ def test_a_config_must_be_removed_only_by_the_step_that_deletes_its_topic():
     assert audit(earlier=created, step=[deleted]) == [f"whether {CONFIG} outlives its topic"]
     assert audit(earlier=created, step=[deleted, write("delete", CONFIG)]) == []
     assert audit(earlier=[topic("create", NO_ID), deleted], step=[write("create", CONFIG)]) == []
+
+
+def test_a_wrong_field_is_not_blamed_on_another_one() -> None:
+    """Before the brokers registered, the first request would have had only the wrong `live_brokers`."""
+    wrong = metadata({1: ("A",), 101: ("A",), 102: (), 103: ()})
+    assert audit(wrong, wrong, step=[register(102), register(103)]) == ["endpoints of 102", "endpoints of 103"]
