@@ -32,7 +32,7 @@ class LeaderChange:
     answered_us: int | None
     """When this leader, or a later one that replaced it first, responded to LeaderAndIsr."""
     waits: Sequence[Span]
-    """The periods in which the partition waited for a leader that was down, or for a healing to stop its leader."""
+    """When the partition waited for a controller or leader that was down, or for a healing to stop its leader."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ def leader_changes(history: History, waits: Waits) -> Iterator[LeaderChange]:
             continue
         write, *later = writes[partition][(index := min(found)[1]) :]
         answered_us = _answered_us(_first(responses[partition], t_us, epoch), _first(takeovers[partition], t_us, epoch))
-        waited = list(_leader_waits(write, later, waits, answered_us or t_us))
+        waited = [*waits.for_controller(0, t_us), *_leader_waits(write, later, waits, answered_us or t_us)]
         if row["reason"] == ElectionReason.CONTROLLED_SHUTDOWN and index:
             waited += waits.for_shutdown(writes[partition][index - 1].leader, write.txn["t_us"])
         if row["reason"] == ElectionReason.OFFLINE:
@@ -68,7 +68,9 @@ def leader_changes(history: History, waits: Waits) -> Iterator[LeaderChange]:
 
 
 def _leader_waits(write: _LeaderWrite, later: Sequence[_LeaderWrite], waits: Waits, until_us: int) -> Iterator[Span]:
-    """Yields when the leader of this write or a later one was down, or had yet to register."""
+    """Yields when the leader of this write or a later one was unreachable, or had yet to register or be elected."""
+    for one in (one for one in later if one.txn["t_us"] <= until_us):
+        yield from waits.for_controller(one.loss["t_us"], one.txn["t_us"])
     for one, end_us in zip((write, *later), (*(one.txn["t_us"] for one in later), FOREVER), strict=True):
         if one.returned_us is not None:
             yield one.loss["t_us"], one.returned_us

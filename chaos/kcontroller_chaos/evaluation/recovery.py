@@ -15,7 +15,7 @@ from kcontroller_chaos.analysis.intervals import Span
 from kcontroller_chaos.checking import controller_id
 from kcontroller_chaos.evaluation.documents import Election, FaultEntry, FaultSpan, Recovery
 from kcontroller_chaos.evaluation.leader_changes import LeaderChange, leader_changes
-from kcontroller_chaos.evaluation.recovery_waits import Waits
+from kcontroller_chaos.evaluation.recovery_waits import Waits, waited_us
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
 
@@ -112,15 +112,13 @@ def recoveries(
     repairs = defaultdict[FaultKey, dict[_Effect, _Repairs]](dict)
     waits = Waits(history)
 
-    def repairs_after(
-        cause: Event, done_us: int | None, returned_us: int | None = None, for_leaders: Sequence[Span] = ()
-    ) -> _Repairs:
+    def repairs_after(cause: Event, done_us: int, waited: Sequence[Span], returned_us: int | None = None) -> _Repairs:
         effect = _effect_behind(cause, effects) if cause["t_us"] <= end_us else None
         if effect is None:
             return _Repairs()
         # How long a node stays away is the campaign's choice.
         from_us = effect.t_us if returned_us is None else returned_us
-        effect = replace(effect, t_us=from_us + waits.waited_us(from_us, done_us or from_us, for_leaders))
+        effect = replace(effect, t_us=from_us + waited_us(waited, from_us, done_us))
         return repairs[effect.fault].setdefault(effect, _Repairs())
 
     for index, election in enumerate(elected):
@@ -129,10 +127,10 @@ def recoveries(
             cause = close
         ends_us = (later["failover_us"] for later in elected[index:])  # a successor finishes an interrupted failover
         done_us = next((t_us for t_us in ends_us if t_us is not None), None)
-        repairs_after(cause, done_us).failovers_us.append(done_us)
+        repairs_after(cause, done_us or 0, waits.for_controller(0, done_us or 0)).failovers_us.append(done_us)
     for change in leader_changes(history, waits):
         done_us = change.answered_us or change.published_us
-        repairs_after(change.cause, done_us, change.returned_us, change.waits).leaders.append(change)
+        repairs_after(change.cause, done_us, change.waits, change.returned_us).leaders.append(change)
     observed = [fault for fault in faults if fault.begun_us is not None and fault.observed_us is not None]
     return [
         _recovery(fault, repairs[fault.id, fault.node], converged=converged)

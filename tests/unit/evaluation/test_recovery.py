@@ -136,6 +136,40 @@ def test_a_fault_on_a_node_that_the_recovery_does_not_need_excuses_nothing():
     assert overlapping(KILL, slow, ("pause", "node:4", 1.9, 0.6), nodes=5) > 200
 
 
+SLOW_SUCCESSOR = ("latency", "node:2", 0.5, 9, 'mode = "control"\ndelay_ms = 300')
+
+
+@pytest.mark.parametrize(
+    "second",
+    [
+        ("partition", "controller", 2.1, 0.5, 'mode = "zookeeper"'),
+        ("pause", "controller", 2.1, 0.2),
+        ("pause", "controller", 2.1, 0.6),
+        ("pause", "node:1", 2.1, 0.6),
+    ],
+    ids=lambda one: " ".join(map(str, one[:4])),
+)
+def test_a_second_fault_does_not_hide_a_request_in_transit(second):
+    assert 600 <= overlapping(KILL, SLOW_SUCCESSOR, second) < 1200
+
+
+def test_the_controller_needs_zookeeper_until_the_election_is_written():
+    assert 0 < overlapping(KILL, ("partition", "controller", 1.8, 0.5, 'mode = "zookeeper"')) < 100
+
+
+@pytest.mark.parametrize(
+    ("mode", "target"), [("halves", 2), ("minority", 1), ("majority", 2), ("majorities-ring", 1), ("bridge", 1)]
+)
+def test_waiting_for_a_leader_in_another_group_of_a_partition_is_not_recovery_time(mode, target):
+    split = ("partition", f"node:{target}", 1.5, 4, f'mode = "{mode}"')
+    assert 0 < overlapping(KILL, split, nodes=5) < 100
+
+
+def test_a_partition_that_leaves_the_leader_with_the_controller_excuses_nothing():
+    split = ("partition", "node:0", 1.5, 4, 'mode = "majority"')
+    assert overlapping(KILL, ("latency", "controller", 0.5, 9, "delay_ms = 100"), split, nodes=5) > 200
+
+
 def test_the_restart_that_heals_a_fault_does_not_count_the_time_before_it():
     """Node 1 goes on leading the partitions in its other directory, until the healing stops it."""
     failure = ("log_dir_failure", "node:1", 1, 4)
