@@ -14,7 +14,7 @@ import sys
 from collections.abc import Generator
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -63,6 +63,7 @@ from pytest_kcontroller.fixtures.options import (
     TIMEOUT_SCALE_VARIABLE,
     KcSettings,
     add_options,
+    check_ini_keys,
     read_settings,
     rerun_options,
 )
@@ -114,6 +115,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for line in MARKERS:
         config.addinivalue_line("markers", line)
     config.pluginmanager.register(ScopeHooks())
+    check_ini_keys(config)
     settings = read_settings(config)
     _export_settings(config, settings)
     config.add_cleanup(bypass_capture())  # pytest suspends its capture during this hook
@@ -228,6 +230,15 @@ def _uses_our_fixtures(item: pytest.Item) -> bool:
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if (directory := config.stash.get(interrupted_key, None)) is not None:
         terminalreporter.write_line(f"kcluster: histories and logs of the interrupted test: {directory}")
+    for line in config.stash.get(marker.not_run_key, ()):
+        terminalreporter.write_line(line, yellow=True)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    """With pytest-xdist, only the workers collect, so they report what they deselected."""
+    if lines := getattr(node, "workeroutput", {}).get("kc_not_run"):
+        node.config.stash[marker.not_run_key] = lines
 
 
 def _mark_failed(item: pytest.Item) -> None:
@@ -294,14 +305,19 @@ def pytest_report_collectionfinish(config: pytest.Config) -> str | None:
     return marker.report_deselected(config)
 
 
-def pytest_report_header(config: pytest.Config) -> str | None:
-    """Points out that an external ZooKeeper does not serve all fixtures."""
-    if (named := read_settings(config).zookeeper) in ZOOKEEPER_KINDS:
-        return None
-    return (
-        f"kcontroller: only the fixtures zookeeper, zk and zk_proxy use {named}; kcluster, kc_system and campaigns start "
-        "their own ZooKeeper, because they check its transaction log"
-    )
+def pytest_report_header(config: pytest.Config) -> list[str]:
+    """Points out the settings that apply to only some tests, or not to this session."""
+    settings, lines = read_settings(config), []
+    if settings.zookeeper not in ZOOKEEPER_KINDS:
+        lines.append(
+            f"only the fixtures zookeeper, zk and zk_proxy use {settings.zookeeper}; kcluster, kc_system and campaigns "
+            "start their own ZooKeeper, because they check its transaction log"
+        )
+    if settings.kafka_release and not backend(settings.backend).releases:
+        lines.append(f"backend {settings.backend} runs no Kafka release, so its tests ignore --kc-kafka-release")
+    if settings.campaigns and campaign_items.named_key in config.stash:
+        lines.append("kc_campaigns is not collected, because the command line names what to run")
+    return [f"kcontroller: {line}" for line in lines]
 
 
 def _rerun_section(item: pytest.Item, kept: object) -> tuple[str, str]:

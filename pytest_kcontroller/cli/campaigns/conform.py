@@ -66,7 +66,9 @@ def run(args: argparse.Namespace) -> int:
         return run_documented("conform", args.json, command.replay, command.document)
     if args.names or args.scenarios:
         raise UsageError("--against generates its scenarios", hint="use --seeds instead of recordings")
-    work = partial(command.generate, Controller(source=args.against), _seeds(args.seeds or "1..5"))
+    work = partial(
+        command.generate, Controller(source=args.against), _seeds("1..5" if args.seeds is None else args.seeds)
+    )
     return run_documented("conform", args.json, work, command.document)
 
 

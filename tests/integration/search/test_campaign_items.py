@@ -100,13 +100,49 @@ def test_setup_only_runs_no_campaign(pytester: pytest.Pytester, option: str) -> 
     assert not (pytester.path / "runs").exists()
 
 
-def test_crash_points_need_the_sim_backend(pytester: pytest.Pytester) -> None:
-    project(pytester, "explore")
-    result = run_in(pytester, "--collect-only", "-q", "--kc-seed=1")
-    result.stdout.fnmatch_lines(["*1 test is deselected on --kc-backend=process (*crash points)*"])
-    assert "smoke.toml" not in result.stdout.str()
-    items = collected(pytester, "--kc-seed=1", "--kc-backend=sim")
-    assert items == ["tests/test_plain.py::test_plain", "chaos/campaigns/smoke.toml::seed-1"]
+def simulated_project(pytester: pytest.Pytester, *keys: str) -> None:
+    """A violated campaign that only the sim backend supports, both listed and named in a marker."""
+    fault = '[[faults]]\nkind = "power_failure"\ntarget = "random"\nat_s = 1\nduration_s = 0.5\n'
+    pytester.makefile(".toml", power=VIOLATES + fault)
+    pytester.makeini("\n".join(["[pytest]", "kc_campaigns = power.toml", *keys]))
+    marked = "@pytest.mark.chaos('power.toml')\ndef test_marked(khistory): pass"
+    pytester.makepyfile(test_it=f"import pytest\n{marked}\ndef test_plain(): pass")
+
+
+@pytest.mark.parametrize("key", ["", "kc_backend = docker"])
+def test_a_campaign_runs_on_a_backend_that_supports_it(pytester: pytest.Pytester, key: str) -> None:
+    simulated_project(pytester, key)
+    run_in(pytester).assert_outcomes(passed=1, failed=2)
+    assert [json.loads(file.read_text())["backend"] for file in pytester.path.rglob("run.json")] == ["sim", "sim"]
+
+
+@pytest.mark.parametrize("workers", ["0", "1"])
+def test_the_summary_names_the_campaigns_that_the_option_deselects(pytester: pytest.Pytester, workers: str) -> None:
+    simulated_project(pytester)
+    result = run_in(pytester, "-q", "--kc-backend=process", "-n", workers)
+    assert result.ret == pytest.ExitCode.OK
+    for name in ("power.toml", "test_it.py::test_marked"):
+        assert f"kcontroller: campaign not run on backend process: {name} needs --kc-backend=sim" in result.outlines
+
+
+def test_the_header_names_settings_without_effect(pytester: pytest.Pytester) -> None:
+    project(pytester)
+    result = run_in(pytester, "tests", "--kc-kafka-release=2.8.2")
+    result.stdout.fnmatch_lines(["*its tests ignore --kc-kafka-release", "*kc_campaigns is not collected*"])
+    assert "kcontroller: " not in run_in(pytester, "--collect-only", "--kc-seed=1").stdout.str()
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("kc_campaign = smoke.tml", "*there is no ini key kc_campaign; did you mean kc_campaigns?"),
+        ("kc_campaigns = smoke.*", "*smoke.* matches no .toml file; rename smoke.tml"),
+    ],
+)
+def test_rejects_an_ini_line_that_would_list_nothing(pytester: pytest.Pytester, line: str, message: str) -> None:
+    pytester.makefile(".tml", smoke=HOLDS)
+    pytester.makeini(f"[pytest]\nkc_realm = of another plugin\n{line}\n")
+    run_in(pytester).stderr.fnmatch_lines([message])
 
 
 def test_rejects_absolute_glob(pytester: pytest.Pytester) -> None:
