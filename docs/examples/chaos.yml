@@ -1,5 +1,5 @@
 # Copy to .github/workflows/chaos.yml. Four machines run the campaigns, one runs your tests, and one writes the report.
-# pytest-kcontroller is not on a package index. Build its wheel, and commit it to your repository:
+# Build the wheel of pytest-kcontroller, and commit it to your repository:
 #   pip wheel --no-deps --wheel-dir vendor /path/to/the/checkout
 name: chaos
 
@@ -32,10 +32,13 @@ jobs:
         shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # each run records the ancestors of its commit
+          filter: tree:0 # without the files of those commits
       - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - run: pip install "${WHEEL}[embedded,toxiproxy]"
+      - run: pip install "${WHEEL}[process]"
       - name: real processes
         run: >-
           kcontroller campaign run $PROCESS_CAMPAIGNS
@@ -54,24 +57,27 @@ jobs:
         with:
           name: runs-${{ matrix.shard }}
           path: packed
+          overwrite: true # for a re-run of the job
           if-no-files-found: ignore
           retention-days: 14
 
-  tests:
+  tests: # remove this job if you have no tests: pytest fails if it runs none
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          filter: tree:0
       - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - run: pip install "${WHEEL}[embedded,toxiproxy]" # add what your tests need, such as `-e .`
-      - name: test # status 5 means that there are no tests: remove that exception once you have one
+      - run: pip install "${WHEEL}[process]" # add what your tests need, such as `-e .`
+      - name: test
         run: >-
           pytest --junitxml=tests.xml
           --kc-require=java,toxiproxy --kc-keep=on-failure
           --basetemp=kept -o tmp_path_retention_policy=failed
-          || test $? = 5
       - uses: actions/upload-artifact@v7
         if: always()
         with:
@@ -80,6 +86,7 @@ jobs:
             tests.xml
             kept
             runs
+          overwrite: true
           if-no-files-found: ignore
 
   report:
@@ -87,7 +94,9 @@ jobs:
     if: always()
     runs-on: ubuntu-latest
     timeout-minutes: 15
-    concurrency: chaos-store # two jobs at once would each save a store without the other's runs
+    concurrency: # two jobs at once would each save a store without the other's runs
+      group: chaos-store-${{ github.ref }}
+      queue: max # by default, a third job cancels the one that waits
     steps:
       - uses: actions/checkout@v6 # for the wheel
       - uses: actions/setup-python@v6
@@ -98,6 +107,7 @@ jobs:
         with:
           pattern: runs-*
           path: shards
+      - run: mkdir -p shards # if no shard uploaded anything, the report fails with "there is nothing to report"
       - uses: actions/cache@v5 # restores the newest store, and saves it under a new key when the job succeeds
         with:
           path: store
@@ -110,3 +120,4 @@ jobs:
         with:
           name: report
           path: report
+          overwrite: true

@@ -1,11 +1,11 @@
 """The example GitHub Actions workflow: its shell steps run as written, and its jobs fit together."""
 
 import fnmatch
-import importlib.metadata
 import os
 import shutil
 import subprocess
 import sys
+import tomllib
 import zipfile
 from pathlib import Path
 from xml.etree import ElementTree
@@ -29,12 +29,15 @@ def step_using(job, action):
 
 
 def check_out(workspace):
-    """An empty repository, apart from a wheel with this project's metadata."""
+    """An empty repository, apart from a wheel with this project's extras."""
     (workspace / "vendor").mkdir()
-    installed = importlib.metadata.distribution("pytest-kcontroller")
+    extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
+    metadata = ["Metadata-Version: 2.1", "Name: pytest-kcontroller", f"Version: {__version__}"]
+    for extra, requirements in extras.items():
+        metadata += [f"Provides-Extra: {extra}", *(f'Requires-Dist: {one}; extra == "{extra}"' for one in requirements)]
     with zipfile.ZipFile(workspace / f"vendor/pytest_kcontroller-{__version__}-py3-none-any.whl", "w") as wheel:
-        for name in ("METADATA", "WHEEL"):
-            wheel.writestr(f"pytest_kcontroller-{__version__}.dist-info/{name}", installed.read_text(name))
+        for name, lines in (("METADATA", metadata), ("WHEEL", ["Wheel-Version: 1.0", "Root-Is-Purelib: true"])):
+            wheel.writestr(f"pytest_kcontroller-{__version__}.dist-info/{name}", "\n".join(lines))
 
 
 def run_job(job, workspace, artifacts):
@@ -72,9 +75,11 @@ def test_every_shell_step_runs_as_written(tmp_path):
     for module in ("pip", "pyspark", "matplotlib", "toxiproxy"):
         pytest.importorskip(module, reason=f"the workflow needs {module}")
     artifacts = {}
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/test_service.py").write_text("def test_it(): pass\n")
     for job in JOBS:
         run_job(job, tmp_path / job, artifacts)
-    assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testsuite").get("tests") == "0"
+    assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testsuite").get("tests") == "1"
     cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
     missing = ["missing runs"] * 2  # only shard 1 of each of the two batches ran
     assert sorted(case.get("classname") for case in cases) == ["all-replicas-dead", "explore", *missing, "smoke"]
@@ -89,6 +94,19 @@ def test_a_failing_test_fails_its_job(tmp_path):
     (tmp_path / "test_service.py").write_text("def test_zookeeper(zk):\n    assert zk.create('/a') == '/b'\n")
     with pytest.raises(AssertionError, match="assert '/a' == '/b'"):
         run_job("tests", tmp_path, {})
+
+
+@pytest.mark.slow
+def test_a_job_that_checks_nothing_fails(tmp_path):
+    for module in ("pip", "pyspark", "matplotlib"):
+        pytest.importorskip(module, reason=f"the workflow needs {module}")
+    (tmp_path / "test_service.py").write_text(
+        "import pytest\n@pytest.mark.kcontroller(backends=['sim'])\ndef test_it(): pass\n"
+    )
+    with pytest.raises(AssertionError, match="1 deselected"):
+        run_job("tests", tmp_path, {})
+    with pytest.raises(AssertionError, match="contains no runs"):
+        run_job("report", tmp_path / "report", {})
 
 
 def test_every_shipped_campaign_is_listed_for_a_backend_that_can_run_it():
@@ -114,6 +132,16 @@ def test_every_shard_is_run_and_reported():
     assert fnmatch.fnmatch(upload["with"]["name"], download["with"]["pattern"])
     assert upload["if"] == JOBS["report"]["if"] == "always()"
     assert JOBS["report"]["needs"] == "campaigns"
+
+
+def test_no_report_is_lost_to_another_night_or_a_rerun():
+    assert JOBS["report"]["concurrency"] == {"group": "chaos-store-${{ github.ref }}", "queue": "max"}
+    assert all(step_using(job, "upload-artifact")["with"]["overwrite"] for job in JOBS)
+
+
+@pytest.mark.parametrize("job", ["campaigns", "tests"])
+def test_jobs_that_run_campaigns_fetch_the_history(job):
+    assert step_using(job, "checkout")["with"]["fetch-depth"] == 0
 
 
 def test_the_page_shows_this_very_file():
