@@ -62,12 +62,13 @@ RUN_JSON: Final = _struct(
     campaign=_struct(**_strings("name", "file", "sha256")),
     schedule=_struct(sha256=_TEXT),
     kafka_compat=ArrayType(_TEXT),
+    thresholds=MapType(_TEXT, DoubleType()),
     system=_struct(command=ArrayType(_TEXT), image=_TEXT),
     **dict.fromkeys(("selectors", "plugin_versions", "versions", "host"), MapType(_TEXT, _TEXT)),
     **_strings(
         "run", "backend", "assignment", "mutant", "noop_fault", "commit", "started", "ended", "verdict", DAMAGED
     ),
-    **_strings("committed", "commit_url", "job_url", "pipeline"),
+    **_strings("committed", "commit_url", "job_url", "pipeline", "branch", "ancestors"),
     plan=_struct(
         **_strings("batch", "started"),
         campaigns=ArrayType(_struct(**_strings("name", "seeds"))),

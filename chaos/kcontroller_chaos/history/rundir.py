@@ -14,6 +14,8 @@ These keys of run.json (docs/formats.md) need an explanation:
 - `schedule`: lets `replay` detect a changed `schedule.jsonl`.
 - `committed`, `commit_url`, `job_url`, `pipeline`: the commit's time and page, and the CI job's page and build id; null
   if unknown.
+- `branch`, `ancestors`: absent without a commit. `branch` is null if unknown. `ancestors` has the first 10 digits of
+  the 200 nearest ancestors, separated by spaces, and is empty if git knows none.
 - `plan`: only from `campaign run`. All shards share `batch` and `total`; `runs` is this shard's share of
   `campaigns[campaign]`.
 - `started`, `ended`: UTC; campaign, run id and `started` identify a run across copies.

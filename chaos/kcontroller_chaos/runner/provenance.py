@@ -1,4 +1,4 @@
-"""Finds the commit under test and the CI job, which run.json records.
+"""Finds the commit under test, its branch and ancestors, and the CI job, which run.json records.
 
 The commit is `KC_COMMIT`, else the HEAD of the working directory, else the one in the CI service's variables.
 """
@@ -17,6 +17,8 @@ from kcontroller_chaos.history.rundir import utc_timestamp
 from pytest_kcontroller.errors import UsageError
 
 COMMIT_VARIABLE = "KC_COMMIT"
+#: A run records the first digits of its nearest ancestors. Reports reach older ones through other tested commits.
+ABBREVIATED, MAX_ANCESTORS = 10, 200
 _HASH = re.compile(r"[0-9a-f]{4,64}")
 #: The path from a repository's page to its commits. The layout of other hosts is not known.
 _COMMIT_PATHS = {
@@ -31,6 +33,7 @@ class _Service:
 
     marker: str
     commit: str
+    branch: str
     pipeline: str  # equal in all jobs of a build, and in their retries
     job_url: str
     remote: str = ""
@@ -41,30 +44,36 @@ _SERVICES = (
     _Service(
         "GITHUB_SHA",
         "{GITHUB_SHA}",
+        "{GITHUB_REF_NAME}",
         "{GITHUB_RUN_ID}",
         "{GITHUB_SERVER_URL}/{GITHUB_REPOSITORY}/actions/runs/{GITHUB_RUN_ID}",
         commits_url="{GITHUB_SERVER_URL}/{GITHUB_REPOSITORY}/commit",
     ),
     _Service(
-        "CI_COMMIT_SHA", "{CI_COMMIT_SHA}", "{CI_PIPELINE_ID}", "{CI_JOB_URL}", commits_url="{CI_PROJECT_URL}/-/commit"
+        "CI_COMMIT_SHA", "{CI_COMMIT_SHA}", "{CI_COMMIT_REF_NAME}", "{CI_PIPELINE_ID}", "{CI_JOB_URL}",
+        commits_url="{CI_PROJECT_URL}/-/commit",
     ),
     _Service(
-        "CIRCLE_SHA1", "{CIRCLE_SHA1}", "{CIRCLE_WORKFLOW_WORKSPACE_ID}", "{CIRCLE_BUILD_URL}", "{CIRCLE_REPOSITORY_URL}"
+        "CIRCLE_SHA1", "{CIRCLE_SHA1}", "{CIRCLE_BRANCH}", "{CIRCLE_WORKFLOW_WORKSPACE_ID}", "{CIRCLE_BUILD_URL}",
+        "{CIRCLE_REPOSITORY_URL}",
     ),
     _Service(
-        "BUILDKITE_COMMIT", "{BUILDKITE_COMMIT}", "{BUILDKITE_BUILD_ID}", "{BUILDKITE_BUILD_URL}", "{BUILDKITE_REPO}"
+        "BUILDKITE_COMMIT", "{BUILDKITE_COMMIT}", "{BUILDKITE_BRANCH}", "{BUILDKITE_BUILD_ID}", "{BUILDKITE_BUILD_URL}",
+        "{BUILDKITE_REPO}",
     ),
     _Service(
         "BUILD_SOURCEVERSION",
         "{BUILD_SOURCEVERSION}",
+        "{BUILD_SOURCEBRANCH}",
         "{BUILD_BUILDID}",
         "{SYSTEM_COLLECTIONURI}{SYSTEM_TEAMPROJECTID}/_build/results?buildId={BUILD_BUILDID}",
         "{BUILD_REPOSITORY_URI}",
     ),
-    _Service("JENKINS_URL", "{GIT_COMMIT}", "{BUILD_TAG}", "{BUILD_URL}", "{GIT_URL}"),
-    _Service("GIT_COMMIT", "{GIT_COMMIT}", "{BUILD_TAG}", "{BUILD_URL}", "{GIT_URL}"),  # Jenkins without a root URL
+    _Service("JENKINS_URL", "{GIT_COMMIT}", "{GIT_BRANCH}", "{BUILD_TAG}", "{BUILD_URL}", "{GIT_URL}"),
+    # Jenkins without a root URL
+    _Service("GIT_COMMIT", "{GIT_COMMIT}", "{GIT_BRANCH}", "{BUILD_TAG}", "{BUILD_URL}", "{GIT_URL}"),
 )  # fmt: skip
-_NO_SERVICE = _Service("", "", "", "")
+_NO_SERVICE = _Service("", "", "", "", "")
 MARKERS = ("CI", *(service.marker for service in _SERVICES))
 """The variables that reveal a CI job."""
 
@@ -72,18 +81,21 @@ MARKERS = ("CI", *(service.marker for service in _SERVICES))
 def provenance() -> dict[str, str | None]:
     """Returns these keys of run.json: `commit`, `committed`, `commit_url`, `job_url` and `pipeline`.
 
-    Raises UsageError if `KC_COMMIT` is not a hash.
+    With a commit, it adds `branch` and `ancestors`. Raises UsageError if `KC_COMMIT` is not a hash.
     """
     service = next((one for one in _SERVICES if os.environ.get(one.marker)), _NO_SERVICE)
     given, of_service = os.environ.get(COMMIT_VARIABLE, "").strip().lower(), _fill(service.commit).lower()
     if given and not _HASH.fullmatch(given):
         raise UsageError(f"{given!r} is not a commit hash", where=COMMIT_VARIABLE, hint="use 4 to 64 hex digits")
     directory = _working_directory()
-    commit, committed = _resolve(directory, given or "HEAD")
+    commit, committed, ancestors = _resolve(directory, given or "HEAD")
     commit = commit or given or (of_service if _HASH.fullmatch(of_service) else None)
-    commits_url = None
+    commits_url, branch = None, ""
     if commit and of_service.startswith(commit):  # otherwise the checkout may be of another repository
         commits_url = web_url(_fill(service.commits_url)) or _commits_url(_fill(service.remote))
+        branch = _fill(service.branch).removeprefix("refs/heads/").removeprefix("origin/")
+    if committed and not branch and commit == _resolve(directory, "HEAD")[0]:
+        branch = _git(directory, "branch", "--show-current")
     if committed and not commits_url:
         commits_url = _commits_url(_git(directory, "config", "--get", "remote.origin.url"))
     return {
@@ -92,7 +104,7 @@ def provenance() -> dict[str, str | None]:
         "commit_url": commits_url and f"{commits_url}/{commit}",
         "job_url": web_url(_fill(service.job_url)),
         "pipeline": _fill(service.pipeline) or None,
-    }
+    } | ({"branch": branch or None, "ancestors": ancestors} if commit else {})
 
 
 def missing_commit_warning() -> str:
@@ -142,18 +154,12 @@ def _working_directory() -> Path | None:
         return None
 
 
-def _resolve(directory: Path | None, name: str) -> tuple[str | None, str | None]:
-    """Returns a commit's hash and time.
-
-    Git's times are in seconds, and a rebase creates many commits in one. The milliseconds count the ancestors of the
-    same second, so that the time orders these too.
-    """
-    lines = [line.split() for line in _git(directory, "rev-list", "--timestamp", "-n1000", name, "--").splitlines()]
-    if not lines or len(lines[0]) != 2 or not re.fullmatch(r"[0-9]{1,10}", lines[0][0]):
-        return None, None
-    second, commit = lines[0]
-    milliseconds = sum(line[:1] == [second] for line in lines[1:])
-    return commit, f"{utc_timestamp(int(second) * 10**9)[:19]}.{milliseconds:03}Z"
+def _resolve(directory: Path | None, name: str) -> tuple[str | None, str | None, str]:
+    """Returns a commit's hash, its time, and those of its nearest ancestors that the clone has."""
+    words = _git(directory, "rev-list", "--timestamp", f"-n{MAX_ANCESTORS + 1}", name, "--").split()
+    if len(words) < 2 or not re.fullmatch(r"[0-9]{1,10}", words[0]):
+        return None, None, ""
+    return words[1], utc_timestamp(int(words[0]) * 10**9), " ".join(commit[:ABBREVIATED] for commit in words[3::2])
 
 
 @cache

@@ -23,6 +23,8 @@ class Evidence:
     """What the runs of one revision show about one failure."""
 
     revision: Revision
+    place: int  # in the ancestry
+    proven: int  # the mask of its proven ancestors
     failed: set[Seed] = field(default_factory=set)
     passed: set[Seed] = field(default_factory=set)
     failed_runs: int = 0
@@ -31,6 +33,9 @@ class Evidence:
     contradictory: bool = False  # identical runs both passed and failed
     plugins: set[str] = field(default_factory=set)
     files: set[tuple[str, str]] = field(default_factory=set)  # each campaign, and the hash of its file
+
+    def descends_from(self, other: Evidence) -> bool:
+        return bool(self.proven >> other.place & 1)
 
 
 @dataclass(slots=True)
@@ -41,7 +46,7 @@ class Episode:
     before: Sequence[Evidence]  # the passing revisions since the previous episode's last bad one
     bad: list[Evidence] = field(default_factory=list)
     after: list[Evidence] = field(default_factory=list)  # the passing revisions since the last bad one
-    fix: Absence | None = None
+    fix: Absence | None = None  # ends the episode, but is not conclusive if the ancestry is unknown
     proved_at: Revision | None = None  # the revision that completed the evidence for `fix`
     flaky: bool = False
     _failed: Counter[Seed] = field(default_factory=Counter)  # by the number of bad revisions
@@ -78,6 +83,8 @@ class Episode:
                 self.fix = self._absence(first, last, same_seeds=False)
             if self.fix:
                 self.proved_at = one.revision
+                if not all(each.descends_from(last) for each in self.after[: self.after.index(one) + 1]):
+                    self.fix = replace(self.fix, conclusive=False, ancestry_unknown=True)
                 return
 
     @property
@@ -104,7 +111,10 @@ class Episode:
         if (one := good or next(reversed(self.before), None)) is None:
             return None
         at, same_seeds = one.revision, not first.failed.isdisjoint(one.passed)
-        return Absence(at.commit, at.day, one.passed_runs, at.url, same_seeds, good is not None, _changed(one, first))
+        found = Absence(at.commit, at.day, one.passed_runs, at.url, same_seeds, good is not None, _changed(one, first))
+        return (
+            replace(found, conclusive=False, ancestry_unknown=True) if good and not first.descends_from(one) else found
+        )
 
     def _reliable(self, seeds: set[Seed]) -> set[Seed]:
         certain = self.deterministic or (not self._passed and self._failed.total() > 1)
@@ -138,7 +148,7 @@ class Episode:
 
 
 def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool) -> list[Episode]:
-    """Splits the revisions, oldest first, into episodes. Each revision has a run that passed or failed."""
+    """Splits the revisions, each an ancestor of the next, into episodes. Each revision has a run that passed or failed."""
     episodes: list[Episode] = []
     for number, one in enumerate(timeline):
         if not one.failed:
@@ -158,7 +168,7 @@ def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool) -> list[Ep
 def state_of(episode: Episode, *, returned: bool, at: Evidence, night: str) -> State:
     """Returns the state of a failure that occurred in `night` at a bad revision. `returned`: it had an earlier episode."""
     if episode.fix:
-        return "fixed"
+        return "fixed" if episode.fix.conclusive else "not seen"
     if episode.flaky:
         return "flaky"
     if episode.after:

@@ -8,10 +8,10 @@ from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.history_facts import group_rows, run_facts
+from kcontroller_reports.aggregates.history_facts import ancestor_rows, group_rows, run_facts
 from kcontroller_reports.aggregates.history_types import Flaky, History
 from kcontroller_reports.aggregates.missing import Part, missing_runs, part_rows
-from kcontroller_reports.aggregates.origins import Group, failure_history, nights_of, revisions_of
+from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, nights_of
 from kcontroller_reports.aggregates.trends import MAX_TRENDS, trend_of, trend_rows
 from kcontroller_reports.spark.cluster import is_local
 
@@ -41,28 +41,31 @@ def build_history(
         order = "altered, last.started_us DESC, campaign, setup, seed, last.directory"
         parts["flaky"] = _first(flaky_rows(facts), MAX_FLAKY, order)
     if revisions:
+        parts["ancestors"] = ancestor_rows(all_rows)
         parts["trend"] = _first(trend_rows(facts), MAX_TRENDS, "altered, latest DESC, given DESC, campaign, base_setup")
     try:
         rows = _collect_together(parts)
     finally:
         facts.unpersist()
     groups = [Group(**row.asDict()) for row in rows.get("groups", ())]
-    ordered = revisions_of(groups)
-    origins, gone = failure_history(groups, ordered)
-    missing, skipped, nightly = missing_runs(Part(**row.asDict()) for row in rows.get("parts", ()))
+    jobs = [Part(**row.asDict()) for row in rows.get("parts", ())]
+    planned = {(name, one.planned_us) for one in jobs for name, _ in filter(None, one.campaigns)}
+    tested = Revisions(groups, rows.get("ancestors", ()), planned)
+    origins, gone = failure_history(groups, tested)
+    missing, skipped, nightly = missing_runs(jobs)
     flaky, trends = (sorted(rows.get(name, ()), key=lambda row: row["rank"]) for name in ("flaky", "trend"))
-    reported, places = {one.commit for one in groups if one.given}, {name: at for at, name in enumerate(ordered)}
+    lines = (trend_of(row, tested.ancestry, tested.tip(tested.last)) for row in trends if tested.last)
     return History(
         origins=origins,
         flaky=tuple(map(_flaky, flaky)),
         flaky_omitted=_omitted(flaky),
-        trends=tuple(trend_of(row, places) for row in trends),
+        trends=tuple(one for one in lines if len(one.points) > 1),
         trends_omitted=_omitted(trends),
         gone=gone,
         nights=nights_of(groups, nightly),
         missing=missing,
         skipped=skipped,
-        commits=tuple(name for name in ordered if name in reported),
+        commits=tested.commits,
     )
 
 

@@ -21,7 +21,7 @@ _FAULTS_WORKED = " AND ".join(
 )
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
-    "sound", "known", "altered", "simulated", "plugins", "campaign_sha256",
+    "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
 )  # fmt: skip
 
 
@@ -60,6 +60,7 @@ def group_rows(facts: DataFrame) -> DataFrame:
         .agg(
             F.expr(
                 f"""struct(count(*) AS runs, min(started_us) AS first_us, collect_set(if(troubled, seed, NULL)) AS seeds,
+                max(coalesce(planned_us, started_us)) AS last_job_us,
                 collect_set(if(troubled, {identity}, NULL)) AS identities, max(committed) AS committed,
                 max(commit_url) AS commit_url, max(struct(job_url IS NOT NULL, started_us, job_url)).job_url AS job_url
                 ) AS of"""
@@ -67,6 +68,11 @@ def group_rows(facts: DataFrame) -> DataFrame:
         )
         .selectExpr(*_KEYS, "of.*")
     )
+
+
+def ancestor_rows(rows: DataFrame) -> DataFrame:
+    """Returns each commit's `ancestors` once. The facts leave them out, because they are long."""
+    return rows.selectExpr("info.commit", "info.ancestors").where("commit IS NOT NULL").distinct()
 
 
 def _invariants(verdict: str) -> str:
@@ -93,7 +99,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",
         f"coalesce(NOT {UNFINISHED} AND result.unexpected != 'held', false) AS failed",
-        *(f"info.{name}" for name in ("commit", "committed", "commit_url", "job_url", "pipeline", "plan")),
+        *(f"info.{name}" for name in ("commit", "committed", "commit_url", "job_url", "pipeline", "plan", "branch")),
         f"{_STARTED_US} AS started_us",
         f"{_ENDED_US} AS ended_us",
         f"{_PLANNED_US} AS planned_us",
@@ -102,6 +108,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"info.backend <=> '{backends.simulated().name}' AS simulated",
         f"{SETTINGS['plugins'][1]} AS plugins",
         "info.versions['kcontroller'] AS version",
+        "info.campaign.file AS campaign_file",
         "info.campaign.sha256 AS campaign_sha256",
         "info.schedule.sha256 AS schedule_sha256",
         "array_max(result.recovery.recovery_us) / 1e6 AS recovery_s",

@@ -10,8 +10,8 @@ from typing import Literal
 
 from kcontroller_reports.aggregates.trends import Trend
 
-State = Literal["first seen", "new", "still failing", "back again", "flaky", "fixed", "not seen"]
-"""`first seen`: no earlier run could have shown the failure. `not seen`: absent since, but too few runs show a fix."""
+State = Literal["first seen", "new", "still failing", "back again", "flaky", "fixed", "not seen", "past"]
+"""`first seen`: no earlier run could have shown the failure. `not seen`: absent since, but no fix is proven."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,11 +32,12 @@ class Absence:
     same_seeds: bool = True  # a seed that fails elsewhere passed
     conclusive: bool = True  # by `same_seeds`, or because so many runs would rarely miss the failure
     changed: tuple[str, ...] = ()  # what differs from the nearest bad revision: `plugins`, `campaign file`
+    ancestry_unknown: bool = False  # the only reason why it is not `conclusive`
 
     @property
     def ends_failure(self) -> bool:
         """Whether these runs could have shown the failure, which is therefore no longer current."""
-        return self.conclusive or self.same_seeds
+        return self.conclusive or self.same_seeds or self.ancestry_unknown
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +79,7 @@ class Origin:
     occurrences: tuple[Occurrence, ...] = ()
     commit_url: str | None = None  # of the commit of `setup`
     job_url: str | None = None  # the CI job of the report's last run with this failure
+    past: Literal["other history", "campaign retired"] | None = None  # why the state is `past`
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +109,7 @@ class Night:
     reported: bool  # the report covers some of these runs
     commit_url: str | None = None
     job_url: str | None = None
+    branch: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +156,9 @@ class History:
     nights: tuple[Night, ...] = ()  # the last 30, oldest first; empty if there is only one
     missing: tuple[Missing, ...] = ()  # of the report's batches, newest first
     skipped: tuple[Missing, ...] = ()  # runs that a job was meant to skip, as with --fail-fast; not missing
-    commits: tuple[str, ...] = ()  # of the report's runs, oldest first; may be empty if there is only one
+    commits: tuple[
+        str, ...
+    ] = ()  # of the report's runs, ending with the last tested; may be empty if there is only one
 
     @property
     def missing_runs(self) -> int:

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import sys
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Literal, TypeVar
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.runner.provenance import web_url
+from kcontroller_reports.aggregates.ancestry import Ancestry, Tested
 from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, state_of
 from kcontroller_reports.aggregates.history_types import Gone, Night, Occurrence, Origin, Revision
 
 MAX_NIGHTS, MAX_GONE, MAX_SEEDS = 30, 50, 20
+RETIRED_AFTER_US = 35 * 86_400 * 10**6
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
 Failure = tuple[str, str]
@@ -47,6 +51,10 @@ class Group:
     campaign_sha256: str | None = None
     commit_url: str | None = None
     job_url: str | None = None
+    last_job_us: int = 0
+    campaign_file: str | None = None
+    branch: str | None = None
+    pipeline: str | None = None
 
     @property
     def revision(self) -> str:
@@ -69,25 +77,94 @@ def grouped(items: Iterable[V], key: Callable[[V], K]) -> dict[K, list[V]]:
     return dict(groups)
 
 
-def revisions_of(groups: Iterable[Group]) -> dict[str, Revision]:
-    """Returns the revisions by name, oldest first. A commit is at least as old as the first run of a later commit."""
-    runs = grouped(groups, lambda one: one.revision)
+class Revisions:
+    """The revisions of all runs, their ancestry, and the `last` tested one of the report's runs, if it has any.
+
+    `ancestors` has pairs of a commit and that key of run.json. `planned` has pairs of a campaign and the start
+    of a job that planned it.
+    """
+
+    def __init__(
+        self,
+        groups: Sequence[Group],
+        ancestors: Iterable[Sequence[str | None]],
+        planned: Iterable[tuple[str, int]] = (),
+    ) -> None:
+        runs, recorded = grouped(groups, lambda one: one.revision), grouped(ancestors, lambda pair: pair[0])
+        self.by_name = {
+            name: Revision(its[0].commit, min(one.day for one in its), _last_url(its, lambda one: one.commit_url))
+            for name, its in runs.items()
+        }
+        self.ancestry = Ancestry(
+            {name: _tested(runs[name], [pair[1] for pair in recorded.get(name, ())]) for name in _by_time(runs)}
+        )
+        given = {one.revision for one in groups if one.given}
+        self.last = self.ancestry.last_tested(given) if given else ""
+        commits = (name for name in self.ancestry.names if name in given and self.by_name[name].commit)
+        self.commits = tuple(sorted(commits, key=self.leads_to_last))
+        self._campaigns = grouped((one for one in groups if self.leads_to_last(one.revision)), lambda one: one.campaign)
+        self._planned = grouped(planned, lambda pair: pair[0])
+        self._now_us = max((one.first_us for one in groups if one.revision == self.last and one.given), default=0)
+        self._retired: dict[str, bool] = {}
+
+    def leads_to_last(self, name: str) -> bool:
+        """Whether a revision is in the history of the last tested one. A day is in every history."""
+        return not self.by_name[name].commit or not self.last or self.ancestry.follows(self.last, name)
+
+    def tip(self, name: str) -> str:
+        """Returns the descendant up to which the history of a revision is followed."""
+        return self.ancestry.tip(self.last if self.leads_to_last(name) else name)
+
+    def is_retired(self, campaign: str) -> bool:
+        """Whether a campaign no longer runs: its file runs under a new name, or it has paused for unusually long."""
+        if campaign not in self._retired:
+            its = self._campaigns.get(campaign)
+            self._retired[campaign] = its is not None and (self._is_renamed(its) or self._is_overdue(its))
+        return self._retired[campaign]
+
+    def _is_renamed(self, groups: Sequence[Group]) -> bool:
+        places = self.ancestry.places
+        last = max(groups, key=lambda one: (places[one.revision], one.first_us))
+        return last.campaign_file is not None and any(
+            any(one.campaign_file == last.campaign_file for one in its)
+            and all(one.revision != last.revision and self.ancestry.follows(one.revision, last.revision) for one in its)
+            for its in self._campaigns.values()
+        )
+
+    def _is_overdue(self, groups: Sequence[Group]) -> bool:
+        times = sorted({one.first_us for one in groups} | {us for _, us in self._planned.get(groups[0].campaign, ())})
+        longest = max((later - earlier for earlier, later in pairwise(times)), default=0)
+        return self._now_us - times[-1] > max(RETIRED_AFTER_US, 2 * longest)
+
+
+def _by_time(runs: Mapping[str, Sequence[Group]]) -> list[str]:
+    """Returns the revisions, oldest first. A commit is at least as old as the first run of a later commit."""
     first = {name: min(one.first_us for one in its) for name, its in runs.items()}
     committed = {name: max(one.committed or "" for one in its) if its[0].commit else "" for name, its in runs.items()}
     since, dated = dict(first), sorted(filter(committed.get, runs), key=lambda name: (committed[name], first[name]))
     for later, name in zip(dated[::-1], dated[-2::-1], strict=False):
         since[name] = min(since[name], since[later])
-    return {
-        name: Revision(
-            runs[name][0].commit, min(one.day for one in runs[name]), _last_url(runs[name], lambda one: one.commit_url)
-        )
-        for name in sorted(runs, key=lambda name: (since[name], committed[name], first[name], name))
-    }
+    return sorted(runs, key=lambda name: (since[name], committed[name], first[name], name))
 
 
-def failure_history(
-    groups: Sequence[Group], revisions: Mapping[str, Revision]
-) -> tuple[tuple[Origin, ...], tuple[Gone, ...]]:
+def _tested(groups: Sequence[Group], recorded: Sequence[str | None]) -> Tested:
+    """A retry of a CI pipeline tests the commit that was the branch's tip when the pipeline first ran."""
+    on_branch = grouped((one for one in groups if one.branch), lambda one: one.pipeline)
+    times = [
+        min(one.first_us for one in its) if pipeline else max(one.last_job_us for one in its)
+        for pipeline, its in on_branch.items()
+    ]
+    return Tested(
+        is_commit=groups[0].commit is not None,
+        by_time=not recorded or None in recorded,
+        ancestors=tuple(dict.fromkeys(map(sys.intern, " ".join(filter(None, recorded)).split()))),
+        branches=frozenset(one.branch for one in groups if one.branch),
+        tested_us=max(times, default=min(one.first_us for one in groups)),
+        was_tip=None in on_branch or len(on_branch) > 1,
+    )
+
+
+def failure_history(groups: Sequence[Group], revisions: Revisions) -> tuple[tuple[Origin, ...], tuple[Gone, ...]]:
     origins, gone = list[Origin](), list[Gone]()
     for its in grouped(groups, lambda one: one.base_setup).values():
         if any(one.given for one in its):
@@ -102,9 +179,9 @@ def failure_history(
 class _Lineage:
     """The runs of one setup at all revisions."""
 
-    def __init__(self, groups: Sequence[Group], revisions: Mapping[str, Revision]) -> None:
-        self._revisions, self._place = revisions, {name: number for number, name in enumerate(revisions)}
-        ordered = sorted(groups, key=lambda one: (self._place[one.revision], one.first_us, one.campaign))
+    def __init__(self, groups: Sequence[Group], revisions: Revisions) -> None:
+        self._tested, self._revisions, self._ancestry = revisions, revisions.by_name, revisions.ancestry
+        ordered = sorted(groups, key=lambda one: (self._ancestry.places[one.revision], one.first_us, one.campaign))
         self._given = [one for one in ordered if one.given]
         # A run with a damaged copy in the report can have another result in the store.
         stored = {(one.revision, one.verdict, one.cause_key) for one in ordered if one.counted}
@@ -112,15 +189,15 @@ class _Lineage:
             one for one in ordered if one.counted or (one.revision, one.verdict, one.cause_key) not in stored
         ]
         self._commits_since_us = min((one.first_us for one in groups if one.commit), default=0)
-        self._cache: dict[tuple[Failure, bool], tuple[list[Evidence], list[Episode]]] = {}
+        self._evidence: dict[tuple[Failure, bool], dict[str, Evidence]] = {}
+        self._chains: dict[tuple[Failure, bool, str], tuple[dict[str, Evidence], list[Episode]]] = {}
 
     def origins(self) -> Iterator[Origin]:
         failed = (one for one in self._given if one.cause_key is not None)
         for (setup, verdict, cause), its in grouped(failed, lambda g: (g.setup, g.verdict, g.cause_key or "")).items():
             last = its[-1]
-            timeline, episodes = self._episodes((verdict, cause), with_commit=last.commit is not None)
-            bad = [one for one in timeline if one.failed]
-            at = next(one for one in bad if one.revision is self._revisions[last.revision])
+            timeline, episodes = self._episodes((verdict, cause), last)
+            bad, at = [one for one in timeline.values() if one.failed], timeline[last.revision]
             number, episode = next((n, one) for n, one in enumerate(episodes) if any(at is each for each in one.bad))
             first = next(
                 one
@@ -129,6 +206,9 @@ class _Lineage:
             )
             latest = episodes[-1]
             is_back = latest is not episode and not (latest.gone and latest.gone.ends_failure)
+            state = state_of(episode, returned=number > 0, at=at, night=max(one.day for one in its))
+            ended = episode.gone is not None and episode.gone.ends_failure
+            past = None if ended else self._why_past(last.revision, timeline.values())
             yield Origin(
                 setup=setup,
                 verdict=verdict,
@@ -143,7 +223,7 @@ class _Lineage:
                 revisions=len(bad),
                 last_day=max(bad[-1].failed_nights),
                 later_runs=sum(one.passed_runs for one in latest.after),
-                state=state_of(episode, returned=number > 0, at=at, night=max(one.day for one in its)),
+                state="past" if past else state,
                 first_bad=episode.bad[0].revision,
                 gone=episode.gone,
                 episodes=number + 1,
@@ -151,34 +231,67 @@ class _Lineage:
                 occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda one: one.campaign).items()))),
                 commit_url=at.revision.url,
                 job_url=_last_url(its, lambda one: one.job_url),
+                past=past,
             )
+
+    def _why_past(self, name: str, timeline: Iterable[Evidence]) -> Literal["other history", "campaign retired"] | None:
+        if not self._tested.leads_to_last(name):
+            return "other history"
+        failing = {
+            campaign: seeds is one.failed
+            for one in timeline
+            for seeds in (one.passed, one.failed)
+            for campaign, _ in seeds
+        }  # by each campaign's last evidence
+        retired = [self._tested.is_retired(campaign) for campaign, failed in failing.items() if failed]
+        return "campaign retired" if retired and all(retired) and name != self._tested.last else None
 
     def gone(self) -> Iterator[Gone]:
         """Yields the violations that the report's last revision shows to be fixed, or is the first to lack."""
-        last = self._given[-1]
+        last = max(reversed(self._given), key=lambda one: self._tested.leads_to_last(one.revision))
         now = self._revisions[last.revision]
         causes = {one.cause_key for one in self._counted if one.verdict == Outcome.VIOLATED and not one.altered}
         for cause in filter(None, causes):
-            episodes = self._episodes((Outcome.VIOLATED, cause), with_commit=last.commit is not None)[1]
+            episodes = self._episodes((Outcome.VIOLATED, cause), last)[1]
             if not episodes or (gone := (episode := episodes[-1]).gone) is None:
                 continue
             if now is (episode.proved_at or episode.after[0].revision):
                 first, final = episode.bad[0].revision, episode.bad[-1].revision
-                state: Literal["fixed", "not seen"] = "fixed" if episode.fix else "not seen"
+                state: Literal["fixed", "not seen"] = "fixed" if gone.conclusive else "not seen"
                 yield Gone(last.base_setup, Outcome.VIOLATED.value, cause, state, first, final, gone)
 
-    def _episodes(self, failure: Failure, *, with_commit: bool) -> tuple[list[Evidence], list[Episode]]:
-        if (failure, with_commit) not in self._cache:
-            groups = [g for g in self._counted if g.commit or not with_commit or g.first_us < self._commits_since_us]
-            timeline = list(self._timeline(groups, failure))
-            self._cache[failure, with_commit] = timeline, episodes_of(timeline, deterministic=self._given[0].simulated)
-        return self._cache[failure, with_commit]
+    def _episodes(self, failure: Failure, at: Group) -> tuple[dict[str, Evidence], list[Episode]]:
+        """Returns the evidence of a chain of revisions through `at`, by name, and its episodes."""
+        key, tip = (failure, at.commit is not None), self._tested.tip(at.revision)
+        if key not in self._evidence:
+            groups = [g for g in self._counted if g.commit or not at.commit or g.first_us < self._commits_since_us]
+            self._evidence[key] = dict(self._timeline(groups, failure))
+        evidence, ancestry, name = self._evidence[key], self._ancestry, at.revision
 
-    def _timeline(self, groups: Sequence[Group], failure: Failure) -> Iterator[Evidence]:
+        def chain(end: str, names: Iterable[str]) -> list[str]:
+            failed = ancestry.mask(each for each, one in evidence.items() if one.failed)
+            return ancestry.chain(end, ancestry.mask(names), preferred=failed)
+
+        def evaluate(names: list[str]) -> tuple[dict[str, Evidence], list[Episode]]:
+            timeline = {each: evidence[each] for each in names}
+            return timeline, episodes_of(list(timeline.values()), deterministic=self._given[0].simulated)
+
+        if (*key, tip) not in self._chains:
+            self._chains[*key, tip] = evaluate(chain(tip, evidence))
+        if name in self._chains[*key, tip][0] or name not in evidence:
+            return self._chains[*key, tip]
+        # The revision is on another side of a merge.
+        before = chain(name, (each for each in evidence if ancestry.follows(name, each)))
+        return evaluate(
+            before + chain(tip, (each for each in evidence if each != name and ancestry.follows(each, name)))
+        )
+
+    def _timeline(self, groups: Sequence[Group], failure: Failure) -> Iterator[tuple[str, Evidence]]:
         failing = [one for one in groups if one.fails(failure)]
         campaigns, is_invariant = {one.campaign for one in failing}, any(failure[1] in one.violated for one in failing)
         for name, its in grouped((one for one in groups if one.campaign in campaigns), lambda g: g.revision).items():
-            evidence, failed, passed = Evidence(self._revisions[name]), set[int](), set[int]()
+            evidence = Evidence(self._revisions[name], self._ancestry.places[name], self._ancestry.proven(name))
+            failed, passed = set[int](), set[int]()
             for one in its:
                 seeds = ((one.campaign, seed) for seed in one.seeds)
                 if one.fails(failure):
@@ -196,7 +309,7 @@ class _Lineage:
                 evidence.files.add((one.campaign, one.campaign_sha256 or ""))
             evidence.contradictory = not failed.isdisjoint(passed)
             if evidence.failed or evidence.passed:
-                yield evidence
+                yield name, evidence
 
 
 def nights_of(groups: Iterable[Group], missing: Mapping[tuple[str, str | None], int]) -> tuple[Night, ...]:
@@ -221,6 +334,7 @@ def _night(groups: Sequence[Group], missing: Mapping[tuple[str, str | None], int
         reported=any(one.given for one in groups),
         commit_url=_last_url(groups, lambda one: one.commit_url),
         job_url=_last_url(groups, lambda one: one.job_url),
+        branch=max(groups, key=lambda one: (one.branch is not None, one.first_us)).branch,
     )
 
 

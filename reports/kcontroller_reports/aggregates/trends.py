@@ -13,6 +13,7 @@ from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.ancestry import Ancestry
 
 #: The limits of a report: trends, the latest revisions of each, and the seeds of a revision that are tested.
 MAX_TRENDS, MAX_REVISIONS, MAX_SEEDS = 40, 30, 100
@@ -119,9 +120,10 @@ def trend_rows(facts: DataFrame) -> DataFrame:
     )
 
 
-def trend_of(row: Row, places: Mapping[str, int]) -> Trend:
-    """Builds a trend from a row of `trend_rows`, and flags its changes. `places` orders the revisions by name."""
-    rows = sorted(row["points"], key=lambda point: places[point["revision"]["name"]])
+def trend_of(row: Row, ancestry: Ancestry, tip: str) -> Trend:
+    """Builds a trend from a row of `trend_rows`, along the ancestors of `tip`, and flags its changes."""
+    by_name = {point["revision"]["name"]: point for point in row["points"]}
+    rows = [by_name[name] for name in ancestry.chain(tip, ancestry.mask(by_name))]
     levels = {name: _levels(rows, name) for name in FIGURES}
     points = tuple(
         Point(

@@ -31,6 +31,7 @@ def night_table(history: History) -> Table:
     columns = [
         Column("day", "day", style="first"),
         shown("commit", lambda night: Cell((night.commit or "")[:10], href=night.commit_url)),
+        *[shown("branch", lambda night: night.branch or "", "name")] * any(one.branch for one in history.nights),
         *(number(name, name, nonzero, style) for name, style in styles.items()),
         shown("link", lambda night: Cell("CI job", href=night.job_url) if night.job_url else ""),
     ]

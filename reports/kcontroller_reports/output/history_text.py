@@ -26,6 +26,10 @@ RULE: Final = (
     f" the same seeds, otherwise Mann-Whitney). Each commit needs {MIN_SEEDS} seeds and the same campaign file."
 )
 _SHOWN_CHANGES = 3
+_PAST: Final = {
+    "other history": "its commit is outside the history of the last tested one",
+    "campaign retired": "its campaign no longer runs",
+}
 
 
 def revision_text(commit: str | None, day: str) -> str:
@@ -46,6 +50,8 @@ def origin_text(origin: Origin) -> str:
     """Returns one line on since when a failure occurs. It begins with the state."""
     first = revision_text(origin.first_commit, origin.first_day)
     since = _at(origin.first_bad) if origin.first_bad else first
+    if origin.past:
+        return f"past: {_PAST[origin.past]}; first bad {since}"
     if origin.gone and origin.state != "flaky":
         back = f"; back again {_at(origin.returned)}" if origin.returned else ""
         return f"{_gone(origin.gone)}; first bad {since}{back}"
@@ -64,7 +70,8 @@ def origin_text(origin: Origin) -> str:
 
 def _evidence(absence: Absence, seeds: str = "with other seeds") -> str:
     text = f"in {pluralize(absence.runs, 'run')}" + ("" if absence.same_seeds else f" {seeds}")
-    text += "" if absence.conclusive else ", which may have missed it"
+    if not absence.conclusive:
+        text += ", but the commits' ancestry is unknown" if absence.ancestry_unknown else ", which may have missed it"
     return text + (f"; the {' and the '.join(absence.changed)} changed" if absence.changed else "")
 
 
@@ -103,7 +110,8 @@ def night_text(night: Night) -> str:
     """Returns `2026-03-01, commit 4f2a91c0ff: 1 violated, 2 missing, 5 held`."""
     names = ("violated", "inconclusive", "missing", "known", "held")
     counts = ", ".join(f"{count} {name}" for name in names if (count := getattr(night, name)))
-    return night.day + (f", commit {night.commit[:10]}" if night.commit else "") + f": {counts}"
+    branch = f" on {shorten(night.branch, 40)}" if night.branch else ""
+    return night.day + (f", commit {night.commit[:10]}" if night.commit else "") + f"{branch}: {counts}"
 
 
 def missing_label(runs: int) -> str:

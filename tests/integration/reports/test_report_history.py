@@ -161,6 +161,25 @@ def test_a_delayed_run_of_an_older_commit_is_no_fix(history: History) -> None:
     assert (found.state, found.last_held) == ("new", Absence("older", "2026-03-12", runs=1, conclusive=False))
 
 
+def test_failures_and_trends_follow_the_recorded_ancestors(rows: Rows) -> None:
+    commits = (("base", "", "main", 1), ("side", "base", "feature", 3), ("tip", "base", "main", 1))
+    stored = [
+        run("forked", commit, day, seed, violated="old" * (slow > 1), took=seed * slow, ancestors=line, branch=branch)
+        for day, (commit, line, branch, slow) in enumerate(commits, 1)
+        for seed in range(1, 12)
+    ]
+    everything = rows(stored)
+    found = build_history(everything, everything)
+    assert (found.commits, found.gone) == (("side", "base", "tip"), ())
+    assert (found.origins[0].state, found.origins[0].past, found.nights[1].branch) == (
+        "past",
+        "other history",
+        "feature",
+    )
+    assert [point.commit for point in trend(found, "forked").points] == ["base", "tip"]
+    assert trend(found, "forked").last_change("recovery_s") is None
+
+
 def test_a_lost_shard_is_missing_and_a_job_across_midnight_is_one_night(history: History) -> None:
     (missing,) = history.missing
     assert (missing.runs, missing.planned, missing.shards, missing.seeds) == (2, 4, (2,), "2, 4")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.runner.provenance import missing_commit_warning, provenance, web_url
+from kcontroller_chaos.runner.provenance import MAX_ANCESTORS, missing_commit_warning, provenance, web_url
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 
@@ -64,10 +64,11 @@ def test_variables_give_the_commit_without_git(
         monkeypatch.setenv(*variable.split("="))
     found = provenance()
     assert (found["commit"], found["commit_url"], found["job_url"]) == (SHA, commit_url, job_url)
+    assert (found["branch"], found["ancestors"]) == (None, "")
     assert not missing_commit_warning()
 
 
-def test_git_precedes_the_service_and_orders_commits_of_one_second(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_git_precedes_the_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GITHUB_SHA", SHA)
     monkeypatch.setenv("GIT_COMMITTER_DATE", "2026-03-01T02:00:00Z")
     git("init")
@@ -75,8 +76,50 @@ def test_git_precedes_the_service_and_orders_commits_of_one_second(monkeypatch: 
     for message in ("one", "two"):
         git("commit", "--allow-empty", "-m", message)
     head, found = git("rev-parse", "HEAD"), provenance()
-    assert (found["commit"], found["committed"]) == (head, "2026-03-01T02:00:00.001Z")
+    assert (found["commit"], found["committed"]) == (head, "2026-03-01T02:00:00.000Z")
     assert found["commit_url"] == f"https://github.com/o/r/commit/{head}"
+
+
+def test_a_run_records_its_branch_and_the_ancestors_that_the_clone_has(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def recorded(directory: Path) -> tuple[str | None, set[str]]:
+        with monkeypatch.context() as patch:
+            patch.chdir(directory)  # git's output is cached by directory
+            found = provenance()
+        return found["branch"], set(str(found["ancestors"]).split())
+
+    def commit(message: str) -> str:
+        git("commit", "--allow-empty", "-m", message)
+        return git("rev-parse", "HEAD")[:10]
+
+    assert "ancestors" not in provenance()
+    git("init", "-b", "main", "origin")
+    monkeypatch.chdir(tmp_path / "origin")
+    root = commit("root")
+    git("checkout", "-b", "feature")
+    side = commit("side")
+    git("checkout", "main")
+    own = commit("own")
+    git("merge", "--no-ff", "-m", "merge", "feature")
+    git("clone", "--depth=1", Path.cwd().as_uri(), "../shallow")
+    git("worktree", "add", "--detach", "../detached", side)
+    assert recorded(Path.cwd()) == ("main", {root, side, own})
+    assert recorded(tmp_path / "shallow") == ("main", set())
+    assert recorded(tmp_path / "detached") == (None, {root})
+    monkeypatch.setenv("GITHUB_SHA", git("rev-parse", side))
+    monkeypatch.setenv("GITHUB_REF_NAME", "7/merge")
+    assert recorded(tmp_path / "detached") == ("7/merge", {root})
+    monkeypatch.setenv("KC_COMMIT", own)
+    assert recorded(Path.cwd()) == (None, {root})
+
+
+def test_the_number_of_recorded_ancestors_is_limited() -> None:
+    git("init", "-b", "main")
+    stream = "commit refs/heads/main\ncommitter dev <dev@example.org> 1 +0000\ndata 0\n" * (MAX_ANCESTORS + 5)
+    subprocess.run(["git", "fast-import", "--quiet"], input=stream, text=True, check=True)
+    ancestors = str(provenance()["ancestors"]).split()
+    assert (len(ancestors), ancestors[0]) == (MAX_ANCESTORS, git("rev-parse", "HEAD^")[:10])
 
 
 def test_an_invalid_commit_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:

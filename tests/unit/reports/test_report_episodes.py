@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from math import comb
 
@@ -11,11 +12,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kcontroller_reports.aggregates.history_types import Gone, Origin
-from kcontroller_reports.aggregates.origins import Group, failure_history, nights_of, revisions_of
+from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, nights_of
 from kcontroller_reports.output.history_text import gone_text, origin_text
 
 #: Seed by seed: the invariant `x` is violated (F), held (.), or was not exercised (n); the run is unknown (u) or absent.
 SYMBOLS = "F.nu "
+DAY_US = 86_400 * 10**6
+Ancestors = Sequence[tuple[str, str | None]]
 
 
 def group(commit: int, seed: int, symbol: str, night: int | None = None, **more: object) -> Group:
@@ -38,12 +41,12 @@ def nights(*commits: str, **more: object) -> list[Group]:
     ]
 
 
-def evaluate(groups: list[Group]) -> tuple[list[Origin], tuple[Gone, ...]]:
-    origins, gone = failure_history(groups, revisions_of(groups))
+def evaluate(groups: list[Group], ancestors: Ancestors = ()) -> tuple[list[Origin], tuple[Gone, ...]]:
+    origins, gone = failure_history(groups, Revisions(groups, ancestors))
     return [one for one in origins if one.cause_key == "x"], tuple(one for one in gone if one.cause_key == "x")
 
 
-def answers(groups: list[Group]) -> list[tuple[object, ...]]:
+def answers(groups: list[Group], ancestors: Ancestors = ()) -> list[tuple[object, ...]]:
     """For each bad commit: the state, and the first bad, last good and fixing commit."""
     return [
         (
@@ -51,7 +54,7 @@ def answers(groups: list[Group]) -> list[tuple[object, ...]]:
             one.first_bad and one.first_bad.commit,
             *(each.commit if each and each.conclusive else None for each in (one.last_held, one.gone)),
         )
-        for one in evaluate(groups)[0]
+        for one in evaluate(groups, ancestors)[0]
     ]
 
 
@@ -209,3 +212,199 @@ def test_an_old_episode_names_a_return_only_until_that_is_gone_too(later: str, r
     groups[2] = replace(groups[2], cause_key="y", violated=["y", "x"])  # so the report's only card for `x` is at c0
     (origin,) = evaluate(groups)[0]
     assert (origin.returned and origin.returned.commit) == returned
+
+
+@dataclass
+class Repository:
+    """A model of git, and of the runs of each tested commit. The oracle walks the real parents."""
+
+    parents: list[list[int]] = field(default_factory=list)
+    tips: dict[str, int] = field(default_factory=dict)
+    rows: dict[int, str] = field(default_factory=dict)
+    groups: list[Group] = field(default_factory=list)
+    night: int = 0
+
+    def commit(self, branch: str, symbols: str, *merged: int, **more: object) -> None:
+        self.parents.append([self.tips[branch], *merged] if branch in self.tips else [])
+        self.tips[branch] = len(self.parents) - 1
+        self.rows[self.tips[branch]] = symbols
+        self.run(branch, **more)
+
+    def run(self, branch: str, **more: object) -> None:
+        self.night += 1
+        at, more = self.tips[branch], {"branch": branch, "last_job_us": self.night * 1000} | more
+        self.groups += [
+            group(at, seed, one, self.night, **more) for seed, one in enumerate(self.rows[at]) if one != " "
+        ]
+
+    def line(self, commit: int) -> list[int]:
+        return sorted({commit}.union(*map(self.line, self.parents[commit])))
+
+    def recorded(self, depth: int = 100) -> Ancestors:
+        return [(f"c{at}", " ".join(f"c{one}" for one in self.line(at)[-depth:-1])) for at in self.rows]
+
+    def states(self, depth: int = 100) -> dict[int, str]:
+        return {int(one.setup.split()[1]): one.state for one in evaluate(self.groups, self.recorded(depth))[0]}
+
+    def last_tested(self) -> str:
+        return Revisions(self.groups, self.recorded()).commits[-1]
+
+
+def repository(*rows: str, **more: object) -> Repository:
+    git = Repository()
+    for row in rows:
+        git.commit("main", row, **more)
+    return git
+
+
+def test_a_later_commit_of_another_branch_fixes_nothing() -> None:
+    git = repository(".")
+    git.tips["feature"] = 0
+    git.commit("feature", "F")
+    git.commit("main", ".")
+    of_branch = [replace(one, given=one.branch == "feature") for one in git.groups]
+    assert answers(of_branch, git.recorded()) == [("new", "c1", "c0", None)]
+    assert git.states() == {1: "past"}
+    git.commit("main", "F", 1)
+    assert answers(git.groups, git.recorded()) == [("new", "c1", "c0", None), ("still failing", "c1", "c0", None)]
+
+
+@pytest.mark.parametrize(
+    ("first", "again", "last"),
+    [
+        (None, {}, "c0"),
+        (None, {"branch": None}, "c1"),  # as in a bisection
+        ("1", {"pipeline": "3"}, "c0"),
+        ("1", {"pipeline": "1"}, "c1"),  # a retry
+    ],
+)
+def test_only_a_new_test_of_the_branch_shows_a_reset(first: str | None, again: dict[str, str], last: str) -> None:
+    git = repository(".", pipeline=first)
+    git.commit("main", "F", pipeline=first and "2")
+    git.tips["main"] = 0
+    git.groups.append(group(0, 0, ".", 9, last_job_us=9000, **{"branch": "main"} | again))
+    assert (git.last_tested(), git.states()) == (last, {1: "past" if last == "c0" else "new"})
+
+
+def test_a_delayed_first_pipeline_is_no_reset() -> None:
+    git = repository(" ")
+    git.commit("main", "F", pipeline="2")
+    git.groups.append(group(0, 0, ".", 9, branch="main", pipeline="1"))
+    assert (git.last_tested(), git.states()) == ("c1", {1: "new"})
+
+
+def test_unknown_ancestry_shows_no_fix_and_no_last_good_commit() -> None:
+    git = repository(".", "F", ".")
+    assert git.states(depth=2) == {1: "fixed"}
+    (origin,), (gone,) = evaluate(git.groups, git.recorded(depth=1))
+    assert origin.state == gone.state == "not seen"
+    assert origin.last_held and not origin.last_held.conclusive
+    assert "in 1 run, but the commits' ancestry is unknown" in origin_text(origin)
+
+
+@pytest.mark.parametrize(
+    ("ancestors", "state"), [("c1 c0", "fixed"), ("far", "fixed"), ("", "not seen"), ("c0", "past")]
+)
+def test_a_new_night_continues_a_store_that_is_ordered_by_time(ancestors: str, state: str) -> None:
+    groups = [*nights(".", "F"), group(2, 0, ".", branch="main", last_job_us=2000)]
+    assert answers(groups, [("c0", None), ("c1", None), ("c2", ancestors)])[0][:3] == (state, "c1", "c0")
+
+
+def test_ancestors_that_form_a_cycle_are_tolerated() -> None:
+    assert answers(nights("F", "F"), [("c0", "c1 c0"), ("c1", "c0")])
+
+
+@pytest.mark.parametrize(
+    ("file", "ran", "planned", "today", "state"),
+    [
+        ("weekly.toml", [0], [], 1, "past"),  # renamed
+        ("nightly.toml", [0], [], 35, "first seen"),
+        ("nightly.toml", [0], [], 36, "past"),
+        ("nightly.toml", [0], [30], 36, "first seen"),  # its shard was lost
+        ("nightly.toml", [0, 30], [], 90, "still failing"),
+        ("nightly.toml", [0, 30], [], 91, "past"),
+    ],
+)
+def test_a_campaign_retires_by_a_rename_or_a_long_pause(
+    file: str, ran: list[int], planned: list[int], today: int, state: str
+) -> None:
+    weekly = {"campaign": "weekly", "campaign_file": "weekly.toml"}
+    groups = [group(0, 0, "F", day, first_us=day * DAY_US, **weekly) for day in ran]
+    groups.append(group(1, 0, ".", today, first_us=today * DAY_US, campaign_file=file))
+    (origin,), gone = failure_history(groups, Revisions(groups, (), [("weekly", day * DAY_US) for day in planned]))
+    assert (origin.state, origin.gone, gone) == (state, None, ())
+
+
+def test_two_campaigns_that_share_a_path_are_no_rename() -> None:
+    groups = [*nights(".", ".", campaign_file="c.toml"), group(0, 0, "F", campaign="weekly", campaign_file="c.toml")]
+    assert answers(groups)[0][0] == "first seen"
+
+
+def test_a_rename_does_not_hide_the_same_failure_of_a_campaign_that_runs_less_often() -> None:
+    groups = [*nights(" ", "F", campaign_file="c.toml"), group(2, 0, ".", campaign="renamed", campaign_file="c.toml")]
+    assert answers(groups)[-1][0] == "past"
+    assert answers([group(0, 0, "F", campaign="weekly"), *groups])[-1][0] == "still failing"
+
+
+TESTED = SAME_SEEDS.filter(str.strip)
+STEPS = st.lists(st.tuples(st.sampled_from("ccccbrRmn"), st.integers(0, 99), TESTED), min_size=1, max_size=10)
+
+
+def generated(steps: list[tuple[str, int, str]], *, merges: bool, renames: bool) -> tuple[Repository, int]:
+    """Commits (c), branches (b), resets (r), rebases (R), merges (m) and renames (n). Also returns the last tested."""
+    git, campaign = repository("...", campaign_file="c.toml"), "nightly"
+    for step, choice, symbols in steps:
+        branch = sorted(git.tips)[choice % len(git.tips)]
+        line, other = git.line(git.tips[branch]), choice % len(git.parents)
+        if step == "b":
+            branch = f"b{git.night}"
+        if step in "brR":
+            git.tips[branch] = line[choice % len(line)] if step == "r" else other
+        if step == "n" and renames:
+            campaign = f"name {git.night}"
+        if step == "r":
+            git.run(branch, campaign=campaign, campaign_file="c.toml")
+        else:
+            git.commit(branch, symbols, *[other] * (step == "m" and merges), campaign=campaign, campaign_file="c.toml")
+    return git, git.tips[branch]
+
+
+@settings(max_examples=150, derandomize=True)
+@given(STEPS, st.randoms(use_true_random=False))
+def test_generated_branches_resets_and_rebases_match_the_reference_on_the_last_line(steps, random) -> None:
+    git, last = generated(steps, merges=False, renames=False)
+    line, clock = git.line(last), {at: f"{random.randrange(9)}" for at in git.rows}
+    table = [git.rows[at] if at in line else "" for at in range(last + 1)]
+    groups = [replace(one, committed=clock[int(one.revision[1:])]) for one in git.groups]
+    found = dict(zip(git.states(), answers(groups, git.recorded()), strict=True))
+    assert git.last_tested() == f"c{last}"
+    for at, expected in zip((at for at in line if "F" in git.rows[at]), Reference(table).answers(), strict=True):
+        repeated = len({one.day for one in groups if one.commit == f"c{at}"}) > 1
+        is_first = expected[0] in ("new", "first seen", "back again")
+        assert found.pop(at) == ("still failing" if repeated and is_first else expected[0], *expected[1:])
+    assert {state for state, *_ in found.values()} <= {"past", "fixed", "not seen", "flaky"}
+
+
+@settings(max_examples=150, derandomize=True)
+@given(STEPS, st.sampled_from([1, 2, 3, 100]))
+def test_generated_merges_renames_and_shallow_clones_claim_only_what_git_confirms(steps, depth) -> None:
+    git, last = generated(steps, merges=True, renames=True)
+
+    def line(commit: str | None) -> list[str]:
+        return [f"c{at}" for at in git.line(int(str(commit)[1:]))]
+
+    for one in evaluate(git.groups, git.recorded(depth))[0]:
+        at = f"c{one.setup.split()[1]}"
+        assert one.first_bad
+        if one.last_held and one.last_held.conclusive:
+            assert one.last_held.commit in line(one.first_bad.commit)
+        if one.state == "fixed":
+            assert one.gone and depth > 1
+            names = {each.campaign for each in git.groups if each.commit == one.gone.commit}
+            assert any(each.cause_key and each.campaign in names for each in git.groups)
+            assert any("F" in git.rows[int(each[1:])] for each in line(one.gone.commit))
+        if depth == 100:
+            assert one.first_bad.commit in line(at)
+            assert one.gone is None or at in line(one.gone.commit)
+            assert (one.past == "other history") <= (at not in line(f"c{last}"))
+            assert one.state != "past" or at != f"c{last}"

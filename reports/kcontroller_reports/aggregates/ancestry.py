@@ -1,0 +1,135 @@
+"""Which revisions descend from which, and which one was tested last (docs/reports.md, Branches and ancestry).
+
+A set of revisions is a bit mask, so that the ancestors of thousands of commits fit in memory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from functools import cache
+
+from kcontroller_chaos.runner.provenance import ABBREVIATED
+
+
+@dataclass(frozen=True, slots=True)
+class Tested:
+    """What the runs of one revision record about its place in git."""
+
+    is_commit: bool
+    by_time: bool  # a run has no `ancestors` key
+    ancestors: tuple[str, ...]  # abbreviated; empty if unknown
+    branches: frozenset[str]
+    tested_us: int  # when it was last tested as the tip of a branch, or else first tested
+    was_tip: bool  # certainly, at `tested_us`; a commit's first CI pipeline may have been delayed
+
+
+class Ancestry:
+    """`names` has each revision after its ancestors, and otherwise keeps the order of `tested`, which is by time.
+
+    A revision's *line* is itself and its ancestors, including those that are only presumed.
+    """
+
+    def __init__(self, tested: Mapping[str, Tested]) -> None:
+        self._tested = tested
+        short = {name[:ABBREVIATED]: name for name in tested}
+        listed = {name: [short[each] for each in one.ancestors if each in short] for name, one in tested.items()}
+        self.names = _ancestors_first(listed)
+        self.places = {name: place for place, name in enumerate(self.names)}
+        self._lines, self._proven = dict[str, int](), dict[str, int]()
+        self._days = 0
+        self._latest_by_time: list[str] = []
+        self._latest: dict[str | None, str] = {}  # commit, by branch
+        for name in self.names:
+            self._add(name, listed[name])
+        self.tip = cache(self._tip)
+
+    def _add(self, name: str, listed: list[str]) -> None:
+        one, bit = self._tested[name], 1 << self.places[name]
+        if not one.is_commit:
+            self._days |= bit
+            self._lines[name] = self._proven[name] = 2 * bit - 1
+            return
+        parents = [each for each in listed if each in self._lines] + self._latest_by_time * one.by_time
+        presumed = [] if one.by_time else self._presumed_parents(one, is_linked=bool(parents))
+        if one.ancestors and not parents:  # it continues a history that is ordered by time
+            parents = [each for each in presumed if self._tested[each].by_time]
+        line, proven = bit | self._days, bit | (self._days if one.by_time or one.ancestors else 0)
+        for each in parents:
+            line, proven = line | self._lines[each], proven | self._proven[each]
+        for each in presumed:
+            line |= self._lines[each]
+        self._lines[name], self._proven[name] = line, line if proven == line else proven
+        self._latest |= dict.fromkeys(one.branches or [None], name)
+        if one.by_time:
+            self._latest_by_time = [name]
+
+    def _presumed_parents(self, one: Tested, *, is_linked: bool) -> list[str]:
+        """Returns the latest commit of its branch, unless a common ancestor shows that git would have listed that.
+
+        For a commit that lists no tested ancestor, an unknown branch may be its own.
+        """
+        branches = one.branches if is_linked else {*(one.branches or self._latest), None}
+        latest, ancestors = (self._latest[each] for each in branches if each in self._latest), set(one.ancestors)
+        return [name for name in latest if ancestors.isdisjoint(self._tested[name].ancestors)]
+
+    def follows(self, name: str, earlier: str) -> bool:
+        """Whether `earlier` is in the line of `name`."""
+        return bool(self._lines[name] >> self.places[earlier] & 1)
+
+    def proven(self, name: str) -> int:
+        """The line of `name` without presumed ancestors."""
+        return self._proven[name]
+
+    def last_tested(self, names: Iterable[str]) -> str:
+        """Returns the last tested commit among `names`, or the last day if none is a commit."""
+        ordered = sorted(names, key=self.places.__getitem__)
+        commits = [name for name in ordered if self._tested[name].is_commit]
+        return self._advance(max(commits, key=self._recency), commits) if commits else ordered[-1]
+
+    def _tip(self, name: str) -> str:
+        """Returns the last tested descendant of a revision, or the revision itself."""
+        return self._advance(name, [each for each in self.names if self._tested[each].is_commit])
+
+    def _recency(self, name: str) -> tuple[int, int]:
+        return self._tested[name].tested_us, self.places[name]
+
+    def _advance(self, name: str, commits: list[str]) -> str:
+        """Moves to descendants, except to those that a reset has dropped."""
+        for each in sorted(commits, key=self._recency, reverse=True):
+            dropped = self._tested[name].was_tip and self._recency(each) < self._recency(name)
+            if not dropped and self.follows(each, name):
+                name = each
+        return name
+
+    def mask(self, names: Iterable[str]) -> int:
+        return sum(1 << self.places[name] for name in names)
+
+    def chain(self, tip: str, among: int, preferred: int = 0) -> list[str]:
+        """Returns revisions of `among` in the line of `tip`, each an ancestor of the next, and any later days.
+
+        At a merge it takes a side that ends in a `preferred` revision, or else the latest side.
+        """
+        chain, left = [], among & (self._lines[tip] | self._days)
+        while sides := left:
+            while sides and not preferred >> (sides.bit_length() - 1) & 1:
+                sides &= ~self._lines[self.names[sides.bit_length() - 1]]
+            place = (sides or left).bit_length() - 1
+            chain.append(self.names[place])
+            left &= self._lines[chain[-1]] ^ 1 << place
+        return chain[::-1]
+
+
+def _ancestors_first(listed: Mapping[str, list[str]]) -> list[str]:
+    """A topological order that changes the given one as little as possible. It tolerates cycles from edited runs."""
+    order, seen, given = list[str](), set[str](), {name: place for place, name in enumerate(listed)}
+    stack = [(name, False) for name in reversed(given)]
+    while stack:
+        name, visited = stack.pop()
+        if visited:
+            order.append(name)
+        elif name not in seen:
+            seen.add(name)
+            waiting = sorted(set(listed[name]) - seen, key=given.__getitem__, reverse=True)
+            stack += [(name, True), *((each, False) for each in waiting)]
+    return order
