@@ -346,8 +346,9 @@ class Draft:
         step_s = self.duration_s / self.draw.uniform(2, 8)
         table = self.values(key for key in section.keys if key.type not in ("names", "range") and not key.unit)
         admin = self.draw.sample(GENERATED, self.draw.randint(0, 6))
+        faults = [name for name, fault in FAULTS.items() if fault.min_cluster_nodes <= len(self.ids)]
         return table | {
-            "faults": self.draw.sample(list(FAULTS), self.draw.randint(2, 10)),
+            "faults": self.draw.sample(faults, self.draw.randint(2, 10)),
             "admin": admin + list(keys.EPISODE_ACTIONS) * ("episodes" in table),
             "targets": self.draw.sample([*targets, "owner-of:/controller"], 3),
             "every_s": [0.05, round(step_s, 2)],

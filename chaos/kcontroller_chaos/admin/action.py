@@ -30,6 +30,8 @@ class AdminAction(ABC):
     """The required backend capabilities."""
     nodes_added: ClassVar[int] = 0
     """The number of nodes that the action adds to the cluster."""
+    needs_topic: ClassVar[bool] = False
+    """Whether the action sends nothing to the cluster unless its `topic` exists."""
 
     @abstractmethod
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:

@@ -22,6 +22,7 @@ class AddPartitions(AdminAction):
     """Adds partitions to a topic, with the replication factor of its first partition."""
 
     kind = "add_partitions"
+    needs_topic = True
 
     topic: str = parameter(help="topic name")
     partitions: int = parameter(1, "number of partitions to add", least=1, most=10_000)

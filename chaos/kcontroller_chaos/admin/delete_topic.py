@@ -22,6 +22,7 @@ class DeleteTopic(AdminAction):
     """Marks a topic for deletion. The controller deletes it once all its replicas are online."""
 
     kind = "delete_topic"
+    needs_topic = True
 
     topic: str = parameter(help="topic name")
 

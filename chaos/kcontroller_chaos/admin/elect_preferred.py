@@ -22,6 +22,7 @@ class ElectPreferred(AdminAction):
     """Moves leadership back to each partition's preferred replica, if that is live and in the ISR."""
 
     kind = "elect_preferred"
+    needs_topic = True
 
     topic: str = parameter("", "topic name; empty means all topics")
 

@@ -21,6 +21,7 @@ class ElectUnclean(AdminAction):
     """Elects any live replica of a leaderless partition, even outside the ISR and whatever the configuration allows."""
 
     kind = "elect_unclean"
+    needs_topic = True
 
     topic: str = parameter("", "topic name; empty means all topics")
 

@@ -80,6 +80,7 @@ class LegacyAddPartitions(AddPartitions):
     """Adds partitions by rewriting the topic znode without its id, even during a reassignment or deletion."""
 
     kind = "legacy_add_partitions"
+    needs_topic = False
 
     version: int = parameter(1, VERSION_HELP, least=1, most=2)
 
@@ -101,6 +102,7 @@ class LegacyDeleteTopic(DeleteTopic):
     """Marks a topic for deletion without checking that it exists."""
 
     kind = "legacy_delete_topic"
+    needs_topic = False
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         write = partial(legacy.create_znode, path=delete_topic_path(self.topic))

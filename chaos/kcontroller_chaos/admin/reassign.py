@@ -56,6 +56,7 @@ class Reassign(_PartitionAction):
     """Moves partitions to other replicas. The controller completes the move once the new replicas are in sync."""
 
     kind = "reassign"
+    needs_topic = True
 
     replicas: tuple[int, ...] = parameter(help="node ids of the new replicas, preferred leader first")
 
@@ -104,6 +105,7 @@ class CancelReassignment(_PartitionAction):
     """Restores the original replicas of partitions that are being reassigned. Rejected if none of them is."""
 
     kind = "cancel_reassignment"
+    needs_topic = True
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         tree = await cluster.tree()

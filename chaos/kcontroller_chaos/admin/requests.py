@@ -72,6 +72,7 @@ class RequestDeleteTopic(DeleteTopic):
     """Sends DeleteTopics."""
 
     kind = "request_delete_topic"
+    needs_topic = False
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         request = DeleteTopicsRequest(
@@ -87,6 +88,7 @@ class RequestAddPartitions(AddPartitions):
     """Sends CreatePartitions."""
 
     kind = "request_add_partitions"
+    needs_topic = False
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         count = sum(tp.topic == self.topic for tp in (await cluster.tree()).partitions) + self.partitions
@@ -106,6 +108,7 @@ class RequestSetConfig(SetConfig):
     """Sends IncrementalAlterConfigs."""
 
     kind = "request_set_config"
+    needs_topic = False
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         await self._request(cluster)

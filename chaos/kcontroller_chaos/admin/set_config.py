@@ -44,6 +44,7 @@ class SetConfig(AdminAction):
     """Changes a topic config, or a dynamic setting of all brokers. docs/nodes.md lists them."""
 
     kind = "set_config"
+    needs_topic = True
 
     setting: str = parameter(help="name of the setting")
     value: str = parameter(help="new value as a string; empty restores the start-up value")

@@ -6,7 +6,7 @@ import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import partial
 
 from kcontroller_chaos.admin.reassign import replicas_hint
@@ -37,6 +37,7 @@ from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.kafka.config import find_invalid_config
 from pytest_kcontroller.infra.kafka.sources import parse_source
+from pytest_kcontroller.infra.limits import MAX_NODES
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
@@ -86,6 +87,39 @@ def _plugin_choice(key: str, inner: str = "") -> Iterator[None]:
         missing = "" if error.__cause__ else "is a --plugin missing?"  # a plugin that raised is not missing
         hint = "; ".join(filter(None, (error.hint, missing)))
         raise InvalidEntryError("cluster", 0, key, error.what, hint, inner=inner) from None
+
+
+def placement_of(cluster: ClusterSettings, *, added: int) -> Placement:
+    """Returns the Placement for validating faults, with `added` more nodes. They get the ids after the highest."""
+    ids = (*cluster.ids, *range(max(cluster.ids) + 1, max(cluster.ids) + 1 + added))
+    return Placement(
+        nodes=len(ids),
+        session_timeout_ms=cluster.session_timeout_ms,
+        log_dirs=cluster.log_dirs,
+        ids=ids,
+        racks=cluster.racks,
+    )
+
+
+def check_size(rows: Mapping[str, list[Row]]) -> None:
+    """Limits the partitions and replicas that the file creates. Deleted ones count too, because the history keeps them."""
+    actions = (row["admin_action"] for row in rows["workload"])
+    creating = [asdict(action) if hasattr(action, "partitions") else {"partitions": 0} for action in actions]
+    factors: dict[str, int] = {}
+    partitions = replicas = 0
+    for section, entries in (("topics", rows["topics"]), ("workload", creating)):
+        for index, row in enumerate(entries):
+            topic = row.get("name") or row.get("topic", "")
+            factors[topic] = row.get("replication_factor") or len(row.get("replicas", ())) or factors.get(topic, 1)
+            partitions += row["partitions"]
+            replicas += row["partitions"] * min(factors[topic], MAX_NODES)  # a larger factor has its own error
+            for count, limit, noun in (
+                (partitions, keys.MAX_TOTAL_PARTITIONS, "partitions"),
+                (replicas, keys.MAX_TOTAL_REPLICAS, "replicas"),
+            ):
+                if count > limit:
+                    what = f"with this entry, the campaign creates {count:,} {noun}; the limit is {limit:,}"
+                    raise InvalidEntryError(section, index, "partitions", what, "create fewer or smaller topics")
 
 
 def check_replicas(rows: Mapping[str, list[Row]], initial: Sequence[int], final: Placement) -> None:

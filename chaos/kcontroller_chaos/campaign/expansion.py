@@ -11,7 +11,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kcontroller_chaos.campaign.keys import MAX_FILE_BYTES, MAX_PARTITIONS, VARY
+from kcontroller_chaos.campaign.keys import (
+    MAX_FILE_BYTES,
+    MAX_PARTITIONS,
+    MAX_TOTAL_PARTITIONS,
+    MAX_TOTAL_REPLICAS,
+    VARY,
+)
 from kcontroller_chaos.campaign.layout import Layout, read_layout
 from kcontroller_chaos.campaign.layout_configs import select_configs
 from kcontroller_chaos.campaign.plans import is_plan_entry, read_plan
@@ -124,6 +130,8 @@ def _check_size(layout: Layout, own_topics: object) -> None:
         (len(layout.brokers), MAX_NODES, "brokers"),
         (topics, MAX_ENTRIES, "topics"),
         (max(map(len, layout.topics.values())), MAX_PARTITIONS, "partitions in one topic"),
+        (sum(map(len, layout.topics.values())), MAX_TOTAL_PARTITIONS, "partitions"),
+        (sum(len(one) for topic in layout.topics.values() for one in topic), MAX_TOTAL_REPLICAS, "replicas"),
     ):
         if count > limit:
             raise _invalid(f"the cluster would have {count:,} {noun}; the limit is {limit:,}", SMALLER)

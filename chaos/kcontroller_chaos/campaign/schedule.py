@@ -21,6 +21,8 @@ from pytest_kcontroller.runtime.rng import MAX_SEED, NamedRng
 
 JITTER_US = 200_000
 """The seed shifts each time in a campaign by at most this much, in either direction."""
+CREATION_US = 100_000
+"""The least time between an action that creates partitions and the next one with the same topic and `at_s`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,10 +114,19 @@ def _time(action: Action) -> int:
 
 
 def _workload(specs: Sequence[AdminSpec], rng: NamedRng) -> list[Action]:
-    """Returns the admin actions with jitter but in order, so that a topic is never deleted before it is created."""
-    jittered = [(spec.at_s, _admin(spec, f"schedule/admin-{n}", rng, admin_id(n))) for n, spec in enumerate(specs)]
-    actions = [action for _, action in sorted(jittered, key=lambda one: (one[0], _time(one[1])))]
-    return [replace(action, at_us=at_us) for action, at_us in zip(actions, sorted(map(_time, actions)), strict=True)]
+    """Returns the admin actions with jitter, but in the order of their times and then of the file."""
+    actions = [_admin(spec, f"schedule/admin-{n}", rng, admin_id(n)) for n, spec in enumerate(specs)]
+    planned = sorted(zip(specs, actions, strict=True), key=lambda pair: pair[0].at_s)
+    ordered: list[Action] = []
+    ready_us: dict[tuple[float, str], int] = {}
+    at_us = 0
+    for (spec, action), jittered_us in zip(planned, sorted(map(_time, actions)), strict=True):
+        tie = spec.at_s, getattr(spec.admin_action, "topic", "")
+        at_us = max(at_us, jittered_us, ready_us.get(tie, 0))
+        if hasattr(spec.admin_action, "partitions"):
+            ready_us[tie] = at_us + CREATION_US
+        ordered.append(replace(action, at_us=at_us))
+    return ordered
 
 
 def _admin(spec: AdminSpec, stream: str, rng: NamedRng, name: str) -> Action:

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import hashlib
 from bisect import bisect_right
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import accumulate
@@ -72,7 +73,15 @@ class Variations:
             document = _merged(document, {key: value for key, value in option.items() if key in VARIED_SECTIONS})
         return document
 
-    def relocated(self, error: InvalidEntryError, group: str, name: str) -> InvalidEntryError:
+    @contextmanager
+    def relocating(self, group: str, name: str) -> Iterator[None]:
+        """Attributes an InvalidEntryError to the option `name`."""
+        try:
+            yield
+        except InvalidEntryError as error:
+            raise self._relocated(error, group, name) from error.__cause__
+
+    def _relocated(self, error: InvalidEntryError, group: str, name: str) -> InvalidEntryError:
         """Moves an error from the merged campaign to the option `name`, or to the faulty key if the option sets it."""
         own, index = self.groups[group][name].get(error.section), 0
         if own and isinstance(own, list):  # merging gives the entries of an array of tables other positions

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.catalogue.key import Key
+from kcontroller_chaos.catalogue.needs import Need
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,6 +20,8 @@ class Limit:
     figure: str
     subject: str
     unit: str
+    needs: tuple[Need, ...]
+    """What a campaign must have so that a run can measure the figure."""
     needs_elections: bool = False
     """Whether the figure comes from the elections that built-in nodes record."""
     system: bool | None = False
@@ -35,21 +38,66 @@ class Limit:
 
 
 LIMITS = (
-    Limit("recovery_ms", "the recovery time of each fault", "ms", needs_elections=True),
-    Limit("leaderless_partition_s", "the time without a leader, summed over all partitions", "s"),
-    Limit("records_lost", "the acknowledged records that are lost, whatever the cause", "records"),
-    Limit("offsets_rewritten", "the records that a consumer read and that are then replaced or removed", "records"),
-    Limit("records_duplicated", "the extra copies of records in the final logs", "records"),
-    Limit("records_reprocessed", "the times that your consumers process a record again", "records"),
-    Limit("client_unavailable_s", "the time in which writing clients were not served", "s", system=None),
-    Limit("failover_ms", "the time from a fault on a leader znode's owner until the next owner", "ms", system=True),
-    Limit("writes_lost", "the acknowledged writes that the final read does not return", "writes", system=None),
-    Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", system=True),
-    Limit("unexplained_respawns", "the restarts by `respawn` that no fault explains", "respawns", system=True),
-    Limit("values_duplicated", "the values that one `read` returns more than once", "values", system=None),
-    Limit("stale_reads", "the reads that lack a value that was stored before they began", "reads", system=None),
-    Limit("values_never_written", "the values that a `read` returns and no client wrote", "values", system=None),
-    Limit("failed_writes_stored", "the writes that ended in `fail` and that a `read` returns", "writes", system=None),
+    Limit("recovery_ms", "the recovery time of each fault", "ms", (Need.FAULT,), needs_elections=True),
+    Limit("leaderless_partition_s", "the time without a leader, summed over all partitions", "s", (Need.TOPIC,)),
+    Limit("records_lost", "the acknowledged records that are lost, whatever the cause", "records", (Need.RECORDS,)),
+    Limit(
+        "offsets_rewritten",
+        "the records that a consumer read and that are then replaced or removed",
+        "records",
+        (Need.RECORDS, Need.READER),
+    ),
+    Limit("records_duplicated", "the extra copies of records in the final logs", "records", (Need.RECORDS,)),
+    Limit("records_reprocessed", "the times that your consumers process a record again", "records", (Need.CONSUMES,)),
+    Limit(
+        "client_unavailable_s", "the time in which writing clients were not served", "s", (Need.WRITER,), system=None
+    ),
+    Limit(
+        "failover_ms",
+        "the time from a fault on a leader znode's owner until the next owner",
+        "ms",
+        (Need.FAULT, Need.LEADER_ZNODE),
+        system=True,
+    ),
+    Limit(
+        "writes_lost",
+        "the acknowledged writes that the final read does not return",
+        "writes",
+        (Need.FINAL_READ, Need.COMMAND),
+        system=None,
+    ),
+    Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", (Need.RESPAWN,), system=True),
+    Limit(
+        "unexplained_respawns",
+        "the restarts by `respawn` that no fault explains",
+        "respawns",
+        (Need.RESPAWN,),
+        system=True,
+    ),
+    Limit(
+        "values_duplicated", "the values that one `read` returns more than once", "values", (Need.COMMAND,), system=None
+    ),
+    Limit(
+        "stale_reads",
+        "the reads that lack a value that was stored before they began",
+        "reads",
+        (Need.COMMAND,),
+        system=None,
+    ),
+    Limit(
+        "values_never_written",
+        "the values that a `read` returns and no client wrote",
+        "values",
+        (Need.COMMAND,),
+        system=None,
+    ),
+    Limit(
+        "failed_writes_stored",
+        "the writes that ended in `fail` and that a `read` returns",
+        "writes",
+        (Need.COMMAND,),
+        system=None,
+    ),
 )
 
 

@@ -13,18 +13,17 @@ from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.evaluation.figures import FIGURES, Figures
 from kcontroller_chaos.history.read import History
+from kcontroller_chaos.znode_invariants import OWNERSHIP_KINDS
 from pytest_kcontroller.model.history import FaultAsked
 
 _OWNER_OF = "owner-of:"
-_OWNERSHIP_KINDS = ("one_owner", "only_owner_writes", "owned_after_healing", "failover_within", "steps_down_within")
-"""The kinds of `[[invariants]]` whose `path` is a leader znode."""
 
 
 def leader_failovers(history: History, run: Mapping[str, Any]) -> list[Failover]:
     """Returns the failovers of the znodes that an `owner-of:` target or an ownership invariant of run.json names."""
     targets = (request.get("target") or "" for request in history.of(FaultAsked))
     paths = {target.removeprefix(_OWNER_OF) for target in targets if target.startswith(_OWNER_OF)}
-    paths |= {entry["path"] for entry in run.get("invariants", ()) if entry["kind"] in _OWNERSHIP_KINDS}
+    paths |= {entry["path"] for entry in run.get("invariants", ()) if entry["kind"] in OWNERSHIP_KINDS}
     return failovers(history, *map(Pattern, sorted(paths)))
 
 

@@ -100,7 +100,7 @@ class Fault(ABC):
     """
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        """Returns why the fault could never be observed in this placement, or None. Not called for optional faults."""
+        """Returns why the fault could never be observed in this placement, or None. Not called for generated faults."""
         name = self.kind if self.mode is None else f"{self.kind}:{self.mode}"
         if at.nodes < self.min_cluster_nodes:
             what = f"{name} needs at least {self.min_cluster_nodes} nodes, but the cluster has {at.nodes}"

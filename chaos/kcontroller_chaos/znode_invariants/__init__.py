@@ -66,6 +66,8 @@ EXAMPLES: Mapping[str, str] = {
 }
 """Maps each `kind` to an example entry for a campaign file."""
 
+OWNERSHIP_KINDS = ("one_owner", "only_owner_writes", "owned_after_healing", "failover_within", "steps_down_within")
+"""The kinds of `[[invariants]]` whose `path` is a leader znode."""
 _SECONDS = {"ms": 0.001, "s": 1.0, "min": 60.0}
 
 

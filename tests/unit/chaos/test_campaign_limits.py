@@ -81,3 +81,25 @@ def test_cycle_is_reported_at_its_first_member(tmp_path):
     text = "".join(f'[[faults]]\nid = "{a}"\nkind = "pause"\nwhen = "healed:{b}"\n' for a, b in waits.items())
     with pytest.raises(UsageError, match=r"big.toml:11: .*: 'b' for 'c', 'c' for 'b'"):
         load(tmp_path, text)
+
+
+def topics(count, factor=1):
+    entry = '[[topics]]\nname = "t{}"\npartitions = 10000\nreplication_factor = {}\n'
+    return "[cluster]\nnodes = 5\n" + "".join(entry.format(number, factor) for number in range(count))
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [(topics(25), "250,001 partitions; the limit is 250,000"), (topics(20, 5), "1,000,005 replicas; the limit is 1,")],
+    ids=["partitions", "replicas"],
+)
+def test_topics_and_admin_actions_share_one_limit(tmp_path, text, message):
+    load(tmp_path, text)
+    one_more = '[[workload]]\nkind = "admin"\naction = "add_partitions"\ntopic = "t0"\nat_s = 1\n'
+    with pytest.raises(UsageError, match=rf"big.toml:\d+: `workload.partitions`: .* {message}"):
+        load(tmp_path, text + one_more)
+
+
+def test_too_many_partitions_are_rejected_before_a_workload_lists_them(tmp_path):
+    with pytest.raises(UsageError, match=r"`topics.partitions`: .* 260,000 partitions"):
+        load(tmp_path, topics(1000) + '[[workload]]\nkind = "produce"\n')

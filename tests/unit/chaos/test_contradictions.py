@@ -62,14 +62,14 @@ def loaded(directory: Path, kind: str, lines: str, nodes: int = 3) -> Campaign:
         ),
     ],
 )
-def test_unobservable_fault_is_rejected_unless_optional(
+def test_unobservable_fault_is_rejected_even_if_optional(
     tmp_path: Path, kind: str, lines: str, nodes: int, message: str
 ) -> None:
-    with pytest.raises(UsageError) as raised:
-        loaded(tmp_path, kind, lines, nodes)
-    assert message in str(raised.value)
-    assert "x.toml:" in str(raised.value)
-    loaded(tmp_path, kind, lines + "if_possible = true\n", nodes)
+    for optional in ("", "if_possible = true\n"):
+        with pytest.raises(UsageError) as raised:
+            loaded(tmp_path, kind, lines + optional, nodes)
+        assert message in str(raised.value)
+        assert "x.toml:" in str(raised.value)
 
 
 @pytest.mark.parametrize("kind", ["bounce", "kill", "pause", "session_expiry:server", "latency:control"])

@@ -121,11 +121,11 @@ def test_empty_plan_is_unknown_unless_thresholds_are_zero() -> None:
 
 
 def test_explains_why_generator_produced_no_fault(tmp_path: Path) -> None:
-    (tmp_path / "c.toml").write_text(HEAD + TOPIC + '[generator]\nfaults = ["kill"]\nevery_s = [4, 5]\n')
+    (tmp_path / "c.toml").write_text(HEAD + TOPIC + '[generator]\nfaults = ["kill"]\nevery_s = [1, 5]\n')
     campaign = load_campaign(tmp_path / "c.toml")
     schedule = build_schedule(campaign, 1)
     assert schedule.actions == ()
-    assert "first action comes 4 to 5 s after the start (every_s), and none comes after 1 s" in schedule.no_fault_reason
+    assert "first action comes 1 to 5 s after the start (every_s), and none comes after 1 s" in schedule.no_fault_reason
     schedule.save(tmp_path / "s")
     assert Schedule.load(tmp_path / "s", campaign, 1, schedule.no_fault_reason) == schedule
     value = evaluate(Plan.of([], {"schedule": schedule.facts}))

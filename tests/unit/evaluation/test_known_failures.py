@@ -37,7 +37,7 @@ def marked(
 
 
 def test_loads_known_failure(tmp_path: Path) -> None:
-    (tmp_path / "c.toml").write_text(HEAD + ENTRY)
+    (tmp_path / "c.toml").write_text(HEAD + ENTRY + '[[faults]]\nkind = "kill"\nat_s = 1\n')
     (known,) = load_campaign(tmp_path / "c.toml").expected
     assert (known.invariant, known.faults, known.reason, known.until) == (
         "epochs-grow",

@@ -219,7 +219,8 @@ def test_optional_fault_on_a_missing_directory_is_skipped(
     count: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     campaign = CAMPAIGN.replace("log_dirs = 2", f"log_dirs = {count}")
-    assert run_campaign(tmp_path, FAULT + "directory = 5\nif_possible = true\n", campaign=campaign) == 4
+    rare = "[vary.disks]\nfew = { weight = 1000 }\nmany = { cluster.log_dirs = 6 }\n"
+    assert run_campaign(tmp_path, FAULT + "directory = 5\nif_possible = true\n" + rare, campaign=campaign) == 4
     (skipped,) = [event for event in history_of(tmp_path).events if event["kind"] == "fault.skipped"]
     assert skipped["why"] == f"node {skipped['node']} has no such log directory: it has {count}, numbered from 0"
     capsys.readouterr()

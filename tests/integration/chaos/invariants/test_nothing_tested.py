@@ -31,9 +31,10 @@ def head(duration_s: float) -> str:
 SKIPPED = head(4) + (
     '[[faults]]\nkind = "kill"\ntarget = "node:1"\nwhen = "epoch.changed"\nif_possible = true\n'
     '[[faults]]\nkind = "pause"\ntarget = "leader-of:nosuch-0"\nat_s = 1\nif_possible = true\n'
+    '[vary.topic]\nwithout = { weight = 1000 }\nwith = { topics = [{ name = "nosuch" }] }\n'
 )
 MISSED = head(12) + '[generator]\nfaults = ["hold_request", "drop_reply", "stall"]\n'
-NO_TIME = head(6) + '[generator]\nfaults = ["kill"]\nevery_s = [4, 5]\n'
+NO_TIME = head(6) + '[generator]\nfaults = ["kill"]\nevery_s = [1, 5]\n'
 CREATE = '[[workload]]\nkind = "admin"\naction = "create_topic"\n'
 REJECTED = (
     head(6)
@@ -56,7 +57,7 @@ NOTHING = head(1)
             ],
         ),
         (MISSED, [" s, 0 of ", " x no evidence within "]),
-        (NO_TIME, ["the generator had no time for a fault: its first action comes 4 to 5 s after the start"]),
+        (NO_TIME, ["the generator had no time for a fault: its first action comes 1 to 5 s after the start"]),
         (
             REJECTED,
             ["0 of 2 operations succeeded; 2 rejected: ", "the topic 'orders' already exists"],

@@ -214,6 +214,10 @@ name = "t"
 
 [generator]
 faults = ["latency:control", "partition", "partition:all", "reset:control"]
+
+[vary.size]  # without a seed that could apply them, the faults would be an error
+one = { weight = 1000 }
+three = { cluster.nodes = 3 }
 """
 
 

@@ -1,0 +1,176 @@
+"""`Campaign`: the contents of a campaign file, which file.py loads."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
+from functools import cached_property
+from typing import Any
+
+from kcontroller_chaos.admin import ACTIONS, ExecutePlan
+from kcontroller_chaos.campaign import keys
+from kcontroller_chaos.campaign.plans import MOVES_NOTHING, equals_placement
+from kcontroller_chaos.campaign.specs import (
+    AdminSpec,
+    Expected,
+    FaultSpec,
+    GeneratorSpec,
+    Thresholds,
+    TopicSpec,
+    WorkloadSpec,
+)
+from kcontroller_chaos.campaign.tables import InvalidEntryError
+from kcontroller_chaos.campaign.variations import Choices, Variations, format_choices
+from kcontroller_chaos.catalogue import Catalogue
+from kcontroller_chaos.catalogue.limits import Limit, limits_in
+from kcontroller_chaos.catalogue.placement import is_crash_point
+from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.znode_invariants import ZnodeInvariant
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
+from pytest_kcontroller.cluster.program import Program
+from pytest_kcontroller.errors import UsageError
+
+_VARIED_FIELDS = ("duration_s", "cluster", "program", "topics", "workload", "faults", "generator", "client_workloads")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Campaign:
+    """A validated campaign file. `sha256` is the hash of its bytes, with its layout and plans expanded."""
+
+    name: str
+    file: str
+    sha256: str
+    duration_s: float
+    overtime_s: float
+    seeds: Sequence[int]
+    cluster: ClusterSettings
+    program: Program | None = None
+    """The user's program from `[system]`, or None for built-in nodes."""
+    topics: tuple[TopicSpec, ...] = ()
+    workload: tuple[AdminSpec, ...] = ()
+    faults: tuple[FaultSpec, ...] = field(default=())
+    generator: GeneratorSpec | None = None
+    own_invariants: tuple[ZnodeInvariant, ...] = ()
+    thresholds: Thresholds = field(default_factory=Thresholds)
+    expected: tuple[Expected, ...] = ()
+    text: str = field(default="", repr=False)
+    catalogue: Catalogue = field(repr=False, compare=False)
+    """The faults and invariants that the file was validated against."""
+    client_workloads: tuple[WorkloadSpec, ...] = ()
+    """The `[[workload]]` entries that run clients. `workload` has the admin actions."""
+    layout: Mapping[str, Any] | None = field(default=None, repr=False)
+    """The `file`, `topics` and `notes` of the layout, if the campaign has one."""
+    variations: Variations = field(default_factory=Variations, repr=False, compare=False)
+    choices: Choices = field(default_factory=dict)
+    """The options of `[vary]` that this campaign includes. `text` and `sha256` are always those of the whole file."""
+    alternatives: tuple[Campaign, ...] = field(default=(), repr=False, compare=False)
+    """The campaign with each single option of `[vary]`."""
+    build: Callable[[Mapping[str, Any]], Campaign] | None = field(default=None, repr=False, compare=False)
+    """With `[vary]`: validates another document as this file."""
+
+    def for_seed(self, seed: int) -> Campaign:
+        """Returns the campaign with the seed's options of `[vary]`. Raises UsageError if they do not fit together."""
+        if self.build is None or (choices := self.variations.choices(seed)) == self.choices:
+            return self
+        try:
+            varied = self.build(self.variations.document(choices))
+        except InvalidEntryError as error:
+            what = f"seed {seed} combines {format_choices(choices)}: `{error.place}`: {error.what}"
+            hint = "put keys that depend on each other into one group"
+            raise UsageError(what, where=f"{self.file}: `{keys.VARY}`", hint=hint) from None
+        return replace(self, choices=choices, **{name: getattr(varied, name) for name in _VARIED_FIELDS})
+
+    @property
+    def invariants(self) -> tuple[Invariant, ...]:
+        """The catalogue's invariants and the file's `[[invariants]]`."""
+        return (*self.catalogue.invariants, *self.own_invariants)
+
+    @property
+    def limits(self) -> tuple[Limit, ...]:
+        """The upper limits that `[thresholds]` sets."""
+        return tuple(limits_in(asdict(self.thresholds)))
+
+    @property
+    def awaited(self) -> tuple[ZnodeInvariant, ...]:
+        """The znode invariants, which get time to become true at the end of a run."""
+        return tuple(invariant for invariant in self.invariants if isinstance(invariant, ZnodeInvariant))
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """What the layout and plan files contain that a run does not reproduce, and whether the plan moves nothing."""
+        plans = [spec.admin_action for spec in self.workload if isinstance(spec.admin_action, ExecutePlan)]
+        files = (self.layout, *(action.plan for action in plans))
+        notes = [f"{one['file']}: {note}" for one in files if isinstance(one, Mapping) for note in one.get("notes", ())]
+        # One of several plans may be a rollback.
+        if len(plans) == 1 and equals_placement(plans[0], {topic.name: topic.replicas for topic in self.topics}):
+            notes.append(f"{plans[0].table['file']}: {MOVES_NOTHING}")
+        return tuple(notes)
+
+    @property
+    def remarks(self) -> tuple[str, ...]:
+        """The `notes`, and warnings about optional faults whose target partition never exists."""
+        named = ((fault, self.missing_partition(fault.target)) for fault in self.faults)
+        skipped = (f"{fault.id} ({fault.fault.kind}) is skipped: {why}" for fault, why in named if why is not None)
+        return (*self.notes, *skipped)
+
+    @cached_property
+    def partitions(self) -> dict[str, int]:
+        """The most partitions that each topic of the file can have, including topics that it later deletes."""
+        counts = {spec.name: spec.partitions for spec in self.topics}
+        for action in (spec.admin_action for spec in sorted(self.workload, key=lambda spec: spec.at_s)):
+            topic = getattr(action, "topic", "")  # an action changes no other topic
+            for before in ({topic: counts[topic]} if topic in counts else {}, {}):  # it may have been deleted
+                counts |= {name: max(count, counts.get(name, 0)) for name, count in action.topics_after(before).items()}
+        return counts
+
+    def missing_partition(self, target: str) -> str | None:
+        """Returns why the partition of a `leader-of:TOPIC-N` target can never exist. Otherwise returns None."""
+        name, _, partition = target.partition(":")
+        if name != "leader-of":
+            return None
+        topic, _, number = partition.rpartition("-")
+        if (count := self.partitions.get(topic)) is None:
+            generated = self.generator is not None and self.generator.admin and re.fullmatch(r"drawn-\d+", topic)
+            return None if generated else f"the file creates no topic {topic!r}"
+        return (
+            None
+            if int(number) < count
+            else f"the topic {topic!r} has no partition {number}: it has {count}, numbered from 0"
+        )
+
+    @property
+    def fault_classes(self) -> tuple[type[Fault], ...]:
+        """The classes of all scheduled and generated faults."""
+        generated = () if self.generator is None else self.generator.faults
+        return (*(type(spec.fault) for spec in self.faults), *(self.catalogue.named(name) for name in generated))
+
+    @cached_property
+    def fault_names(self) -> frozenset[str]:
+        """KIND and KIND:MODE of all scheduled and generated faults, of any seed."""
+        own = (name for cls in self.fault_classes for name in (cls.kind, f"{cls.kind}:{cls.mode or ''}".rstrip(":")))
+        return frozenset(own).union(*(other.fault_names for other in self.alternatives))
+
+    @property
+    def crash_points(self) -> bool:
+        """Whether a scheduled or generated fault can use a crash point."""
+        generated = self.generator is not None and self.generator.crash_points > 0
+        return generated or any(is_crash_point(fault.when) for fault in self.faults)
+
+    @cached_property
+    def needs(self) -> tuple[Capability[object], ...]:
+        """The optional backend capabilities that the campaign requires, for any seed."""
+        needed: list[Capability[object]] = [CRASH_POINTS] if self.crash_points else []
+        needed += [ZOOKEEPERS] if self.cluster.zookeeper > 1 else []
+        generated = () if self.generator is None else self.generator.admin
+        for used in (
+            *self.fault_classes,
+            *(type(spec.admin_action) for spec in self.workload),
+            *map(ACTIONS.get, generated),
+        ):
+            needed += () if used is None else used.needs
+        needed += [capability for spec in self.client_workloads for capability in spec.workload.needs]
+        needed += [capability for other in self.alternatives for capability in other.needs]
+        return tuple(dict.fromkeys(needed))

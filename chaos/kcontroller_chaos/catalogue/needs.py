@@ -1,0 +1,28 @@
+"""What a campaign must have so that a limit or an invariant has anything to check."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+_ADD_COMMAND = "add a `command` workload"
+
+
+class Need(Enum):
+    """A description for error messages, and how to meet the need. `campaign.feasibility` checks it."""
+
+    FAULT = "a fault", "add [[faults]] or [generator]"
+    TOPIC = "a topic", "add [[topics]]"
+    BROKERS = "Kafka brokers as the nodes", "remove [system]"
+    TIMING = "the timed invariants", "remove `timed_invariants = false`"
+    RECORDS = "a client that writes records", "add a `produce` workload"
+    READER = "a client that reads records", "add a `consume` workload"
+    CONSUMES = "a `command` workload with `consumes`", "add one"
+    WRITER = "a `produce` or `command` workload", "add one"
+    COMMAND = "a client that prints its operations", _ADD_COMMAND
+    FINAL_READ = "a final read", "set `final_command` in a `command` workload"
+    CLAIMS = "leadership claims or a client's writes", f"add [system], or {_ADD_COMMAND}"
+    LEADER_ZNODE = "a leader znode", "use the target `owner-of:PATH`, or add an invariant such as `one_owner`"
+    RESPAWN = "`respawn = true` in [system]", "set it"
+
+    def __init__(self, description: str, hint: str) -> None:
+        self.description, self.hint = description, hint

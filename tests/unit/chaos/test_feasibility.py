@@ -1,0 +1,183 @@
+"""An entry of a campaign file that no seed could run or measure is an error. One that any seed can reach is not."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.admin import ACTIONS, GENERATED
+from kcontroller_chaos.campaign import keys
+from kcontroller_chaos.campaign.file import parse_campaign
+from kcontroller_chaos.campaign.schedule import build_schedule
+from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.catalogue.limits import LIMITS
+from kcontroller_chaos.search import InProcessExecutor, RunSpec
+from kcontroller_chaos.znode_invariants import KINDS
+from pytest_kcontroller.errors import UsageError
+
+CATALOGUE = load_catalogue(installed=False)
+HEAD = '[campaign]\nname = "c"\nduration_s = 8\n'
+TOPIC = '[[topics]]\nname = "t"\n'
+KILL = '[[faults]]\nkind = "kill"\ntarget = "random"\nat_s = 1\n'
+SYSTEM = '[system]\ncommand = "true {zk}"\n'
+PRODUCE, CONSUME = (f'[[workload]]\nkind = "{kind}"\n' for kind in ("produce", "consume"))
+COMMAND = '[[workload]]\nkind = "command"\ncommand = "true"\n'
+GENERATOR = '[generator]\nfaults = ["kill"]\n'
+
+
+def load(text, **options):
+    return parse_campaign((HEAD + text).encode(), Path("c.toml"), CATALOGUE, **options)
+
+
+def action(kind, at_s=1, topic="t", more=""):
+    return f'[[workload]]\nkind = "admin"\naction = "{kind}"\nat_s = {at_s}\ntopic = "{topic}"\n{more}\n'
+
+
+def expected(invariant, faults="[]"):
+    return f'[[expected]]\ninvariant = "{invariant}"\nfaults = {faults}\nreason = "x"\nuntil = 2999-01-01\n'
+
+
+def assert_border(rejected, accepted, place):
+    with pytest.raises(UsageError, match=rf"c.toml:\d+: `{re.escape(place)}`"):
+        load(rejected)
+    load(accepted)
+    load(rejected, stored=True)
+
+
+LIMIT_BORDERS = {
+    "recovery_ms": (TOPIC, KILL),
+    "leaderless_partition_s": (KILL, action("create_topic")),
+    "records_lost": (TOPIC + CONSUME, PRODUCE),
+    "offsets_rewritten": (TOPIC + PRODUCE, CONSUME),
+    "records_duplicated": (TOPIC, PRODUCE),
+    "records_reprocessed": (TOPIC + COMMAND, 'consumes = ["t"]\n'),
+    "client_unavailable_s": (TOPIC + '[[workload]]\nkind = "probe"\n', PRODUCE),
+    "failover_ms": (SYSTEM + KILL, '[[invariants]]\nkind = "one_owner"\npath = "/a"\n'),
+    "writes_lost": (SYSTEM + COMMAND, 'final_command = "true"\n'),
+    **dict.fromkeys(("respawns", "unexplained_respawns"), (SYSTEM, "respawn = true\n")),
+    **dict.fromkeys(
+        ("values_duplicated", "stale_reads", "values_never_written", "failed_writes_stored"), (TOPIC + PRODUCE, COMMAND)
+    ),
+}
+"""A campaign that cannot measure the figure, and the addition with which it can."""
+
+
+@pytest.mark.parametrize("limit", LIMITS, ids=lambda limit: limit.name)
+def test_a_limit_needs_a_campaign_that_measures_it(limit):
+    without, addition = LIMIT_BORDERS[limit.figure]
+    threshold = f"[thresholds]\n{limit.name} = 0\n"
+    assert_border(threshold + without, threshold + without + addition, f"thresholds.{limit.name}")
+
+
+STEPS_DOWN = '[[invariants]]\nkind = "steps_down_within"\npath = "/a"\nwithin_s = 1\n'
+MOVE = "replicas = [0]\npartition = 1"
+OPTIONAL = '[[faults]]\nkind = "kill"\nat_s = 1\ntarget = "leader-of:t-0"\nif_possible = true\n'
+
+
+@pytest.mark.parametrize(
+    ("without", "addition", "place"),
+    [
+        ('[[invariants]]\nkind = "one_writer"\n', COMMAND, "invariants.kind"),
+        ('[[invariants]]\nkind = "no_lost_writes"\n' + COMMAND, 'final_command = "true"\n', "invariants.kind"),
+        (STEPS_DOWN, SYSTEM, "invariants.kind"),
+        (expected("epochs-grow", '["kill"]'), GENERATOR, "expected.faults"),
+        (expected("acknowledged-records-survive") + TOPIC, PRODUCE, "expected.invariant"),
+        (expected("consumers-process-records") + TOPIC + COMMAND, 'consumes = ["t"]\n', "expected.invariant"),
+        (
+            expected("leaders-in-time") + "[cluster]\ntimed_invariants = false\n",
+            "[vary.timing.on]\ncluster.timed_invariants = true\n",
+            "expected.invariant",
+        ),
+        (action("delete_topic"), TOPIC, "workload.topic"),
+        (action("delete_topic") + action("create_topic"), action("create_topic", 0.5), "workload.at_s"),
+        (TOPIC + action("reassign", 2, more=MOVE), action("add_partitions"), "workload.partition"),
+        (
+            TOPIC + action("reassign", 3, more=MOVE),
+            action("delete_topic") + action("create_topic", 2, more="partitions = 2"),
+            "workload.partition",
+        ),
+        (OPTIONAL, TOPIC, "faults.target"),
+        ('[generator]\nfaults = ["partition:majorities-ring"]\n', "[cluster]\nnodes = 4\n", "generator.faults"),
+        ('[generator]\nfaults = ["partition:majorities-ring"]\n', 'admin = ["add_node"]\n', "generator.faults"),
+        (GENERATOR + 'admin = ["reassign", "cancel_reassignment"]\n', TOPIC, "generator.admin"),
+        (
+            TOPIC + GENERATOR + 'admin = ["delete_topic"]\n',
+            '[vary.more.on]\ngenerator.admin = ["create_topic"]\n',
+            "generator.admin",
+        ),
+        (GENERATOR + "every_s = [4, 5]\n", "heal_before_end_s = 3\n", "generator.every_s"),
+        (
+            '[vary.a.on]\nworkload = [{ kind = "admin", action = "delete_topic", topic = "t", at_s = 1 }]\n',
+            '[vary.b.on]\ntopics = [{ name = "t" }]\n',
+            "vary.a.on.workload.topic",
+        ),
+    ],
+)
+def test_an_entry_needs_something_to_act_on(without, addition, place):
+    assert_border(without, without + addition, place)
+
+
+@pytest.mark.parametrize(
+    ("text", "place"),
+    [
+        (expected("epochs-grow"), "expected.invariant"),
+        ('[cluster]\nkafka_release = "3.9.1"\n', "cluster.kafka_release"),
+        ("[cluster]\ntimed_invariants = true\n", "cluster.timed_invariants"),
+    ],
+)
+def test_an_entry_needs_brokers(text, place):
+    assert_border(text + SYSTEM, text, place)
+
+
+def test_options_may_meet_the_needs_of_a_limit_together():
+    options = "".join(f'[vary.{kind}.on]\nworkload = [{{ kind = "{kind}" }}]\n' for kind in ("produce", "consume"))
+    assert load(f"{TOPIC}[thresholds]\nmax_offsets_rewritten = 0\n{options}").for_seed(1).limits
+
+
+def test_all_generated_actions_are_possible_together():
+    assert load(f"{GENERATOR}admin = {list(GENERATED)}\n").generator.admin == GENERATED
+
+
+def test_a_shrunk_campaign_may_have_lost_what_its_entries_need():
+    text = f"# c seed 1, minimised by `kcontroller shrink`.\n{HEAD}" + expected("epochs-grow", '["kill"]')
+    assert parse_campaign(text.encode(), Path("shrunk.toml"), CATALOGUE).expected
+
+
+def test_an_action_that_needs_its_topic_is_rejected_without_it():
+    required = {"reassign": "replicas = [0]", "set_config": 'setting = "retention.ms"\nvalue = "5"'}
+    kinds = [kind for kind, declared in ACTIONS.items() if declared.needs_topic]
+    text = "# by `kcontroller shrink`\n" + HEAD + "".join(action(kind, more=required.get(kind, "")) for kind in kinds)
+    (summary,) = InProcessExecutor().run([RunSpec(campaign=text, backend="sim", keep=False)])
+    assert [one["status"] for one in summary.details["operations"]] == ["fail"] * len(kinds)
+
+
+KEYS = {
+    "campaign": "name duration_s overtime_s seeds",
+    "cluster": "nodes racks layout layout_configs log_dirs zookeeper session_timeout_ms assignment selectors "
+    "plugin_limit_s kafka_compat kafka_release config timed_invariants",
+    "generator": "faults every_s lasting_s max_concurrent heal_before_end_s targets admin swarm crash_points "
+    "follow_ups episodes quiet_s",
+    "thresholds": "faults_applied operations_ok invariants_exercised " + " ".join(f"max_{n}" for n in LIMIT_BORDERS),
+    "expected": "invariant faults reason until",
+}
+INVARIANTS = (
+    "one_owner only_owner_writes owned_after_healing failover_within steps_down_within value_never_decreases "
+    "exists_after_healing ephemeral_back_within no_lost_writes one_writer"
+)
+
+
+def test_no_new_key_is_forgotten():
+    """If a campaign can leave the new key or kind without effect, reject that in feasibility.py. Then list it here."""
+    declared = {section.name: set(section.names) for section in keys.sections(CATALOGUE)}
+    assert declared.keys() - KEYS.keys() == {"system", "topics", "workload", "faults", "invariants"}
+    assert {name: declared[name] for name in KEYS} == {name: set(names.split()) for name, names in KEYS.items()}
+    assert set(KINDS) == set(INVARIANTS.split())
+
+
+@pytest.mark.parametrize("at_s", [0, 1])
+def test_admin_actions_with_one_time_keep_the_order_of_the_file(at_s):
+    campaign = load("".join(action(kind, at_s) for kind in ("create_topic", "add_partitions", "delete_topic")))
+    for seed in range(50):
+        first, second, third = build_schedule(campaign, seed).actions
+        assert (first.id, second.id, third.id) == ("admin-0", "admin-1", "admin-2")
+        assert min(second.at_us - first.at_us, third.at_us - second.at_us) >= 100_000
