@@ -18,6 +18,7 @@ from kcontroller_reports.aggregates.failures import Consequence, Failure, failur
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
 from kcontroller_reports.aggregates.history import build_history
 from kcontroller_reports.aggregates.history_types import History
+from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
 from kcontroller_reports.aggregates.records import sum_records
 from kcontroller_reports.aggregates.service import Service, summarize_service
@@ -48,6 +49,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     faults = threads.submit(_faults, runs)
     invariants = threads.submit(_invariants, runs)
     figures = threads.submit(_figures, runs)
+    limits = threads.submit(limit_results, runs)
     coverage = threads.submit(coverage_matrix, runs)
     summary = count_runs(rows)
     if not summary.total:
@@ -69,6 +71,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         fault_failures=fault_failures,
         invariants=invariants.result(),
         figures=figures.result(),
+        limits=limits.result(),
         history=history.result(),
         coverage=coverage.result(),
         records=records.result() if records else (),

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
+from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
 from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
 
@@ -51,6 +52,11 @@ class Failure:
     consequences: tuple[Consequence, ...]
     cause_key: str = ""  # the value of `cause_key()`, which identifies the cause across seeds
     location: str | None = None  # the example's path or URL; None if it is packed
+
+    @property
+    def outcome(self) -> str:
+        """The verdict, or `known` if the campaign expects the violation in every run."""
+        return "known" if self.verdict == Outcome.VIOLATED and self.known == self.runs else self.verdict
 
 
 # A run's violations, ordered: unexpected, then safety, then earliest.

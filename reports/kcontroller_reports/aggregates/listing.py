@@ -53,6 +53,11 @@ def all_remarks(rows: DataFrame) -> Iterator[str]:
     return (message for row in noted.toLocalIterator() for message in row["messages"])
 
 
+def example_rank(run: Run) -> tuple[bool, str, int]:
+    """Ranks highest a run with a directory, which has the timeline, then the latest day, then the most faults."""
+    return run.location is not None, (run.started or "")[:10], run.coverage.get("injected_count") or 0
+
+
 class Examples:
     """Selects the runs that the page shows. Runs must be added in order."""
 
@@ -68,8 +73,7 @@ class Examples:
             self._noted.append(run)
         if run.verdict == Outcome.HELD:
             kept = self._held.get(run.campaign)
-            # A packed run has no timeline, so a later one with a directory replaces it.
-            if len(self._held) < SHOWN_HELD_RUNS if kept is None else run.location and not kept.location:
+            if len(self._held) < SHOWN_HELD_RUNS if kept is None else example_rank(run) > example_rank(kept):
                 self._held[run.campaign] = run
 
     def added_to(self, summary: Summary, of_failures: Sequence[Run]) -> Summary:

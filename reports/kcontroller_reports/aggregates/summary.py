@@ -13,6 +13,7 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_reports.aggregates.coverage import Coverage
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import History
+from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Service
 
@@ -67,6 +68,10 @@ class Run:
     @property
     def outcome(self) -> str:
         return "unfinished" if self.verdict == Outcome.UNKNOWN and self.unfinished else self.verdict
+
+    @property
+    def is_known(self) -> bool:
+        return self.verdict == Outcome.VIOLATED and self.known is not None
 
 
 @dataclass(frozen=True, slots=True)
@@ -262,6 +267,7 @@ class Summary:
     runs_with_service: int = 0
     service: Service = field(default_factory=Service)
     figures: tuple[FigureRange, ...] = ()
+    limits: tuple[LimitResult, ...] = ()
 
     def count(self, outcome: str) -> int:
         return sum(setup.count(outcome) for setup in self.setups)

@@ -48,7 +48,7 @@ def count_runs(rows: DataFrame) -> Summary:
     }
     sums = {
         "runs": "count(*)",
-        "known": "count(known)",
+        "known": "count_if(known IS NOT NULL AND verdict = 'violated')",
         "overloaded": "count_if(overloaded > 0)",
         "noted": "count(notes)",
         "duration_us": "coalesce(sum(duration_us), 0)",

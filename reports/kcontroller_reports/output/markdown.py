@@ -17,7 +17,7 @@ from kcontroller_reports.formatting import capitalize_first
 from kcontroller_reports.output.history_text import night_text
 from kcontroller_reports.output.overview import FailureLines, Overview
 from kcontroller_reports.output.sections import Section
-from kcontroller_reports.output.status import night_outcome
+from kcontroller_reports.output.status import OUTCOME_WORDS, night_outcome
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table
 from pytest_kcontroller.infra.markdown import escape
@@ -27,7 +27,7 @@ from pytest_kcontroller.model.text import printable
 LIMIT = 1024 * 1024
 SHOWN_ROWS = 100
 _RESERVED_FOR_NOTES = 2_000
-_SQUARES = {"violated": "🟥", "unknown": "🟨", "held": "🟩"}
+_SQUARES = {"violated": "🟥", "unknown": "🟨", "known": "🟦", "held": "🟩"}
 
 
 def report_md(
@@ -39,6 +39,7 @@ def report_md(
     more = overview.failure_count - len(overview.failures)
     parts = {
         "headings": [_head(summary, overview)],
+        "limit tables": [table_md(overview.limits)] if overview.limits.rows else [],
         "failures": [("## Failures\n\n" if number == 0 else "") + one for number, one in enumerate(current)],
         "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "comparison sections": [comparisons] if comparisons else [],
@@ -134,7 +135,7 @@ def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[st
 
 
 def _failure(failure: FailureLines) -> str:
-    title = f"{failure.number}. **{escape(failure.title)}** ({failure.verdict})\n"
+    title = f"{failure.number}. **{escape(failure.title)}** ({OUTCOME_WORDS[failure.outcome]})\n"
     links = " · ".join(f"[{label}]({quote(url, safe=':/?=&#%+@')})" for label, url in failure.links)
     details = [*map(escape, failure.details), *[links] * bool(links)]
     command = "".join(f"   {line}\n" for line in code_block(failure.command).splitlines()) if failure.command else ""

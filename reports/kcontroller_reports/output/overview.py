@@ -34,6 +34,7 @@ from pytest_kcontroller.model.wording import inflect, pluralize
 SCREEN_LINES = 25
 #: Every commit has its own setups, so months of runs have hundreds. The overview has the first ones.
 SHOWN_SETUPS = 4
+SHOWN_LIMITS = 12
 _MAX_FAILURES = 500
 _MAX_FAULTS = 4
 
@@ -53,8 +54,13 @@ class FailureLines:
     reproduction: Reproduction
 
     @property
-    def verdict(self) -> str:
-        return self.failure.verdict
+    def outcome(self) -> str:
+        return self.failure.outcome
+
+    @property
+    def unexpected(self) -> bool:
+        """Whether the failure is current and not known."""
+        return not self.past and self.outcome != "known"
 
     @property
     def command(self) -> str | None:
@@ -67,6 +73,7 @@ class Overview:
     header: tuple[str, ...]
     verdicts: Verdicts
     status: Status
+    limits: Table  # the worst ones of the current setups
     setups: Table
     coverage: tuple[tuple[str, str], ...]  # (setup, how much was tested), for the first current setups
     failures: tuple[FailureLines, ...]  # a failure that occurs at several commits is listed once
@@ -85,6 +92,7 @@ def build_overview(summary: Summary) -> Overview:
         header=_header(summary),
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found),
+        limits=_current_limits(summary, tables.limits()),
         setups=tables.setups(),
         coverage=tuple((setup.label, ", ".join(setup.coverage)) for setup in current if setup.coverage),
         failures=tuple(
@@ -96,9 +104,17 @@ def build_overview(summary: Summary) -> Overview:
     )
 
 
+def _current_limits(summary: Summary, limits: Table) -> Table:
+    current = {setup.name for setup in current_setups(summary)}
+    rows = [row for row in limits.rows if row.setup in current]
+    columns = [one for one in limits.columns if one.key != "setup" or len(current) > 1]
+    return replace(limits, columns=columns, rows=rows[:SHOWN_LIMITS], omitted=len(rows[SHOWN_LIMITS:]))
+
+
 def overview_text(overview: Overview, *, width: int = 118) -> str:
     """Formats the overview for one terminal screen, without a final newline. Control characters are escaped."""
     omitted = ["setups"] if len(overview.setups.rows) > SHOWN_SETUPS else []
+    omitted += ["limits"] if overview.limits.omitted else []
     return fit(list(_blocks(overview, width)), width=width, height=SCREEN_LINES, omitted=omitted)
 
 
@@ -121,6 +137,10 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         *status.changes,
     ):
         yield Block(3, "changes", wrap(line, width))
+    if overview.limits.rows:
+        head, worst, *others = table(overview.limits)
+        yield Block(3, "limits", [head, worst])
+        yield from (Block(6, "limits", [line]) for line in others)
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
     for number, (setup, coverage) in enumerate(overview.coverage):

@@ -27,7 +27,7 @@ from kcontroller_reports.output.overview import Overview
 from kcontroller_reports.output.plots import WIDE, nearest_rank, recovery_svg
 from kcontroller_reports.output.run_details import RunDetails, build_run_details
 from kcontroller_reports.output.sections import Section
-from kcontroller_reports.output.status import night_outcome
+from kcontroller_reports.output.status import OUTCOME_WORDS, banner_outcome, night_outcome
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table, text_table
 from kcontroller_reports.output.templating import render
@@ -93,6 +93,9 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
         "descriptions": descriptions(summary),
         "states": STATES,
         "verdict_words": VERDICTS,
+        "unfolded_failure": next((one.number for one in overview.failures if one.unexpected), None),
+        "outcome_words": OUTCOME_WORDS,
+        "banner": banner_outcome(overview.status.verdicts or overview.verdicts, missing=bool(overview.status.missing)),
         "plotted_partitions": WIDE.partitions,
         "node_hues": node_hues(NODE_COLOURS),
         "history": history,
@@ -122,6 +125,7 @@ def _shown(summary: Summary, overview: Overview, lists: _Lists, share: float) ->
         "lines": lines,
         "more_failures": overview.failure_count - len(cards) - len(lines),
         "plots": plots,
+        "opening": lists.details.opening if plots else None,
         "tables": Tables(summary, link),
         "max_rows": math.ceil(SHOWN_ROWS * share**2),
         "max_spans": math.ceil(SHOWN_SPANS * share),

@@ -6,9 +6,11 @@ import json
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import Literal
 
 from kcontroller_chaos.checking import Outcome, plain_name
 from kcontroller_reports.aggregates.failures import Consequence, Failure
+from kcontroller_reports.aggregates.listing import example_rank
 from kcontroller_reports.aggregates.summary import SHOWN_FAILURES, Fault, Run, Summary
 from kcontroller_reports.output.clients_plot import clients_svg
 from kcontroller_reports.output.commands import Reproduction, reproduce
@@ -37,6 +39,7 @@ class RunPlot:
     missing: str
     reproduction: Reproduction
     clients_svg: str = ""
+    narrow_svg: str = ""  # for a small screen, if the plot is unfolded
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +72,7 @@ class Card:
 class RunDetails:
     cards: tuple[Card, ...]
     plots: tuple[RunPlot, ...]
+    opening: Literal["failure", "timeline", "recovery"]  # the picture on the first screen
 
 
 def build_run_details(summary: Summary, overview: Overview, kinds: FaultStyles) -> RunDetails:
@@ -80,7 +84,16 @@ def build_run_details(summary: Summary, overview: Overview, kinds: FaultStyles) 
         for lines in overview.failures[:SHOWN_FAILURES]
         for directory in [lines.failure.directory]
     ]
-    return RunDetails(tuple(cards), tuple(plots))
+    if any(one.unexpected for one in overview.failures):
+        return RunDetails(tuple(cards), tuple(plots), "failure")
+    known = {one.failure.directory for one in overview.failures if not one.past}
+    drawn = [one for one in plots if one.svg and (one.run.verdict == Outcome.HELD or one.run.directory in known)]
+    best = max(drawn, key=lambda one: (one.run.is_known, example_rank(one.run)), default=None)
+    if best is None or best.timeline is None:
+        return RunDetails(tuple(cards), tuple(plots), "recovery")
+    view = View(best.timeline.from_us, best.timeline.to_us, NARROW)
+    unfolded = replace(best, narrow_svg=_svg(best.timeline, kinds, view, "the timeline, for a small screen"))
+    return RunDetails(tuple(cards), (unfolded, *(one for one in plots if one is not best)), "timeline")
 
 
 def _read(location: str | None) -> Timeline | str:

@@ -62,7 +62,7 @@ def wrap(text: str, width: int, indent: int = 2, most: int = 2) -> list[str]:
     return [line if len(line) <= width else f"{line[: width - 1]}…" for line in lines]
 
 
-def table(content: Table, without: str) -> list[str]:
+def table(content: Table, without: str = "") -> list[str]:
     """Returns aligned lines, without the column that has this title."""
     grid = content.grid(len(content.rows))
     columns = []

@@ -10,13 +10,18 @@ from dataclasses import dataclass
 from kcontroller_chaos.checking import Outcome, plain_text
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import Night, Origin
-from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
+from kcontroller_reports.aggregates.summary import Setup, Summary
 from kcontroller_reports.formatting import shorten
 from kcontroller_reports.output import history_text as words
 from pytest_kcontroller.model.wording import pluralize
 
 _PLUGINS = re.compile(r" · plugins .*")  # a failure stays the same when a plugin is edited
 _SHOWN_NEWS = 4  # of failures that appeared, and of those that are gone
+#: Worst first. Unfinished runs come last, because they are no evidence about the system.
+OUTCOME_WORDS = {
+    "violated": "violated", "unknown": "unknown", "environment": "environment", "known": "violated as expected",
+    "held": "held", "unfinished": "did not finish",
+}  # fmt: skip
 Verdicts = tuple[tuple[str, str], ...]
 """Pairs such as ("violated", "1 of 4 runs violated"), worst first."""
 
@@ -40,6 +45,7 @@ class News:
     title: str
     detail: str
     number: int | None = None
+    known: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +103,7 @@ def _finding(failure: Failure, setup: Setup, origin: Origin | None, *, supersede
     A failure of the report's last commit is never past, even if the store has a later commit that fixes it.
     """
     if origin:
-        ended = origin.gone is not None and origin.gone.ends_failure and not origin.returned
+        ended = origin.state == "past" or (origin.gone is not None and origin.gone.ends_failure and not origin.returned)
         past = ended and (superseded or not setup.commit)
         return Finding(failure, setup, past, origin, words.origin_text(origin))
     return Finding(failure, setup, superseded, None, f"last seen at {_commit(setup)}" if superseded else "")
@@ -108,8 +114,17 @@ def failure_title(verdict: str, cause: str) -> str:
 
 
 def night_outcome(night: Night) -> str:
-    """Returns `violated`, `unknown` or `held`. A night with a missing or inconclusive run did not hold."""
-    return "violated" if night.violated else "unknown" if night.inconclusive or night.missing else "held"
+    """Returns `violated`, `unknown`, `known` or `held`. A night with a missing or inconclusive run is unknown."""
+    if night.violated:
+        return "violated"
+    return "unknown" if night.inconclusive or night.missing else "known" if night.known else "held"
+
+
+def banner_outcome(counts: Verdicts, *, missing: bool) -> str:
+    """Returns the worst outcome. A missing or unfinished run keeps the others from passing."""
+    (worst, _), *others = counts
+    incomplete = missing or "unfinished" in dict(others)
+    return "unknown" if incomplete and worst in ("known", "held") else worst
 
 
 def _news(summary: Summary, found: Sequence[Finding]) -> tuple[list[News], list[News]]:
@@ -120,7 +135,8 @@ def _news(summary: Summary, found: Sequence[Finding]) -> tuple[list[News], list[
             first = one.origin.first_bad
             commit, day = (first.commit, first.day) if first else (one.origin.first_commit, one.origin.first_day)
             title = shorten(failure_title(one.failure.verdict, one.failure.cause), 100)
-            appeared.append(News(one.origin.state, title, f"first bad {words.revision_text(commit, day)}", number))
+            detail = f"first bad {words.revision_text(commit, day)}"
+            appeared.append(News(one.origin.state, title, detail, number, one.failure.outcome == "known"))
     for old in summary.history.gone:
         title = shorten(failure_title(old.verdict, old.cause_key), 100)
         gone.append(News(old.state, title, words.gone_text(old).removeprefix(f"{old.state} ")))
@@ -135,7 +151,9 @@ def build_status(summary: Summary, found: Sequence[Finding]) -> Status:
     latest = _latest(summary)
     tested = {setup.name: setup for setup in summary.setups if latest and setup.commit == latest.commit}
     outcomes = sum((Counter(setup.outcomes) for setup in tested.values()), Counter[str]())
-    known = sum(failure.known for failure in summary.failures if failure.setup in tested)
+    known = sum(
+        failure.known for failure in summary.failures if failure.setup in tested and failure.verdict == Outcome.VIOLATED
+    )
     missing = sum(one.runs for one in summary.history.missing if not latest or one.commit in (None, latest.commit))
     appeared, gone = _news(summary, found)
     news = (*appeared[:_SHOWN_NEWS], *gone[:_SHOWN_NEWS])
@@ -154,14 +172,14 @@ def build_status(summary: Summary, found: Sequence[Finding]) -> Status:
 
 
 def verdicts(outcomes: Mapping[str, int], known: int = 0) -> Verdicts:
-    """Formats run counts by verdict. Unfinished runs come last, because they are no evidence about the system."""
-    present = sorted((name for name in OUTCOMES if outcomes.get(name)), key=lambda name: name == "unfinished")
-    words = {name: "did not finish" if name == "unfinished" else name for name in present}
-    first, *others = present
+    """Formats run counts by outcome. If all violated runs are among the `known`, their outcome is `known`."""
+    if known == outcomes.get("violated"):
+        outcomes, known = {**outcomes, "violated": 0, "known": known}, 0
+    first, *others = (name for name in OUTCOME_WORDS if outcomes.get(name))
     total, note = pluralize(sum(outcomes.values()), "run"), f" ({known} of them known)" if known else ""
     return (
-        (first, f"{outcomes[first]} of {total} {words[first]}{note}"),
-        *((name, f"{outcomes[name]} {words[name]}") for name in others),
+        (first, f"{outcomes[first]} of {total} {OUTCOME_WORDS[first]}{note}"),
+        *((name, f"{outcomes[name]} {OUTCOME_WORDS[name]}") for name in others),
     )
 
 

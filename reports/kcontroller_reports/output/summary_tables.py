@@ -6,12 +6,14 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from operator import attrgetter
-from typing import Any, Literal, TypedDict
+from typing import Any, Literal, TypedDict, get_args
 
+from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_chaos.comparison import wording
 from kcontroller_reports.aggregates import summary as model
 from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
+from kcontroller_reports.aggregates.limits import LimitResult, Result
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Setup, Summary
@@ -32,6 +34,12 @@ _TIMES = ("p50_us", "p95_us", "p99_us", "max_us")
 _CAMPAIGN = Column("campaign", "campaign", style="first name")
 _UNAVAILABLE = number("unavailable, max", "unavailable_max_us", seconds, description="the largest value of a run")
 _UNCOUNTED = "the number of runs without a final read, whose losses are unknown"
+_TIME_UNITS = {limit.name: f" {limit.unit}" for limit in LIMITS if limit.unit in ("ms", "s")}
+#: The mark and the CSS class of each result of a limit.
+_MARKS = {
+    "missed": ("✗", "violated"), "unknown": ("?", "unknown"), "not measured": ("?", "unknown"),
+    "known": ("≈", "known"), "met": ("✓", "held"),
+}  # fmt: skip
 
 
 class Parts(TypedDict):
@@ -75,6 +83,39 @@ class Tables:
         note = "A setup is a combination of backend, mutant, selectors, commit and so on. No figure combines setups."
         setups = self._summary.setups
         return Table("Setups", columns, setups, note, pluralize(len(setups), "setup"), "setups", Setup)
+
+    def limits(self) -> Table:
+        """Returns the limits of all setups, worst first."""
+
+        def amount(row: LimitResult, value: float) -> str:
+            return f"{value:,.12g}{_TIME_UNITS.get(row.limit, '')}"
+
+        def limit(row: LimitResult) -> Cell:
+            mark, style = _MARKS[row.result]
+            return Cell(f"{mark} {row.limit} {'≥' if row.is_minimum else '≤'} {amount(row, row.bound)}", style)
+
+        def worst(row: LimitResult) -> str:
+            return "not measured" if row.worst is None else amount(row, row.worst)
+
+        def runs(row: LimitResult) -> str:
+            counts = {"missed": row.missed, "missed as expected": row.known, "met": row.met, "unknown": row.unknown}
+            counts["never exercised"] = row.never_exercised
+            first, *others = (f"{words} in {n:,}" for words, n in counts.items() if n)
+            return ", ".join((f"{first} of {pluralize(row.runs, 'run')}", *others))
+
+        columns = [
+            shown("limit", limit, "first"),
+            *stored("limit", "bound"),
+            Column(key="result", type=Result),
+            shown("worst", worst, "number"),
+            Column(key="worst", description="in the limit's unit, over the runs that met or missed the limit"),
+            shown("runs", runs),
+            *stored("runs", "met", "missed", "known", "unknown", "never_exercised"),
+            replace(_CAMPAIGN, style="soft name"),
+            self._setup,
+        ]
+        rows = sorted(self._summary.limits, key=lambda row: get_args(Result).index(row.result))
+        return Table("Limits", columns, rows, key="limits", row_type=LimitResult)
 
     def invariants(self) -> Table:
         def name(stored_name: str) -> Cell:
@@ -218,7 +259,7 @@ class Tables:
         columns = [
             _CAMPAIGN,
             number("seed", "seed", lambda seed: "" if seed is None else str(seed)),
-            shown("verdict", lambda run: Cell(run.outcome, run.outcome)),
+            shown("verdict", lambda run: Cell(run.outcome, "known" if run.is_known else run.outcome)),
             *stored("run"),
             Column("directory", "directory", lambda path: Cell(path, href=self._link("run", path)), "wide"),
             self._setup,

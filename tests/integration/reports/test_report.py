@@ -529,6 +529,38 @@ def test_known_violation_does_not_hide_other_verdicts(spark: SparkSession, tmp_p
 
 
 @pytest.mark.slow
+def test_counts_the_runs_that_met_each_limit(spark: SparkSession, tmp_path: Path) -> None:
+    thresholds = {"max_recovery_ms": 500, "max_records_lost": 0, "max_respawns": None, "invariants_exercised": 2}
+    thresholds |= {"faults_applied": 2, "operations_ok": 1}
+    exceeded = {"verdict": "violated", "witness": {"value": 900}}
+    results = [
+        ("held", {"verdict": "held"}, 100, 3),
+        ("unknown", {"verdict": "never exercised"}, None, 1),
+        ("violated", exceeded, None, 2),
+        ("violated", {**exceeded, "known": "ISSUE-1"}, 900, 2),
+        ("environment", {**exceeded, "witness": {"value": 5000}}, 5000, 2),
+    ]
+    for seed, (overall, entry, value, faults) in enumerate(results):
+        entries = (
+            invariant("max_recovery_ms", "liveness", **entry),
+            invariant("max_records_lost", "liveness", "never exercised"),
+        )
+        parts = {"injected": {**HELD, "count": faults, "of": 3}}
+        run = FakeRun(tmp_path / "runs", seed, "c", overall, None, parts, (), entries, more={"thresholds": thresholds})
+        (run.write() / "verdicts.json").write_text(json.dumps(run.verdicts() | {"figures": {"recovery_ms": value}}))
+    (dataclasses.replace(run, seed=9).write() / "verdicts.json").unlink()
+    FakeRun(tmp_path / "runs", 10, "c").write()  # sets no limit
+
+    limits = report(spark, tmp_path / "out", tmp_path / "runs").summary.limits
+
+    assert [dataclasses.astuple(one)[2:] for one in limits] == [
+        ("faults_applied", 2, 6, 4, 1, 0, 1, 0, 1),
+        ("max_records_lost", 0, 6, 0, 0, 0, 1, 5, None),
+        ("max_recovery_ms", 500, 6, 1, 1, 1, 2, 1, 900),
+    ]
+
+
+@pytest.mark.slow
 def test_user_program_has_no_assignment(spark: SparkSession, tmp_path: Path) -> None:
     for seed, system in enumerate((None, {"command": ["./it", "{zk}"], "env": []})):
         FakeRun(tmp_path / "runs", seed, system=system).write()

@@ -8,6 +8,7 @@ import re
 import shlex
 from dataclasses import replace
 from datetime import date, timedelta
+from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
@@ -24,14 +25,16 @@ from kcontroller_reports.aggregates.history_types import (
     Origin,
     Revision,
 )
+from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.summary import FaultKind, Invariant, Recovery, Run, StoreCounts, Summary
 from kcontroller_reports.output.commands import Reproduction, reproduce
 from kcontroller_reports.output.markdown import LIMIT, report_md
-from kcontroller_reports.output.overview import SCREEN_LINES, build_overview, overview_text
+from kcontroller_reports.output.overview import SCREEN_LINES, SHOWN_LIMITS, build_overview, overview_text
 from kcontroller_reports.output.page import MAX_BYTES, page_html
 from kcontroller_reports.output.sections import Section
 from kcontroller_reports.output.table import text_table
-from tests.tools.summaries import summary_of
+from tests.tools import schemas
+from tests.tools.summaries import json_of, summary_of
 from tests.unit.cli.test_cli_help import PARSER
 from tests.unit.reports.test_report_outputs import FAILURE, RUN, summary, timeline_json
 
@@ -163,6 +166,104 @@ def test_the_verdict_of_the_last_commit_counts_only_its_own_missing_runs(number:
     assert overview.status.missing == label
     assert f'"--worst: var(--{colour})"' in page_html(content, overview)
     assert all(f"1 of 2 planned runs is missing at commit {lost.commit}" in text for text in formats(content))
+
+
+KNOWN = replace(RUN, verdict="violated", known="no-stale-epoch-write: ISSUE-1, until 2027-03-01")
+
+
+@pytest.mark.parametrize(
+    ("other", "colour", "words"),
+    [
+        ({}, "known", "1 of 2 runs violated as expected"),
+        ({"verdict": "violated"}, "violated", "2 of 2 runs violated (1 of them known)"),
+        ({"verdict": "unknown"}, "unknown", "1 of 2 runs unknown"),
+        ({"verdict": "environment"}, "environment", "1 of 2 runs environment"),
+        ({"verdict": "unknown", "unfinished": True}, "unknown", "1 did not finish"),
+    ],
+)
+@pytest.mark.parametrize("earlier", [(), (night(0),)], ids=["one commit", "two commits"])
+def test_known_failures_are_not_red_and_hide_no_warning(
+    other: dict[str, Any], colour: str, words: str, earlier: tuple[Run, ...]
+) -> None:
+    runs = (*earlier, KNOWN, replace(RUN, seed=2, **other))
+    content = summary(runs, (replace(FAILURE, known=1, runs=1 + (colour == "violated")),))
+    page = page_html(content, build_overview(content))
+
+    assert f'<div class="verdict" style="--worst: var(--{colour})">' in page
+    assert ("--worst: var(--violated)" in page) == (colour == "violated")
+    assert all(words in text for text in formats(content))
+
+
+def test_a_known_failure_has_its_own_mark_and_hides_no_missing_run() -> None:
+    lost = Missing(None, "2026-01-30", 2, 1, ("smoke",), "2", (), 1)
+    nights = tuple(replace(NIGHTS[0], known=known, missing=missing) for known, missing in ((0, 0), (1, 0), (1, 1)))
+    content = summary((KNOWN,), (replace(FAILURE, known=1),), history=History(missing=(lost,), nights=nights))
+    _, markdown, page = formats(content)
+
+    assert "🟩🟦🟨" in markdown and "(violated as expected)" in markdown
+    assert '<div class="verdict" style="--worst: var(--unknown)">' in page
+
+
+LIMIT_MET = LimitResult("process", "smoke", "max_recovery_ms", 500, 4, 4, 0, 0, 0, 0, 120.5)
+
+
+@pytest.mark.parametrize(
+    ("counts", "result", "words"),
+    [
+        ({}, "met", ("✓", "≤ 500 ms", "120.5 ms", "met in 4 of 4 runs")),
+        ({"met": 3, "never_exercised": 1}, "met", ("✓", "met in 3 of 4 runs, never exercised in 1")),
+        ({"met": 3, "unknown": 1}, "unknown", ("? max", "met in 3 of 4 runs, unknown in 1")),
+        ({"met": 0, "never_exercised": 4, "worst": None}, "not measured", ("? max", "not measured")),
+        ({"met": 3, "known": 1}, "known", ("≈", "missed as expected in 1 of 4 runs")),
+        ({"met": 2, "known": 1, "missed": 1}, "missed", ("✗", "missed in 1 of 4 runs")),
+        ({"limit": "operations_ok", "bound": 2, "worst": 3}, "met", ("✓", "≥ 2")),
+    ],
+)
+def test_lists_a_limit_with_its_worst_value(counts: dict[str, Any], result: str, words: tuple[str, ...]) -> None:
+    content = summary(limits=(replace(LIMIT_MET, **counts),))
+    for text in formats(content):
+        top = text.partition("<details")[0]
+        assert all(word in top for word in words) and ("✓" in top) == (result == "met")
+    document = json.loads(json_of(content.runs, content))
+    schemas.validate(document, json.loads((files("kcontroller_reports") / "summary.schema.json").read_text()))
+    assert [row["result"] for row in document["limits"]] == [result]
+
+
+def test_lists_only_the_worst_limits_of_the_last_commit() -> None:
+    old, new = night(1), night(2)
+    met = [replace(LIMIT_MET, setup=new.setup, campaign=f"c{number}") for number in range(30)]
+    missed = [replace(LIMIT_MET, setup=run.setup, missed=1) for run in (old, new)]
+    content = summary((old, new), limits=(*met, *missed))
+    terminal, markdown, page = formats(content)
+
+    assert build_overview(content).limits.rows == [missed[1], *met[: SHOWN_LIMITS - 1]]
+    assert "more in report.html: limits" in terminal
+    assert all("19 more rows, in summary.json" in text for text in (markdown, page))
+
+
+def test_unfolds_one_picture(tmp_path: Path) -> None:
+    def unfolded(runs: list[Run], *failures: Failure) -> str:
+        recovery = Recovery("process", "kill", 1, 0, 0, None, None, None, 1e3, (1e3,))
+        content = summary_of(runs, failures=failures, recovery=(recovery,))
+        page = page_html(content, build_overview(content))
+        timeline = re.search(r'(?s)<details class="fold" open>.*?"story" open>.*?(seed \d+)', page)
+        assert bool(timeline) + ("<h2>Recovery times" in page) + (')" open>' in page) == 1
+        return timeline[1] if timeline else "recovery" if "<h2>Recovery times" in page else "failure"
+
+    (tmp_path / "timeline.json").write_text(json.dumps(timeline_json(3)))
+    packed = [
+        replace(RUN, campaign=campaign, seed=faults, directory=str(faults), coverage={"injected_count": faults})
+        for campaign, faults in (("a", 1), ("b", 2), ("b", 5), ("b", 3))
+    ]
+    held = [replace(run, location=str(tmp_path)) for run in packed]
+    known = replace(KNOWN, seed=9, location=str(tmp_path))
+
+    assert unfolded(held) == "seed 5"
+    assert unfolded([held[1], *packed[2:]]) == "seed 2"
+    assert unfolded(packed) == "recovery"
+    assert unfolded([*held, known], replace(FAILURE, known=1)) == "seed 9"
+    assert unfolded([*held, replace(known, known=None)], FAILURE) == "failure"
+    assert unfolded([*held, known], replace(FAILURE, known=1), replace(FAILURE, verdict="unknown")) == "failure"
 
 
 @pytest.mark.slow
