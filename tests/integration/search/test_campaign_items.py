@@ -121,7 +121,7 @@ def test_the_summary_names_the_campaigns_that_the_option_deselects(pytester: pyt
     simulated_project(pytester)
     result = run_in(pytester, "-q", "--kc-backend=process", "-n", workers)
     assert result.ret == pytest.ExitCode.OK
-    for name in ("power.toml", "test_it.py::test_marked"):
+    for name in ("power.toml", "test_it.py: test_marked"):
         assert f"kcontroller: campaign not run on backend process: {name} needs --kc-backend=sim" in result.outlines
 
 
