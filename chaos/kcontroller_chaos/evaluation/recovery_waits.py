@@ -54,7 +54,7 @@ class Waits:
             self._by_leader[broker] = merged(down)
         if not (spans := _within(self._by_leader[broker], from_us, to_us)):
             return []
-        nodes = {term.node for term in self._facts.controllers if term.start_us <= to_us and from_us <= term.end_us}
+        nodes = [term.node for term in self._facts.controllers if term.start_us <= to_us and from_us <= term.end_us]
         links = (link for node in nodes for link in self._health.impairments(Part.CONTROL, node=node, peer=broker))
         return _after_round_trip(spans, links)
 
