@@ -104,7 +104,7 @@ def placement_of(cluster: ClusterSettings, *, added: int) -> Placement:
 def check_size(rows: Mapping[str, list[Row]]) -> None:
     """Limits the partitions and replicas that the file creates. Deleted ones count too, because the history keeps them."""
     actions = (row["admin_action"] for row in rows["workload"])
-    creating = [asdict(action) if hasattr(action, "partitions") else {"partitions": 0} for action in actions]
+    creating: list[Row] = [asdict(one) if hasattr(one, "partitions") else {"partitions": 0} for one in actions]
     factors: dict[str, int] = {}
     partitions = replicas = 0
     for section, entries in (("topics", rows["topics"]), ("workload", creating)):
