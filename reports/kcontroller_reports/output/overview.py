@@ -138,8 +138,8 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
     ):
         yield Block(3, "changes", wrap(line, width))
     if overview.limits.rows:
-        head, worst, *others = table(overview.limits)
-        yield Block(3, "limits", [head, worst])
+        titles, worst, *others = table(overview.limits)
+        yield Block(3, "limits", [titles, worst])
         yield from (Block(6, "limits", [line]) for line in others)
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
