@@ -6,18 +6,20 @@ plugin's workload or a user's client might do counts as possible.
 
 from __future__ import annotations
 
+import math
 import re
+from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from random import Random  # noqa: TID251 - seeded, and outside any run
 from typing import Any
 
-from kcontroller_chaos.admin import ACTIONS, AddNode, AdminAction, DeleteTopic, Situation
+from kcontroller_chaos.admin import ACTIONS, AddNode, AddPartitions, AdminAction, DeleteTopic, Situation
 from kcontroller_chaos.admin.add_node import MAX_GENERATED_NODES
 from kcontroller_chaos.campaign.checks import placement_of
 from kcontroller_chaos.campaign.definition import Campaign
-from kcontroller_chaos.campaign.specs import FaultSpec, GeneratorSpec
+from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError
 from kcontroller_chaos.catalogue.needs import Need
 from kcontroller_chaos.catalogue.placement import check_placement
@@ -43,6 +45,11 @@ _OF_CLIENT: Mapping[type[Workload], tuple[Need, ...]] = {
 """The needs that each built-in client meets."""
 _OF_KIND = {"no_lost_writes": Need.FINAL_READ, "one_writer": Need.COMMAND, "steps_down_within": Need.CLAIMS}
 """The needs of the kinds of `[[invariants]]`. The other kinds read only ZooKeeper's log."""
+_GENERATED = re.compile(r"drawn-\d+")
+"""The names of the topics that the generator creates."""
+_Position = tuple[float, float]
+"""The `at_s` of an admin action, and its number among the admin actions."""
+_START, _END = (-math.inf, 0), (math.inf, 0)
 
 
 class Feasibility:
@@ -53,6 +60,12 @@ class Feasibility:
         self._needs = {need for one in variants for need in _met_needs(one)}
         self._generators = [one.generator for one in variants if one.generator is not None]
         self._generated = list(dict.fromkeys(kind for spec in self._generators for kind in spec.admin))
+        clients = (spec for one in variants for spec in one.client_workloads)
+        self._prefixes = ("__", *(f"{spec.id}-" for spec in clients if isinstance(spec.workload, AdminClient)))
+        """The prefixes of Kafka's internal topics, and of the topics that an `admin_client` creates."""
+        shared = variants[0].workload
+        self._workload: list[AdminSpec] = [*shared, *(spec for one in variants for spec in one.workload[len(shared) :])]
+        """The admin actions of the file and of all options. Each seed has some of them, in this order."""
 
     def check(self, campaign: Campaign, document: Mapping[str, Any]) -> None:
         """Raises InvalidEntryError for the first such entry of a variant. `document` is its parsed TOML."""
@@ -69,7 +82,8 @@ class Feasibility:
                     yield "cluster", 0, (key, "this key needs Kafka brokers, not [system]", "remove it")
         indexes = (index for index, table in enumerate(document.get("workload", ())) if table["kind"] == "admin")
         for number, (index, spec) in enumerate(zip(indexes, campaign.workload, strict=True)):
-            yield "workload", index, self._action_problem(spec.admin_action, (spec.at_s, number))
+            position = spec.at_s, number if len(self._variants) == 1 else math.inf  # options change the numbers
+            yield "workload", index, self._action_problem(spec.admin_action, position)
         for index, fault in enumerate(campaign.faults):
             yield "faults", index, self._optional_fault_problem(fault) if fault.if_possible else None
         if campaign.generator is not None:
@@ -99,53 +113,63 @@ class Feasibility:
         return None
 
     @cached_property
-    def _created(self) -> dict[str, tuple[float, int]]:
-        """The time of each topic's first creation, and the number of that admin action."""
-        first: dict[str, tuple[float, int]] = {}
-        for one in self._variants:
-            first |= {topic.name: (0, 0) for topic in one.topics}
-            for number, spec in enumerate(one.workload):
-                for topic in spec.admin_action.topics_after({}):
-                    first[topic] = min(first.get(topic, (spec.at_s, number)), (spec.at_s, number))
-        return first
+    def _growth(self) -> dict[str, list[tuple[_Position, int]]]:
+        """The most partitions that each topic can have from each position on, starting with its first creation."""
+        growth: dict[str, list[tuple[_Position, int]]] = {}
+        for spec in sorted((spec for one in self._variants for spec in one.topics), key=lambda spec: spec.partitions):
+            growth[spec.name] = [(_START, spec.partitions)]
+        for number, entry in sorted(enumerate(self._workload), key=lambda pair: pair[1].at_s):
+            action, topic = entry.admin_action, getattr(entry.admin_action, "topic", "")
+            before = {topic: growth[topic][-1][1]} if topic in growth else {}
+            counts = (before, action.topics_after(before), action.topics_after({}))  # it may have been deleted
+            if most := max(one.get(topic, 0) for one in counts):
+                growth.setdefault(topic, []).append(((entry.at_s, number), most))
+        return growth
 
-    def _action_problem(self, action: AdminAction, position: tuple[float, int]) -> KeyProblem | None:
+    def _action_problem(self, action: AdminAction, position: _Position) -> KeyProblem | None:
         topic = getattr(action, "topic", "")
-        if not (topic and action.needs_topic) or Need.COMMAND in self._needs:
-            return None
-        if topic.startswith("__") or (self._generated and re.fullmatch(r"drawn-\d+", topic)):
-            return None
-        if topic not in self._created:
-            hint = nearest(topic, self._created) if self._created else "add [[topics]]"
-            return "topic", f"the file creates no topic {topic!r}", hint
-        if self._created[topic] > position:
-            return (
-                "at_s",
-                f"this action comes before the one that creates the topic {topic!r}",
-                "move it after that one",
-            )
         number = 0 if getattr(action, "whole_topic", True) else getattr(action, "partition", 0)
-        if number and not self._generated and (why := self._missing_partition(f"leader-of:{topic}-{number}")):
-            return "partition", why, "choose one that exists"
-        return None
+        return self._partition_problem(topic, number, position) if topic and action.needs_topic else None
 
-    def _missing_partition(self, target: str) -> str | None:
-        reasons = [one.missing_partition(target) for one in self._variants]
-        return reasons[0] if all(reasons) else None
+    def _partition_problem(self, topic: str, number: int, position: _Position) -> KeyProblem | None:
+        """Returns why no seed has this partition before `position`, or None if one may."""
+        creating = [ACTIONS[kind] for kind in self._generated if hasattr(ACTIONS[kind], "partitions")]
+        adds = [issubclass(action, AddPartitions) for action in creating]  # the others create topics
+        generated = not all(adds) and _GENERATED.fullmatch(topic)
+        if generated or topic.startswith(self._prefixes) or Need.COMMAND in self._needs:
+            return None
+        if (steps := self._growth.get(topic)) is None:
+            hint = nearest(topic, self._growth) if self._growth else "add [[topics]]"
+            return "topic", f"the file creates no topic {topic!r}", hint
+        number = 0 if any(adds) else number
+        if number >= (most := steps[-1][1]):
+            what = f"the topic {topic!r} has no partition {number}: it has {most}, numbered from 0"
+            return "partition", what, "choose one that exists"
+        created = steps[bisect_left(steps, number + 1, key=lambda step: step[1])][0]
+        if created > position:
+            subject = f"partition {number} of the topic {topic!r}" if number else f"the topic {topic!r}"
+            hint = f"set `at_s` to more than {created[0]:g}"
+            if created[0] == position[0]:
+                hint = "reorder the two entries: actions with the same `at_s` start in the order of the file"
+            return "at_s", f"this action comes before the one that creates {subject}", hint
+        return None
 
     @cached_property
     def _placements(self) -> list[Placement]:
-        """The cluster of each variant, with the most nodes that any variant adds."""
-        added = max(sum(spec.admin_action.nodes_added for spec in one.workload) for one in self._variants)
+        """The cluster of each variant, with the nodes that all variants add."""
+        added = sum(spec.admin_action.nodes_added for spec in self._workload)
         added += MAX_GENERATED_NODES * (AddNode.kind in self._generated)
         return [placement_of(one.cluster, added=added) for one in self._variants]
 
     def _optional_fault_problem(self, spec: FaultSpec) -> KeyProblem | None:
-        if not self._generated and Need.COMMAND not in self._needs and (why := self._missing_partition(spec.target)):
-            return "target", why, "choose a partition that exists, or remove the fault"
-        placements = (replace(at, pause_ms=spec.pause_ms, target=spec.target) for at in self._placements)
-        problems = [check_placement(spec.fault, at) for at in placements]
-        return problems[0] if all(problems) else None
+        name, _, partition = spec.target.partition(":")
+        topic, _, number = partition.rpartition("-")
+        if name == "leader-of" and (problem := self._partition_problem(topic, int(number), _END)):
+            return "target", problem[1], "choose a partition that exists, or remove the fault"
+        at = self._placements[0]
+        if any(other != at for other in self._placements):
+            return None  # a combination of options may suit the fault, even if no single option does
+        return check_placement(spec.fault, replace(at, pause_ms=spec.pause_ms, target=spec.target))
 
     def _generator_problem(self, spec: GeneratorSpec) -> KeyProblem | None:
         nodes = max(at.nodes for at in self._placements)
@@ -155,7 +179,10 @@ class Feasibility:
                 return "faults", what, "increase `nodes`, or remove the name"
         for kind in spec.admin:
             if kind not in self._possible_actions:
-                hint = "also list create_topic or reassign, whichever the action needs, or remove the name"
+                hint = (
+                    "the generator uses [[topics]] and the topics that it creates, and deletes only the latter; "
+                    "also list create_topic or reassign, whichever the action needs, or remove the name"
+                )
                 return "admin", f"the generator never has anything to apply {kind} to", hint
         longest_s = max(one.duration_s for one in self._variants)
         end_s = longest_s - min(one.heal_before_end_s for one in self._generators)

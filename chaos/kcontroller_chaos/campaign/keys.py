@@ -202,7 +202,14 @@ TOPICS = Section(
     "topics to create before the schedule starts",
     (
         Key("name", "string", "topic name", REQUIRED),
-        Key("partitions", "integer", "number of partitions", 1, minimum=1, maximum=MAX_PARTITIONS),
+        Key(
+            "partitions",
+            "integer",
+            f"number of partitions; for more than {MAX_PARTITIONS:,}, use several topics",
+            1,
+            minimum=1,
+            maximum=MAX_PARTITIONS,
+        ),
         Key("replication_factor", "integer", "replicas per partition, at most the number of nodes", 1, minimum=1),
         Key(
             "replicas",

@@ -134,6 +134,81 @@ def test_options_may_meet_the_needs_of_a_limit_together():
     assert load(f"{TOPIC}[thresholds]\nmax_offsets_rewritten = 0\n{options}").for_seed(1).limits
 
 
+def option(name, entries):
+    return entries.replace("[[", f"[[vary.{name}.on.")
+
+
+def test_options_may_create_a_partition_together():
+    options = option("a", TOPIC + "partitions = 4\n") + option("b", action("add_partitions", more="partitions = 2"))
+    options += option("c", action("add_partitions"))
+    move = TOPIC + options + action("reassign", 2, more="replicas = [0]\npartition = {}")
+    assert_border(move.format(7), move.format(6), "workload.partition")
+    fault = TOPIC + options + OPTIONAL
+    assert_border(fault.replace("t-0", "t-7"), fault.replace("t-0", "t-6"), "faults.target")
+
+
+def test_an_option_may_use_a_topic_that_another_creates_at_the_same_time():
+    creation = option("a", action("create_topic", 1, "other") + action("create_topic", 3))
+    early, tied = (creation + option("b", action("add_partitions", at_s)) for at_s in (2.9, 3))
+    assert_border(early, tied, "vary.b.on.workload.at_s")
+
+
+ADD_NODE = '[[workload]]\nkind = "admin"\naction = "add_node"\nat_s = 1\n'
+
+
+def test_options_may_add_nodes_together():
+    text = '[cluster]\nnodes = 2\n[generator]\nfaults = ["partition:majorities-ring"]\n' + option("a", ADD_NODE)
+    assert_border(text, text + option("b", ADD_NODE), "generator.faults")
+
+
+def test_an_optional_fault_may_suit_a_varied_cluster():
+    ring = '[[faults]]\nkind = "partition"\nmode = "majorities-ring"\ntarget = "random"\nat_s = 1\nif_possible = true\n'
+    with pytest.raises(UsageError, match="at least 4 nodes"):
+        load(ring)
+    load(ring + "[vary.size.big]\ncluster.nodes = 4\n")
+
+
+@pytest.mark.parametrize(
+    ("target", "useless", "useful"),
+    [("t-5", "create_topic", "add_partitions"), ("drawn-3-0", "add_partitions", "legacy_create_topic")],
+)
+def test_only_generated_actions_that_can_create_a_partition_count(target, useless, useful):
+    text = TOPIC + OPTIONAL.replace("t-0", target) + GENERATOR + 'admin = ["elect_preferred", "{}"]\n'
+    assert_border(text.format(useless), text.format(useful), "faults.target")
+
+
+def test_the_generator_creates_no_misspelt_topic():
+    text = f"{TOPIC}{GENERATOR}admin = {list(GENERATED)}\n"
+    assert_border(text + OPTIONAL.replace("t-0", "u-0"), text + OPTIONAL.replace("t-0", "__u-0"), "faults.target")
+
+
+def test_an_action_may_name_a_topic_of_an_admin_client():
+    client = '[[workload]]\nkind = "admin_client"\n'
+    (spec,) = load(client).client_workloads
+    rejected, accepted = (client + action("delete_topic", topic=name) for name in ("other-0", f"{spec.id}-0"))
+    assert_border(rejected, accepted, "workload.topic")
+
+
+def test_a_partition_must_be_added_before_the_action():
+    text = TOPIC + action("reassign", 2, more=MOVE)
+    assert_border(text + action("add_partitions", 3), text + action("add_partitions", 1), "workload.at_s")
+
+
+@pytest.mark.parametrize(
+    ("text", "hint"),
+    [
+        (action("add_partitions") + action("create_topic"), "reorder the two entries"),
+        (action("add_partitions") + action("create_topic", 2), "set `at_s` to more than 2"),
+        (TOPIC + GENERATOR + 'admin = ["delete_topic"]\n', "the topics that it creates, and deletes only the latter"),
+        (TOPIC + "partitions = 10001\n", "use several topics"),
+    ],
+)
+def test_the_hint_names_the_remedy(text, hint):
+    with pytest.raises(UsageError) as raised:
+        load(text)
+    assert hint in raised.value.hint
+
+
 def test_all_generated_actions_are_possible_together():
     assert load(f"{GENERATOR}admin = {list(GENERATED)}\n").generator.admin == GENERATED
 
@@ -181,3 +256,16 @@ def test_admin_actions_with_one_time_keep_the_order_of_the_file(at_s):
         first, second, third = build_schedule(campaign, seed).actions
         assert (first.id, second.id, third.id) == ("admin-0", "admin-1", "admin-2")
         assert min(second.at_us - first.at_us, third.at_us - second.at_us) >= 100_000
+
+
+def test_a_delayed_admin_action_stays_apart_from_the_next_and_delays_no_distant_one():
+    later = action("add_partitions", 2.01) + action("add_partitions", 4)
+    campaign = load(action("create_topic", 2) + action("add_partitions", 2) + later)
+    without_delay = load(action("create_topic", 1) + action("add_partitions", 2) + later)
+    for seed in range(50):
+        first, second, third, distant = build_schedule(campaign, seed).actions
+        assert (second.id, third.id) == ("admin-1", "admin-2")
+        if second.at_us == first.at_us + 100_000:
+            assert third.at_us - second.at_us >= 10_000
+        assert second.at_us < third.at_us
+        assert distant == build_schedule(without_delay, seed).actions[-1]
