@@ -121,11 +121,12 @@ class Missing:
     planned: int
     runs: int
     campaigns: tuple[str, ...]  # that lack runs
-    seeds: str  # that are missing, such as `2, 4, 10..20`; may be cut short
+    seeds: str  # that any of them lacks, such as `2, 4, 10..20`; may be cut short
     shards: tuple[int, ...]  # from which no run arrived
     shard_count: int
     stopped: tuple[str, ...] = ()  # why shards stopped early, such as `--max-seconds 600`
     job_url: str | None = None
+    campaign_seeds: tuple[str, ...] = ()  # the seeds that each of `campaigns` lacks
 
 
 @dataclass(frozen=True, slots=True)

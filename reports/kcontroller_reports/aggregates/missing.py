@@ -161,17 +161,25 @@ def _why_stopped(parts: Sequence[Part], *, open_ended: bool) -> tuple[str, bool]
 
 def _missing(batch: Sequence[Part], planned: int, gaps: Sequence[_Gap]) -> Missing:
     share, runs = max(1, _MAX_SEARCHED // len(gaps)), sum(gap.runs for gap in gaps)
-    spans = format_seeds(sorted({seed for gap in gaps for seed in islice(gap.seeds, share)})).split(",")
-    cut = len(spans) > MAX_LISTED or any(gap.runs > share for gap in gaps)
+    searched = [(gap, list(islice(gap.seeds, share))) for gap in gaps]
+    campaigns = grouped(searched, lambda one: one[0].campaign)
     return Missing(
         commit=batch[0].commit,
         day=batch[0].day,
         planned=planned,
         runs=runs,
-        campaigns=tuple(dict.fromkeys(gap.campaign for gap in gaps)),
-        seeds=", ".join(spans[:MAX_LISTED]) + (" and more" if cut else ""),
+        campaigns=tuple(campaigns),
+        seeds=_listed(searched),
         shards=tuple(sorted({gap.shard for gap in gaps if gap.lost})),
         shard_count=batch[0].shards,
         stopped=tuple(sorted({gap.stopped for gap in gaps if gap.stopped})),
         job_url=web_url(batch[-1].job_url),
+        campaign_seeds=tuple(map(_listed, campaigns.values())),
     )
+
+
+def _listed(searched: Sequence[tuple[_Gap, Sequence[int]]]) -> str:
+    """Formats the seeds of gaps, each of which comes with its first absent seeds."""
+    spans = format_seeds(sorted({seed for _, seeds in searched for seed in seeds})).split(",")
+    cut = len(spans) > MAX_LISTED or any(gap.runs > len(seeds) for gap, seeds in searched)
+    return ", ".join(spans[:MAX_LISTED]) + (" and more" if cut else "")

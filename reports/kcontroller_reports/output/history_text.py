@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import repeat
 from typing import Final
 
 from kcontroller_reports.aggregates.history_types import (
@@ -25,6 +26,7 @@ RULE: Final = (
     f" medians since the previous flag, and its seeds differ from the previous commit's with p < {ALPHA} (sign test for"
     f" the same seeds, otherwise Mann-Whitney). Each commit needs {MIN_SEEDS} seeds and the same campaign file."
 )
+APPEARED: Final = ("new", "back again")
 _SHOWN_CHANGES = 3
 _PAST: Final = {
     "other history": "its commit is outside the history of the last tested one",
@@ -46,8 +48,8 @@ def origin_label(origin: Origin | None) -> str:
     return "" if origin is None or origin.state == "first seen" else origin.state
 
 
-def origin_text(origin: Origin) -> str:
-    """Returns one line on since when a failure occurs. It begins with the state."""
+def origin_text(origin: Origin, *, stale: bool = False) -> str:
+    """Returns one line on since when a failure occurs. It begins with the state, unless that is `stale`."""
     first = revision_text(origin.first_commit, origin.first_day)
     since = _at(origin.first_bad) if origin.first_bad else first
     if origin.past:
@@ -58,7 +60,8 @@ def origin_text(origin: Origin) -> str:
     if origin.state == "first seen":
         return f"first seen {first}; no earlier {'commit' if origin.first_commit else 'day'} was checked for it"
     start = f"{'back again' if origin.episodes > 1 else 'first bad'} {since}"
-    parts = [f"{origin.state} {since}" if origin.state in ("new", "back again") else f"{origin.state}: {start}"]
+    stated = f"{origin.state} {since}" if origin.state in APPEARED else f"{origin.state}: {start}"
+    parts = [start if stale else stated]
     if held := origin.last_held:
         parts.append(f"{'last good' if held.conclusive else 'not seen'} {_at(held)}, {_evidence(held)}")
     if origin.episodes > 1:
@@ -138,8 +141,13 @@ def _gap(one: Missing) -> str:
     parts = [f"stopped by {shorten(reason, 80)}" for reason in one.stopped]
     if one.shards:
         parts.insert(0, f"nothing arrived from shard {abridge([f'{k}/{one.shard_count}' for k in one.shards])}")
-    seeds = f"{'seed' if one.seeds.isdigit() else 'seeds'} {one.seeds}"
-    return "; ".join((*parts, f"{abridge([shorten(name, 40) for name in one.campaigns])}, {seeds}"))
+    names: dict[str, list[str]] = {}
+    for name, seeds in zip(one.campaigns, one.campaign_seeds or repeat(one.seeds), strict=False):
+        names.setdefault(seeds, []).append(shorten(name, 40))
+    groups = [f"{abridge(its)}, {'seed' if seeds.isdigit() else 'seeds'} {seeds}" for seeds, its in names.items()]
+    if len(groups) > _SHOWN_CHANGES + 1:
+        groups[_SHOWN_CHANGES:] = ["other campaigns are in summary.json"]
+    return "; ".join((*parts, *groups))
 
 
 def figure_text(figure: str, value: float) -> str:

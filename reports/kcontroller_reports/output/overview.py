@@ -14,9 +14,10 @@ from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Seeds, Summary
 from kcontroller_reports.formatting import seconds
 from kcontroller_reports.output.commands import Reproduction, replay, reproduce
-from kcontroller_reports.output.history_text import occurrence_text, origin_label, origin_links
+from kcontroller_reports.output.history_text import occurrence_text, origin_links
 from kcontroller_reports.output.screen import Block, fit, table, wrap
 from kcontroller_reports.output.status import (
+    OUTCOME_WORDS,
     Finding,
     Status,
     Verdicts,
@@ -115,7 +116,8 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
     """Formats the overview for one terminal screen, without a final newline. Control characters are escaped."""
     omitted = ["setups"] if len(overview.setups.rows) > SHOWN_SETUPS else []
     omitted += ["limits"] if overview.limits.omitted else []
-    return fit(list(_blocks(overview, width)), width=width, height=SCREEN_LINES, omitted=omitted)
+    totals = {"limits": len(overview.limits.rows) + overview.limits.omitted}
+    return fit(list(_blocks(overview, width)), width=width, height=SCREEN_LINES, omitted=omitted, totals=totals)
 
 
 def _blocks(overview: Overview, width: int) -> Iterator[Block]:
@@ -162,7 +164,8 @@ def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
 
     first = failure.number == 1 and not failure.past
     rank = 1 if first else 4 if failure.number <= 3 else 5
-    title = wrap(f"  {failure.number}. {failure.title}", width, indent=5, most=1 + first)
+    known = f" ({OUTCOME_WORDS['known']})" if failure.outcome == "known" else ""
+    title = wrap(f"  {failure.number}. {failure.title}{known}", width, indent=5, most=1 + first)
     command = [f"     -> {failure.command}"] if failure.command and len(failure.command) < 3 * width else []
     yield Block(rank, "failures", [*title, *lines(failure.details[: failure.brief], 2), *command])
     if not failure.past:
@@ -251,7 +254,7 @@ def _failure(number: int, finding: Finding, sample: Run | None) -> FailureLines:
         failure=failure,
         title=failure_title(failure.verdict, failure.cause),
         past=finding.past,
-        state=origin_label(origin),
+        state=finding.state,
         since=finding.since,
         occurrences=occurrences,
         links=tuple(origin_links(origin)) if origin else (),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from kcontroller_reports.formatting import shorten
@@ -26,8 +26,15 @@ class Block:
     continues: bool = False
 
 
-def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[str] = ()) -> str:
-    """Returns the blocks that fit, in the given order. `omitted` has topics that are already incomplete."""
+def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[str], totals: Mapping[str, int]) -> str:
+    """Returns the blocks that fit, in the given order. `omitted` has topics that are already incomplete.
+
+    `totals` has the number of items of each topic that has one block per item.
+    """
+
+    def name(topic: str) -> str:
+        total, shown = totals.get(topic), sum(blocks[index].topic == topic for index in kept)
+        return f"{topic} ({total - shown} of {total} not shown)" if total else topic
 
     def rows(block: Block) -> int:
         return sum(max(1, math.ceil(len(_safe(line)) / width)) for line in block.lines)
@@ -44,7 +51,7 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
             cut.append(block.topic)
     lines = [_safe(line) for index, block in enumerate(blocks) if index in kept for line in block.lines]
     if not complete:
-        lines += wrap(f"More in report.html: {', '.join(dict.fromkeys((*omitted, *cut)))}", width, most=1)
+        lines += wrap(f"More in report.html: {', '.join(map(name, dict.fromkeys((*omitted, *cut))))}", width, most=1)
     return "\n".join(lines)
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from kcontroller_chaos.checking import Outcome, plain_text
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import Night, Origin
+from kcontroller_reports.aggregates.history_types import Gone, Night, Origin
 from kcontroller_reports.aggregates.summary import Setup, Summary
 from kcontroller_reports.formatting import shorten
 from kcontroller_reports.output import history_text as words
@@ -35,6 +35,7 @@ class Finding:
     past: bool
     origin: Origin | None
     since: str
+    state: str = ""  # such as `new`; empty without a history, or if it appeared before the last tested night
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,11 +94,15 @@ def findings(summary: Summary) -> list[Finding]:
         key = (_PLUGINS.sub("", setup.without_commit), failure.verdict, failure.cause_key or failure.cause)
         if key not in distinct:
             origin = summary.history.origin(setup.name, failure.verdict, failure.cause_key)
-            distinct[key] = _finding(failure, setup, origin, superseded=setup.name not in current)
+            distinct[key] = _finding(
+                failure, setup, origin, summary.history.nights, superseded=setup.name not in current
+            )
     return sorted(distinct.values(), key=lambda finding: finding.past)
 
 
-def _finding(failure: Failure, setup: Setup, origin: Origin | None, *, superseded: bool) -> Finding:
+def _finding(
+    failure: Failure, setup: Setup, origin: Origin | None, nights: Sequence[Night], *, superseded: bool
+) -> Finding:
     """A failure with a history is past only if later runs could have shown it.
 
     A failure of the report's last commit is never past, even if the store has a later commit that fixes it.
@@ -105,7 +110,10 @@ def _finding(failure: Failure, setup: Setup, origin: Origin | None, *, supersede
     if origin:
         ended = origin.state == "past" or (origin.gone is not None and origin.gone.ends_failure and not origin.returned)
         past = ended and (superseded or not setup.commit)
-        return Finding(failure, setup, past, origin, words.origin_text(origin))
+        later = any(one.reported and one.commit == setup.commit and one.day > origin.last_day for one in nights)
+        stale = origin.state in words.APPEARED and (superseded or later)
+        state = "" if stale else words.origin_label(origin)
+        return Finding(failure, setup, past, origin, words.origin_text(origin, stale=stale), state)
     return Finding(failure, setup, superseded, None, f"last seen at {_commit(setup)}" if superseded else "")
 
 
@@ -128,17 +136,29 @@ def banner_outcome(counts: Verdicts, *, missing: bool) -> str:
 
 
 def _news(summary: Summary, found: Sequence[Finding]) -> tuple[list[News], list[News]]:
-    """Returns the failures that are new or back again, and those that are gone."""
+    """Returns the failures that are new or back again, and those that are gone. A cause in several setups names its own."""
+    setups: dict[tuple[str, str], set[str]] = {}
+    for verdict, cause_key, name in (
+        *((one.failure.verdict, one.failure.cause_key, one.setup.without_commit) for one in found),
+        *((old.verdict, old.cause_key, old.setup) for old in summary.history.gone),
+    ):
+        setups.setdefault((verdict, cause_key), set()).add(_PLUGINS.sub("", name))
+
+    def titled(failure: Failure | Gone, cause: str, setup: str) -> str:
+        several = len(setups[failure.verdict, failure.cause_key]) > 1
+        where = f" with {shorten(_PLUGINS.sub('', setup), 100)}" if several else ""
+        return shorten(failure_title(failure.verdict, cause), 100) + where
+
     appeared, gone = list[News](), list[News]()
     for number, one in enumerate(found, 1):
-        if one.origin and one.origin.state in ("new", "back again"):
+        if one.origin and one.state in words.APPEARED:
             first = one.origin.first_bad
             commit, day = (first.commit, first.day) if first else (one.origin.first_commit, one.origin.first_day)
-            title = shorten(failure_title(one.failure.verdict, one.failure.cause), 100)
+            title = titled(one.failure, one.failure.cause, one.setup.without_commit)
             detail = f"first bad {words.revision_text(commit, day)}"
             appeared.append(News(one.origin.state, title, detail, number, one.failure.outcome == "known"))
     for old in summary.history.gone:
-        title = shorten(failure_title(old.verdict, old.cause_key), 100)
+        title = titled(old, old.cause_key, old.setup)
         gone.append(News(old.state, title, words.gone_text(old).removeprefix(f"{old.state} ")))
     return appeared, gone
 
@@ -184,11 +204,14 @@ def verdicts(outcomes: Mapping[str, int], known: int = 0) -> Verdicts:
 
 
 def _failures(found: Sequence[Finding]) -> str:
-    past, new = sum(one.past for one in found), sum(words.origin_label(one.origin) == "new" for one in found)
+    past, new = sum(one.past for one in found), sum(one.state == "new" for one in found)
     current = len(found) - past
     if not past and not new:
         return ""
-    now = pluralize(current, "current failure") if current else "No current failure"
+    known = all(one.past or one.failure.outcome == "known" for one in found)
+    now = (
+        pluralize(current, "current known failure" if known else "current failure") if current else "No current failure"
+    )
     novelty = "" if not new else ", which is new" if current == 1 else f", {new} of them new"
     earlier = f" {pluralize(past, 'failure')} occurred only in earlier runs." if past else ""
     return f"{now}{novelty}.{earlier}"

@@ -60,6 +60,15 @@ def test_an_open_ended_job_lacks_nothing(last: int, counts: tuple[int, int]) -> 
     assert (*missing, *skipped)[0].seeds == f"2..{last}"
 
 
+@pytest.mark.parametrize(
+    ("arrived", "expected"), [((0, 1, 2), "a, b, c, seeds 2, 4"), ((0,), "b, c, seeds 1..4; a, seeds 2, 4")]
+)
+def test_names_no_run_that_arrived(arrived: tuple[int, ...], expected: str) -> None:
+    campaigns = [(name, "1..4") for name in "abc"]
+    missing = missing_runs([replace(ONE, campaigns=campaigns, campaign=number) for number in arrived])[0]
+    assert missing_lines(History(missing=missing))[0].endswith(f"shard 2/2; {expected}")
+
+
 def test_shards_continue_across_campaigns() -> None:
     sizes = [3, 1, 5, 2]
     runs = [(campaign, seed) for campaign, size in enumerate(sizes) for seed in range(size)]

@@ -237,8 +237,54 @@ def test_lists_only_the_worst_limits_of_the_last_commit() -> None:
     terminal, markdown, page = formats(content)
 
     assert build_overview(content).limits.rows == [missed[1], *met[: SHOWN_LIMITS - 1]]
-    assert "more in report.html: limits" in terminal
+    assert "more in report.html: limits (19 of 31 not shown)" in terminal
     assert all("19 more rows, in summary.json" in text for text in (markdown, page))
+
+
+def test_the_terminal_counts_the_limits_that_do_not_fit() -> None:
+    limits = tuple(replace(LIMIT_MET, campaign=f"c{number}") for number in range(SHOWN_LIMITS))
+    failures = tuple(failure_in(RUN, f"cause-{number}") for number in range(3))
+    text = formats(summary((replace(RUN, verdict="violated"),), failures, limits=limits))[0]
+
+    assert 0 < text.count("✓") < SHOWN_LIMITS
+    assert f"limits ({SHOWN_LIMITS - text.count('✓')} of {SHOWN_LIMITS} not shown)" in text
+
+
+@pytest.mark.parametrize("state", ["new", "back again"])
+@pytest.mark.parametrize(("commit", "day", "news"), [(1, 1, True), (1, 2, False), (2, 1, False)])
+def test_only_a_failure_of_the_last_tested_night_is_news(state: str, commit: int, day: int, news: bool) -> None:
+    runs = (night(1, "violated"), replace(night(commit), campaign="other", started=night(day).started))
+    failure = failure_in(runs[0], "untested")
+    nights = (replace(NIGHTS[1], reported=True), replace(NIGHTS[day], commit=runs[1].commit, reported=True))
+    history = History(
+        origins=(origin_of(failure, state=state),),
+        nights=nights,
+        commits=(*dict.fromkeys(str(run.commit) for run in runs),),
+    )
+    overview = build_overview(summary(runs, (failure,), history=history))
+
+    assert [(one.past, one.state) for one in overview.failures] == [(False, state if news else "")]
+    assert bool(overview.status.news) == news
+    assert ("new" in overview_text(overview)) == (news and state == "new")
+
+
+@pytest.mark.parametrize(
+    ("cause", "titles"), [("a", ["a with process", "a with sim"]), ("b", ["a", "b"])], ids=["same", "other"]
+)
+def test_news_name_the_setup_if_a_cause_occurs_in_several(cause: str, titles: list[str]) -> None:
+    run = night(1, "violated")
+    failure = failure_in(run, "a")
+    history = History(origins=(origin_of(failure),), gone=(replace(FIXED, setup="sim", cause_key=cause),))
+    assert [one.title for one in build_overview(summary((run,), (failure,), history=history)).status.news] == titles
+
+
+@pytest.mark.parametrize("known", [0, 1])
+def test_the_terminal_marks_known_failures(known: int) -> None:
+    runs = (night(1, "violated"), night(2, "violated"))
+    failures = (failure_in(runs[0], "old"), replace(failure_in(runs[1], "now"), known=known, runs=1))
+    text = formats(summary(runs, failures))[0]
+
+    assert ("1. now (violated as expected)" in text) == ("1 current known failure." in text) == bool(known)
 
 
 def test_unfolds_one_picture(tmp_path: Path) -> None:
