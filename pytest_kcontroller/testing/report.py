@@ -67,7 +67,7 @@ class Report:
             for kind, names in self.unused.items()
             if names
         ]
-        return lines or (["no broker ids or racks were found or given"] if self.inputs else [])
+        return lines or (["generic broker ids and racks used, as none were found or given"] if self.inputs else [])
 
     def explain(self, rule: str, waiver: str = "") -> str:
         """Describes the violation of `rule`. `waiver` is how the user waives it, if it is a policy rule."""
