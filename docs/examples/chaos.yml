@@ -1,6 +1,6 @@
 # Copy to .github/workflows/chaos.yml. Four machines run the campaigns, one runs your tests, and one writes the report.
 # Build the wheel of pytest-kcontroller, and commit it to your repository:
-#   pip wheel --no-deps --wheel-dir vendor /path/to/the/checkout
+#   pip wheel --no-deps --wheel-dir vendor /path/to/checkout
 name: chaos
 
 env:

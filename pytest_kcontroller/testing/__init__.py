@@ -3,11 +3,6 @@
 Subclass a contract to check all rules, and use the builders and the controller's validation in your own unit tests.
 The contracts need the extra `testing`.
 
-A contract's inputs also use the ids, racks and topics in the plugin's options, defaults and attributes, but not those
-in module constants. The output lists these names, the waivers, and each rule's number of inputs. Safety rules cannot be
-waived. A rule without inputs is *never exercised*, and pytest skips it. If the plugin never returns a result, the
-contract does not pass.
-
 `ControllerContract` tests a whole controller instead.
 """
 

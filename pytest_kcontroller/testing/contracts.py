@@ -94,43 +94,7 @@ class _Contract(ABC):
 
 
 class LeaderSelectorContract(_Contract):
-    """Checks a leader selector, with one test per rule. Subclass it as `Test...` and set `selector`.
-
-    For 1 to 3 replicas, the contract tries each broker live, dead or shutting down, each ISR in each order, each leader
-    with which an election can occur, and three rack layouts. It adds 800 random views per reason, and 200 from
-    Hypothesis, on up to 12 brokers. In these every field varies: the previous leader may be out of sync, log ends may
-    tie, other partitions may have fewer replicas, and the ISR may hold replicas that a reassignment has dropped. All
-    inputs also use the plugin's broker ids, racks and topics.
-
-    These safety rules always apply:
-
-    - `exceptions`: the selector raises no exception.
-    - `safety`: the controller accepts the choice.
-    - `availability`: for `offline`, the selector elects a leader whenever an ISR member is live.
-    - `isr`: the ISR keeps its live replicas, and loses the members that the built-in selector removes.
-    - `recipients`: explicit recipients are replicas, and include the registered default recipients.
-    - `unchanged-input`: the plugin does not modify the view.
-    - `same-across-calls`: a second call gives the same result.
-    - `same-across-instances`: another instance gives the same result.
-    - `same-across-processes`: a process with another hash seed and the reverse order of calls gives the same result.
-    - `time`: 1,000 consecutive calls take at most `limit_s` seconds.
-
-    The policy rules `preferred-election`, `reassigned-election` and `shutdown-election` can be waived. Each requires a
-    leader for its reason whenever the built-in selector finds one.
-
-    `time` counts the plugin's CPU time and the time that it is blocked, but not the time that it waits for a CPU. When
-    the limit expires, the contract kills the plugin's process, reports the current input without shrinking it, and
-    skips the other rules.
-
-    The inputs are the same in every run with the same code and Hypothesis version.
-
-    The default selectors pass for their own reasons, as does `preferred@0.8.0`. `noop` breaks `safety` and
-    the rules that require a leader, except `shutdown-election`. Four selectors of Kafka 0.8 break `safety`:
-
-    - `offline@0.8.0`: elects an out-of-sync replica even if unclean elections are disabled.
-    - `reassigned@0.8.0`: elects an out-of-sync target replica.
-    - `controlled-shutdown@0.8.0`, `controlled-shutdown@0.8.2`: elect a dead ISR member.
-    """
+    """Checks a leader selector, with one test per rule. Subclass it as `Test...` and set `selector`."""
 
     selector: ClassVar[Any] = None
     """The selector's class, or an instance."""
@@ -148,34 +112,7 @@ class LeaderSelectorContract(_Contract):
 
 
 class AssignmentStrategyContract(_Contract):
-    """Checks an assignment strategy, with one test per rule. Subclass it as `Test...` and set `strategy`.
-
-    The contract tries new topics, added partitions, and existing topics with a drained or an added broker, on 1 to 4
-    brokers with every replication factor and rack layout. It also tries clusters of the plugin's broker ids and racks,
-    with up to 4 brokers per rack. It adds 600 random requests, and 200 from Hypothesis, on up to 12 brokers. In these
-    every field varies: some brokers may lack a rack, a topic's partitions may differ in their number of replicas, and
-    other topics may load the brokers. For a rebalanced topic, `assign_all` gets all requests of one or two topics.
-
-    These safety rules always apply:
-
-    - `exceptions`: the strategy raises no exception other than `AssignmentError`.
-    - `placement`: each partition of a new or rebalanced topic gets `replication_factor` different, registered brokers.
-    - `added-partitions`: so does each added partition, numbered from `first_partition`.
-
-    These policy rules can be waived:
-
-    - `rejections`: the strategy accepts every request that passes Kafka's checks.
-    - `spread`: in an empty cluster, a topic with 20 partitions per broker uses every broker.
-    - `racks`: a partition's replicas are in as many racks as possible. An existing replica need not move for that.
-    - `leader-balance` (opt-in): in an empty cluster, the brokers' numbers of preferred leaders differ by at most 1.
-    - `replica-balance` (opt-in): in an empty cluster without racks, N partitions per broker give all brokers equally
-      many replicas.
-
-    No policy rule applies if only some brokers have a rack, because Kafka's tools reject such a request.
-
-    The rules from `unchanged-input` to `time` apply as in `LeaderSelectorContract`. A repeated call gets the same
-    draws, and `time` covers 50 calls.
-    """
+    """Checks an assignment strategy, with one test per rule. Subclass it as `Test...` and set `strategy`."""
 
     strategy: ClassVar[Any] = None
     """The strategy's class, or an instance."""

@@ -36,6 +36,7 @@ from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.kafka import RELEASE
 from pytest_kcontroller.model.history.event import kinds as event_kinds
 from pytest_kcontroller.stubs.requests import ReceivedRequest
+from pytest_kcontroller.testing import selector_rules, strategy_rules
 
 CATALOGUE = load_catalogue(installed=False)
 FAULTS, INVARIANTS, FIXTURES = (ROOT / f"docs/{name}.md" for name in ("faults", "invariants", "fixtures"))
@@ -360,3 +361,11 @@ def test_the_nodes_page_lists_the_mutants_that_need_sim() -> None:
         r"^.*, which only `--backend sim` can\.$", (ROOT / "docs/nodes.md").read_text(), re.MULTILINE
     )
     assert set(re.findall(r"KAFKA-\d+", listed)) == needing
+
+
+def test_the_contract_rules_are_listed_with_their_kind() -> None:
+    rows = re.findall(r"^\| (`.+?) \| (safety|policy)", (ROOT / "docs/plugins.md").read_text("utf-8"), re.MULTILINE)
+    listed = {rule: kind for names, kind in rows for rule in re.findall(r"`(.+?)`", names)}
+    policies = {*selector_rules.POLICIES, *strategy_rules.POLICIES}
+    rules = {*selector_rules.RULES, *strategy_rules.RULES, *strategy_rules.BALANCE_RULES}
+    assert listed == {rule: "policy" if rule in policies else "safety" for rule in rules}

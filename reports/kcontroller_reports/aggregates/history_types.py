@@ -157,9 +157,7 @@ class History:
     nights: tuple[Night, ...] = ()  # the last 30, oldest first; empty if there is only one
     missing: tuple[Missing, ...] = ()  # of the report's batches, newest first
     skipped: tuple[Missing, ...] = ()  # runs that a job was meant to skip, as with --fail-fast; not missing
-    commits: tuple[
-        str, ...
-    ] = ()  # of the report's runs, ending with the last tested; may be empty if there is only one
+    commits: tuple[str, ...] = ()  # of the report's runs, the last tested one last; may be empty if there is only one
 
     @property
     def missing_runs(self) -> int:
