@@ -17,6 +17,7 @@ from pytest_kcontroller.controller.deletions import Deletions
 from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, Broker, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import BrokerTable, BrokerView
+from pytest_kcontroller.model.selection import without_brokers
 
 Replicas = Mapping[int, Sequence[TopicPartition]]
 """Broker -> the partitions that it hosts, both sorted."""
@@ -174,8 +175,7 @@ class Context:
         """Returns `table` without the brokers whose replica of `tp` is in a failed log directory."""
         if not self._failed_disks or not (failed := self._brokers_with_failed(tp)):
             return table
-        views = {broker: view for broker, view in table.brokers.items() if broker not in failed}
-        return BrokerTable(MappingProxyType(views), table.leader_counts, table.racks)
+        return without_brokers(table, failed)
 
     # --- topics and their assignments
 

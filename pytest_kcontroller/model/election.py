@@ -142,7 +142,7 @@ class PartitionView:
     unclean_allowed: bool
     """Whether the leader may come from outside the ISR when no ISR member is live."""
     brokers: BrokerTable
-    """The registered brokers, except those on which this partition's log directory has failed."""
+    """The registered brokers, except those whose replica of this partition has failed or must not lead."""
     previous_leader: int = NO_LEADER
     """The last broker that led: `leader`, or the leader before that became -1. -1 if the controller does not know."""
     log_ends: Mapping[int, LogEnd] = field(default_factory=lambda: _NO_LOG_ENDS)

@@ -5,7 +5,7 @@ The controller, `kcontroller run-selector` and the selector contract all use the
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import replace
 from enum import Enum, auto
 from types import MappingProxyType
@@ -109,8 +109,8 @@ def partition_view(
     """Returns the view that a selector gets for `reason`.
 
     For `reassigned`, the assignment consists of the target replicas only. Only an `offline` election can be unclean,
-    and only if no ISR member is live. `previous_leader` is used if the state has no leader. Without
-    `existing`, the topic has only this partition.
+    and only if no ISR member is live. In an `offline` election, `dropped_members` count as dead, because they must not
+    lead. `previous_leader` is used if the state has no leader. Without `existing`, the topic has only this partition.
     """
     if existing is None:
         existing = MappingProxyType({tp.partition: assignment.replicas})
@@ -118,6 +118,8 @@ def partition_view(
         assignment = Assignment(assignment.target)
     if unclean_allowed:
         unclean_allowed = reason is ElectionReason.OFFLINE and not any(map(brokers.live, state.isr))
+    if reason is ElectionReason.OFFLINE and (dropped := dropped_members(assignment, state, brokers)):
+        brokers = without_brokers(brokers, dropped)
     return PartitionView(
         topic=tp.topic,
         partition=tp.partition,
@@ -132,6 +134,17 @@ def partition_view(
         previous_leader=previous_leader if state.leader == NO_LEADER else state.leader,
         existing=existing,
     )
+
+
+def dropped_members(assignment: Assignment, state: LeaderAndIsr, brokers: BrokerTable) -> list[int]:
+    """Returns the live ISR members that a cancelled or replaced reassignment has removed from the assignment."""
+    return [member for member in state.isr if member not in assignment.replicas and brokers.live(member)]
+
+
+def without_brokers(table: BrokerTable, brokers: Container[int]) -> BrokerTable:
+    """Returns a table in which these brokers are not registered."""
+    views = {broker: view for broker, view in table.brokers.items() if broker not in brokers}
+    return BrokerTable(MappingProxyType(views), table.leader_counts, table.racks)
 
 
 def rejection_reason(choice: object, view: PartitionView, reason: ElectionReason) -> str | None:

@@ -34,7 +34,13 @@ from pytest_kcontroller.model.election import (
     default_recipients,
 )
 from pytest_kcontroller.model.history import Record, SelectorBadAnswer, SelectorCalled, SelectorNoLeader
-from pytest_kcontroller.model.selection import LogEndsNeed, partition_view, rejection_reason, with_log_ends
+from pytest_kcontroller.model.selection import (
+    LogEndsNeed,
+    dropped_members,
+    partition_view,
+    rejection_reason,
+    with_log_ends,
+)
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallAborted, CallTimeoutError, call_with_timeout
@@ -276,12 +282,18 @@ def _elected(
     reason: ElectionReason,
     table: BrokerTable,
 ) -> Elected:
+    assignment, isr = context.assignments[tp], choice.isr
+    if reason is ElectionReason.OFFLINE and (
+        dropped := dropped_members(assignment, state, context.table_of(tp, table))
+    ):
+        # The selector saw them as dead. They leave the ISR when the reassignment stops their replicas.
+        isr = tuple(member for member in state.isr if member in isr or member in dropped)
     elected = make_state(
         leader=choice.leader,
         leader_epoch=next_epoch(state.leader_epoch),
-        isr=choice.isr,
+        isr=isr,
         controller_epoch=context.epoch,
         partition_epoch=state.partition_epoch,
         recovering=state.recovering or choice.leader not in state.isr,
     )
-    return Elected(elected, choice.recipients or default_recipients(context.assignments[tp], table, reason))
+    return Elected(elected, choice.recipients or default_recipients(assignment, table, reason))

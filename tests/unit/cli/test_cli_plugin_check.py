@@ -18,7 +18,7 @@ class Mine:
     def __init__(self, min_isr=1):
         self.min_isr = min_isr
     def select(self, partition, reason):
-        isr = [r for r in partition.assignment.replicas if r in partition.isr and partition.brokers.live(r)]
+        isr = [replica for replica in partition.isr if partition.brokers.live(replica)]
         return LeaderChoice(isr[0], isr) if len(isr) >= self.min_isr else None
 
 class Striped(Mine):

@@ -13,7 +13,7 @@ from pathlib import Path
 from kcontroller_plugins.assignments.fewest_moves import FewestMovesStrategy
 from pytest_kcontroller.controller.decide import preflight
 from pytest_kcontroller.hookspecs import hookimpl
-from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.election import ElectionReason, LeaderChoice
 from pytest_kcontroller.plugin.manager import load_plugins
 
 LOG = "features.jsonl"
@@ -105,6 +105,14 @@ class Selector:
         return self.builtin[ElectionReason(reason)].select(partition, reason)
 
 
+class LastLive:
+    name = "last-live"
+
+    def select(self, partition, reason):
+        isr = [member for member in partition.isr if partition.brokers.live(member)]
+        return LeaderChoice(partition.leader if partition.leader in isr else isr[-1], isr) if isr else None
+
+
 class Strategy:
     name = "recording"
 
@@ -123,7 +131,7 @@ class Planner(Strategy):
 
 @hookimpl
 def kcontroller_leader_selectors():
-    return [Selector]
+    return [Selector, LastLive]
 
 
 @hookimpl

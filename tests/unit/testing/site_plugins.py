@@ -45,8 +45,7 @@ class Demoted:
             choice = PreferredSelector().select(partition, reason)
             return None if choice is None or choice.leader in self.brokers else choice
         choice = OfflineSelector().select(partition, reason)
-        in_sync = [broker for broker in (choice.isr if choice else ()) if broker in partition.assignment.replicas]
-        if others := [broker for broker in in_sync if broker not in self.brokers]:
+        if others := [broker for broker in (choice.isr if choice else ()) if broker not in self.brokers]:
             return replace(choice, leader=others[0])
         return None if self.faulty else choice
 

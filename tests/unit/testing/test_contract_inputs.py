@@ -91,6 +91,12 @@ def test_the_contract_has_the_features_of_rebalance(strategy):
     assert not sorted(recorded() - in_contract(StrategyRules(), strategy()))
 
 
+def test_a_selector_may_elect_any_live_member_of_the_isr():
+    """The selector prefers the current leader, which the second reassignment drops."""
+    Path("replaced.toml").write_text(REPLACED_REASSIGNMENT)
+    assert main(["campaign", "run", "replaced.toml", "--backend=sim", "--selector=offline=last-live", *PLUGIN]) == 0
+
+
 def test_a_new_field_has_features():
     @dataclass
     class View:

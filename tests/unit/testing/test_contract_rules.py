@@ -142,9 +142,10 @@ class ElectsThePreviousLeader(Selector):
         return replace(choice, leader=view.previous_leader) if returned and not view.unclean_allowed else choice
 
 
-class ElectsADroppedReplica(Selector):
+class ExpectsOnlyReplicas(Selector):
     def spoil(self, choice, view):
-        return replace(choice, leader=choice.isr[0])
+        assert set(view.isr) <= set(view.assignment.replicas)
+        return choice
 
 
 class ReadsSecondReplicas(Selector):
@@ -286,7 +287,7 @@ class PlansTheFirstRequest(Strategy):
 
 SELECTORS = {
     ElectsThePreviousLeader: "safety",
-    ElectsADroppedReplica: "safety",
+    ExpectsOnlyReplicas: "exceptions",
     ReadsSecondReplicas: "exceptions",
     TrustsEqualLogs: "safety",
     Raises: "exceptions",
