@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 add_moved_modules()
 
-__version__ = "0.5.0.dev0"
+__version__ = "0.6.0.dev0"
 __all__ = [
     "Chaos",
     "ConsumedRecord",
