@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.text import labelled
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from kcontroller_chaos.conformance.checking import Controller, Result
 
 HELP = "check that a controller does what Apache Kafka's does"
+DEFAULT_SEEDS = "1..5"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -36,7 +38,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--scenarios", type=arguments.nonempty_path, metavar="DIR", help=text)
     text = "generate scenarios, and run them on this controller too: kafka:RELEASE, jars:DIR, image:NAME or command:CMD"
     add("--against", metavar="SOURCE", help=text)
-    add("--seeds", metavar="SEEDS", help="seeds of the generated scenarios, such as 1..20 or 3,7 (default: 1..5)")
+    add(
+        "--seeds",
+        metavar="SEEDS",
+        help=f"seeds of the generated scenarios, such as 1..20 or 3,7 (default: {DEFAULT_SEEDS})",
+    )
     add("--keep-all", action="store_true", help="also save the generated scenarios that are equal")
     text = "directory for the recordings and logs of differences (default: %(default)s)"
     add("-o", "--out", type=arguments.nonempty_path, default=Path("conformance"), help=text)
@@ -66,9 +72,9 @@ def run(args: argparse.Namespace) -> int:
         return run_documented("conform", args.json, command.replay, command.document)
     if args.names or args.scenarios:
         raise UsageError("--against generates its scenarios", hint="use --seeds instead of recordings")
-    work = partial(
-        command.generate, Controller(source=args.against), _seeds("1..5" if args.seeds is None else args.seeds)
-    )
+    if args.seeds == "":
+        print_note(f"--seeds: '' is not a seed list; using {DEFAULT_SEEDS}")
+    work = partial(command.generate, Controller(source=args.against), _seeds(args.seeds or DEFAULT_SEEDS))
     return run_documented("conform", args.json, work, command.document)
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import printable
 
@@ -103,11 +104,16 @@ def _from_options(args: argparse.Namespace) -> dict[str, Any]:
         raise UsageError(f"a broker id must be 0 to {MAX_ID}, not {args.node_id}", where="--id")
     if not 0 <= port <= 65535:
         raise UsageError(f"a port must be 0 to 65535, not {port}", where="--port")
-    if any("/" in servers for servers in args.zookeeper[:-1]):
-        raise UsageError(
-            "the chroot must follow the last server", where="--zookeeper", hint="write a:2181,b:2181/kafka"
-        )
-    return {"node_id": args.node_id, "zookeeper": ",".join(args.zookeeper), "listen": f"{host}:{port}"}
+    return {"node_id": args.node_id, "zookeeper": _connect_string(args.zookeeper), "listen": f"{host}:{port}"}
+
+
+def _connect_string(values: list[str]) -> str:
+    """Joins the values of `--zookeeper`. No server can follow a chroot, so then the last value wins."""
+    earlier = ",".join(values[:-1])
+    if "/" in earlier:
+        note_override("--zookeeper", earlier, values[-1], "the chroot must follow the last server")
+        return values[-1]
+    return ",".join(values)
 
 
 def _from_properties(args: argparse.Namespace) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Turns the exception that stopped a command into a message on stderr and an exit status."""
+"""Reports problems on stderr: ignored arguments, and the exception that stopped a command, with its exit status."""
 
 from __future__ import annotations
 
@@ -47,6 +47,18 @@ def print_error(error: BaseException) -> None:
         sys.stdout.flush()
     except OSError:
         discard_output(sys.stdout)
+
+
+def print_note(text: str) -> None:
+    """Prints a problem that does not stop the command."""
+    _print(printable_lines(f"note: {text}"))
+
+
+def note_override(
+    option: str, dropped: object, value: object, problem: str = "is given twice, with different values"
+) -> None:
+    """Prints that a repeated option has lost its earlier value."""
+    print_note(f"{option}: {problem}; using '{value}' instead of '{dropped}'")
 
 
 def _print(text: str) -> None:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
+from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.text_files import MIB, read_text
@@ -33,6 +34,17 @@ def parse_brokers(text: str) -> list[int]:
             raise UsageError(f"broker {min(repeated)} is listed twice", where="--brokers", hint="list each broker once")
         brokers += ids
     return sorted(brokers)
+
+
+def combine_brokers(texts: Sequence[str]) -> list[int]:
+    """Adds up the values of `--brokers`. If they do not form one list, as when they overlap, the last value wins."""
+    try:
+        return parse_brokers(",".join(texts))
+    except UsageError as error:
+        problem = error.what
+    brokers = parse_brokers(texts[-1])
+    note_override("--brokers", ",".join(texts[:-1]), texts[-1], problem)
+    return brokers
 
 
 def parse_racks(options: Iterable[str]) -> dict[int, str]:

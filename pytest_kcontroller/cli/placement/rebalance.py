@@ -30,7 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     text = "assignment strategy, such as fewest-moves, with options as NAME:KEY=VALUE,..."
     parser.add_argument("--assignment", required=True, metavar="NAME", help=text)
     text = "brokers of the new placement, such as 1,2,5-8; all others are drained (default: those with replicas)"
-    parser.add_argument("--brokers", metavar="IDS", help=text)
+    parser.add_argument("--brokers", action="append", metavar="IDS", help=text)
     text = (
         "racks, such as 1=a,2=b, or a file with such pairs or the output of kafka-broker-api-versions; may be repeated"
     )
@@ -56,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.layout import read_layout
-    from pytest_kcontroller.cli.placement.brokers import parse_brokers, parse_racks
+    from pytest_kcontroller.cli.placement.brokers import combine_brokers, parse_racks
     from pytest_kcontroller.cli.placement.summary import figures_of, plan_of, plan_text, summary_lines
     from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
 
@@ -65,7 +65,7 @@ def run(args: argparse.Namespace) -> int:
         raise UsageError("already exists", where=str(args.out), hint=OUT_HINT)
     layout = read_layout(args.layout)
     used = sorted({broker for partitions in layout.topics.values() for replicas in partitions for broker in replicas})
-    brokers = used if args.brokers is None else parse_brokers(args.brokers)
+    brokers = used if args.brokers is None else combine_brokers(args.brokers)
     _check_enough(layout.topics, brokers)
     racks = parse_racks(args.racks)
     notes = layout.plan_notes

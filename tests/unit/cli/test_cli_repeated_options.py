@@ -1,22 +1,24 @@
-"""A repeated option adds up, overrides its earlier value, or is rejected."""
+"""A repeated option adds up, or overrides its earlier value."""
 
 from __future__ import annotations
 
 import argparse
+import json
 from pathlib import Path
 
 import pytest
 
 from pytest_kcontroller import cli
+from pytest_kcontroller.cli.environment.node import _connect_string
 from pytest_kcontroller.cli.parser import COMMA_LISTS, OVERRIDABLE
-from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.cli.placement.brokers import combine_brokers
 
 PARSER = cli._parser(cli._commands())
 SINGLE = {
     *("--against", "--assignment", "--command", "--id", "--image", "--jars", "--kafka", "--kafka-release", "--kind"),
     *("--layout", "--mutant", "--nodes", "--racks", "--reason", "--scenarios", "--session", "--shard", "--store"),
 }
-"""The options that reject a second value. Add one only if it is no list, and if a second value is no override."""
+"""The options whose second value wins with a note. Add one only if it is no list."""
 
 
 def options(parser):
@@ -35,32 +37,29 @@ def stored(parser, action, *values):
     return getattr(namespace, action.dest)
 
 
-def test_every_option_of_every_command_has_a_rule():
+def test_every_option_of_every_command_has_a_rule(capsys):
     seen = set()
     for parser, action in options(PARSER):
         seen.update(action.option_strings)
-        try:
-            value = stored(parser, action, "a", "b")
-        except UsageError:
-            allowed = SINGLE
-        else:
-            if value == ["a", "b"]:
-                continue
-            allowed = {"a,b": COMMA_LISTS, "b": OVERRIDABLE}[value]
+        value = stored(parser, action, "a", "b")
+        if value == ["a", "b"]:
+            continue
+        noted = "using 'b' instead of 'a'" in capsys.readouterr().err
+        allowed = {"a,b": COMMA_LISTS, "b": SINGLE if noted else OVERRIDABLE}[value]
         assert allowed & {*action.option_strings}, f"{parser.prog} {action.option_strings}"
     assert seen >= SINGLE | COMMA_LISTS | OVERRIDABLE
 
 
-def test_a_key_has_one_value_except_in_settings_of_spark_and_kafka():
-    rejecting = set()
+def test_overriding_a_key_of_a_plugin_or_node_gives_a_note(capsys):
+    noting = set()
     for parser, action in options(PARSER):
         if "=VALUE" in str(action.metavar):
             assert stored(parser, action, "k=1", "key=2", "k=1") == ["k=1", "key=2", "k=1"]
-            try:
-                stored(parser, action, "k=1", "other=1", "k=2")
-            except UsageError:
-                rejecting.update(action.option_strings)
-    assert rejecting == {"--a", "--b", "--option", "--set"}
+            assert capsys.readouterr().err == ""
+            assert stored(parser, action, "k=1", "other=1", "k=2")[-1] == "k=2"
+            if "using 'k=2' instead of 'k=1'" in capsys.readouterr().err:
+                noting.update(action.option_strings)
+    assert noting == {"--option", "--set"}
 
 
 @pytest.mark.parametrize(
@@ -71,7 +70,8 @@ def test_a_key_has_one_value_except_in_settings_of_spark_and_kafka():
         ("campaign run c.toml --noop-fault kill:sigterm --noop-fault pause", "noop_fault", "graceful_stop,pause"),
         ("campaign run c.toml -o a --out b", "out", Path("b")),
         ("campaign run c.toml --mutant A --mutant A", "mutant", "A"),
-        ("rebalance l --assignment a --brokers 1-4 --brokers 5,6", "brokers", "1-4,5,6"),
+        ("rebalance l --assignment a --brokers 1-4 --brokers 5,6", "brokers", ["1-4", "5,6"]),
+        ("compare c.toml --seeds= --seeds 60", "seeds", "60"),
         ("node --zookeeper a:1 --zookeeper b:1/kafka", "zookeeper", ["a:1", "b:1/kafka"]),
     ],
 )
@@ -79,15 +79,32 @@ def test_accepted_repetitions(command, name, value):
     assert getattr(PARSER.parse_args(command.split()), name) == value
 
 
+def test_the_note_names_the_dropped_value_and_stays_out_of_the_json(capsys):
+    command = "campaign plan builtin:smoke --json --assignment unknown --assign striped"
+    assert cli.main(command.split()) == 0
+    output = capsys.readouterr()
+    assert json.loads(output.out)["campaign"] == "smoke"
+    assert (
+        "note: --assignment: is given twice, with different values; using 'striped' instead of 'unknown'" in output.err
+    )
+
+
 @pytest.mark.parametrize(
-    ("command", "message"),
+    ("combine", "values", "result", "noted"),
     [
-        ("campaign plan builtin:smoke --assignment striped --assign rack-aware", "--assignment: is given twice"),
-        ("campaign run missing.toml --shard 1/1 --shard 1/2", "--shard: is given twice"),
-        ("conform --jars a --jars b", "--jars: is given twice"),
-        ("node --id 0 --zookeeper 127.0.0.1:1/a --zookeeper 127.0.0.1:1", "the chroot must follow the last server"),
+        (combine_brokers, ["1-2", "3"], [1, 2, 3], False),
+        (combine_brokers, ["1-3", "1-2"], [1, 2], True),
+        (_connect_string, ["a:1", "b:1/kafka"], "a:1,b:1/kafka", False),
+        (_connect_string, ["a:1/old", "b:1/kafka"], "b:1/kafka", True),
     ],
 )
-def test_a_conflict_is_a_usage_error(command, message, capsys):
-    assert cli.main(command.split()) == 2
-    assert message in capsys.readouterr().err
+def test_the_last_list_wins_only_if_the_lists_cannot_add_up(combine, values, result, noted, capsys):
+    assert combine(values) == result
+    assert (f"instead of '{values[0]}'" in capsys.readouterr().err) == noted
+
+
+def test_conform_takes_its_default_seeds_for_an_empty_list(tmp_path, capsys):
+    cli.main(["conform", "--against", f"jars:{tmp_path}/missing", "--seeds", "", "--out", str(tmp_path)])
+    note, error = capsys.readouterr().err.split("\n", 1)
+    assert note.endswith("--seeds: '' is not a seed list; using 1..5")
+    assert f"{tmp_path}/missing" in error
