@@ -70,6 +70,10 @@ class Campaign:
     """The campaign with each single option of `[vary]`."""
     build: Callable[[Mapping[str, Any]], Campaign] | None = field(default=None, repr=False, compare=False)
     """With `[vary]`: validates another document as this file."""
+    concurrent_topics: bool | None = None
+    """Whether the initial topics are created concurrently. If None, the schedule decides."""
+    ineffective: tuple[str, ...] = field(default=(), compare=False)
+    """A note for each entry that no seed could run or measure. The campaign of a stored run has none."""
 
     def for_seed(self, seed: int) -> Campaign:
         """Returns the campaign with the seed's options of `[vary]`. Raises UsageError if they do not fit together."""
@@ -100,14 +104,14 @@ class Campaign:
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """What the layout and plan files contain that a run does not reproduce, and whether the plan moves nothing."""
+        """What has no effect on a run: parts of the layout and plan files, and the `ineffective` entries."""
         plans = [spec.admin_action for spec in self.workload if isinstance(spec.admin_action, ExecutePlan)]
         files = (self.layout, *(action.plan for action in plans))
         notes = [f"{one['file']}: {note}" for one in files if isinstance(one, Mapping) for note in one.get("notes", ())]
         # One of several plans may be a rollback.
         if len(plans) == 1 and equals_placement(plans[0], {topic.name: topic.replicas for topic in self.topics}):
             notes.append(f"{plans[0].table['file']}: {MOVES_NOTHING}")
-        return tuple(notes)
+        return (*notes, *self.ineffective)
 
     @property
     def remarks(self) -> tuple[str, ...]:

@@ -1,7 +1,7 @@
-"""Rejects the entries of a campaign file that no seed could run or measure (docs/campaigns.md has the rules).
+"""Finds the entries of a campaign file that no seed could run or measure (docs/campaigns.md has the rules).
 
 Seeds combine the options of `[vary]`, so an entry is accepted if the file or any option has what it needs. Whatever a
-plugin's workload or a user's client might do counts as possible.
+plugin's workload, a plugin's fault or a user's client might do counts as possible.
 """
 
 from __future__ import annotations
@@ -34,6 +34,7 @@ from kcontroller_chaos.workloads.probe.workload import Probe
 from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.znode_invariants import OWNERSHIP_KINDS
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.plugin.precedence import is_builtin
 
 _OF_ANY_CLIENT = (Need.TOPIC, Need.RECORDS, Need.READER, Need.WRITER, Need.COMMAND, Need.CLAIMS)
 _OF_CLIENT: Mapping[type[Workload], tuple[Need, ...]] = {
@@ -43,6 +44,8 @@ _OF_CLIENT: Mapping[type[Workload], tuple[Need, ...]] = {
     AdminClient: (Need.TOPIC,),
 }
 """The needs that each built-in client meets."""
+_CLIENT_NEEDS = (Need.RECORDS, Need.READER, Need.WRITER, Need.COMMAND, Need.CONSUMES, Need.FINAL_READ)
+"""The needs of limits that only a client can meet."""
 _OF_KIND = {"no_lost_writes": Need.FINAL_READ, "one_writer": Need.COMMAND, "steps_down_within": Need.CLAIMS}
 """The needs of the kinds of `[[invariants]]`. The other kinds read only ZooKeeper's log."""
 _GENERATED = re.compile(r"drawn-\d+")
@@ -58,6 +61,8 @@ class Feasibility:
     def __init__(self, variants: Sequence[Campaign]) -> None:
         self._variants = variants
         self._needs = {need for one in variants for need in _met_needs(one)}
+        self._any_topic = Need.COMMAND in self._needs or any(map(_has_plugin_fault, variants))
+        """Whether a user's code runs, which may create any topic or partition."""
         self._generators = [one.generator for one in variants if one.generator is not None]
         self._generated = list(dict.fromkeys(kind for spec in self._generators for kind in spec.admin))
         clients = (spec for one in variants for spec in one.client_workloads)
@@ -67,11 +72,22 @@ class Feasibility:
         self._workload: list[AdminSpec] = [*shared, *(spec for one in variants for spec in one.workload[len(shared) :])]
         """The admin actions of the file and of all options. Each seed has some of them, in this order."""
 
-    def check(self, campaign: Campaign, document: Mapping[str, Any]) -> None:
-        """Raises InvalidEntryError for the first such entry of a variant. `document` is its parsed TOML."""
+    def entries_without_client(self) -> Iterator[InvalidEntryError]:
+        """Yields the invariants and limits that lack the client that would measure them. Options cannot vary these."""
+        campaign = self._variants[0]
+        for index, table in enumerate(campaign.variations.base.get("invariants", ())):
+            if problem := self._unmet("kind", table["kind"], _OF_KIND.get(table["kind"])):
+                yield InvalidEntryError("invariants", index, *problem)
+        for limit in campaign.limits:
+            needs = [need for need in limit.needs if need in _CLIENT_NEEDS]
+            if problem := self._unmet(limit.name, "this limit", *needs):
+                yield InvalidEntryError("thresholds", 0, *problem)
+
+    def ineffective_entries(self, campaign: Campaign, document: Mapping[str, Any]) -> Iterator[InvalidEntryError]:
+        """Yields a variant's other entries that can never take effect. `document` is its parsed TOML."""
         for section, index, problem in self._problems(campaign, document):
             if problem is not None:
-                raise InvalidEntryError(section, index, *problem)
+                yield InvalidEntryError(section, index, *problem)
 
     def _problems(
         self, campaign: Campaign, document: Mapping[str, Any]
@@ -87,14 +103,14 @@ class Feasibility:
         for index, fault in enumerate(campaign.faults):
             yield "faults", index, self._optional_fault_problem(fault) if fault.if_possible else None
         if campaign.generator is not None:
-            yield "generator", 0, self._generator_problem(campaign.generator)
-        for index, table in enumerate(document.get("invariants", ())):
-            yield "invariants", index, self._unmet("kind", table["kind"], _OF_KIND.get(table["kind"]))
+            for problem in self._generator_problems(campaign.generator):
+                yield "generator", 0, problem
         for limit in campaign.limits:
-            yield "thresholds", 0, self._unmet(limit.name, "this limit", *limit.needs)
+            needs = [need for need in limit.needs if need not in _CLIENT_NEEDS]
+            yield "thresholds", 0, self._unmet(limit.name, "this limit", *needs)
         by_name = {one.name: one for one in campaign.invariants}
         for index, known in enumerate(campaign.expected):
-            needs = _needs_of(by_name[known.invariant]) if known.invariant in by_name else ()
+            needs = _needs_of(by_name[known.invariant]) if known.invariant in by_name else []
             yield "expected", index, self._unmet("invariant", plain_name(known.invariant), *needs)
             yield "expected", index, self._missing_kind(known.faults)
 
@@ -136,7 +152,7 @@ class Feasibility:
         creating = [ACTIONS[kind] for kind in self._generated if hasattr(ACTIONS[kind], "partitions")]
         adds = [issubclass(action, AddPartitions) for action in creating]  # the others create topics
         generated = not all(adds) and _GENERATED.fullmatch(topic)
-        if generated or topic.startswith(self._prefixes) or Need.COMMAND in self._needs:
+        if generated or topic.startswith(self._prefixes) or self._any_topic:
             return None
         if (steps := self._growth.get(topic)) is None:
             hint = nearest(topic, self._growth) if self._growth else "add [[topics]]"
@@ -171,25 +187,24 @@ class Feasibility:
             return None  # a combination of options may suit the fault, even if no single option does
         return check_placement(spec.fault, replace(at, pause_ms=spec.pause_ms, target=spec.target))
 
-    def _generator_problem(self, spec: GeneratorSpec) -> KeyProblem | None:
+    def _generator_problems(self, spec: GeneratorSpec) -> Iterator[KeyProblem]:
         nodes = max(at.nodes for at in self._placements)
         for name in spec.faults:
             if nodes < (least := self._variants[0].catalogue.named(name).min_cluster_nodes):
                 what = f"{name} needs at least {least} nodes, but the cluster has {nodes}"
-                return "faults", what, "increase `nodes`, or remove the name"
+                yield "faults", what, "increase `nodes`, or remove the name"
         for kind in spec.admin:
             if kind not in self._possible_actions:
                 hint = (
                     "the generator uses [[topics]] and the topics that it creates, and deletes only the latter; "
                     "also list create_topic or reassign, whichever the action needs, or remove the name"
                 )
-                return "admin", f"the generator never has anything to apply {kind} to", hint
+                yield "admin", f"the generator never has anything to apply {kind} to", hint
         longest_s = max(one.duration_s for one in self._variants)
         end_s = longest_s - min(one.heal_before_end_s for one in self._generators)
         if not any(one.swarm or one.every_s[0] <= end_s for one in self._generators):
             what = f"the first action would come after {spec.every_s[0]:g} s, but none is planned after {end_s:g} s"
-            return "every_s", what, "lower `every_s` or `heal_before_end_s`, or make the campaign longer"
-        return None
+            yield "every_s", what, "lower `every_s` or `heal_before_end_s`, or make the campaign longer"
 
     @cached_property
     def _possible_actions(self) -> set[str]:
@@ -205,13 +220,18 @@ class Feasibility:
         return possible
 
 
+def _has_plugin_fault(campaign: Campaign) -> bool:
+    kinds = campaign.catalogue.kinds
+    return any(not is_builtin(kinds[fault.kind].plugin) for fault in campaign.fault_classes)
+
+
 def _met_needs(campaign: Campaign) -> Iterator[Need]:
     generator, program = campaign.generator, campaign.program
     targets = (*(spec.target for spec in campaign.faults), *(generator.targets if generator else ()))
     kinds = (table["kind"] for table in campaign.variations.base.get("invariants", ()))
     met = {
         Need.FAULT: campaign.fault_classes,
-        Need.TOPIC: campaign.partitions or (generator and generator.admin),
+        Need.TOPIC: campaign.partitions or (generator and generator.admin) or _has_plugin_fault(campaign),
         Need.BROKERS: program is None,
         Need.TIMING: campaign.cluster.timed_invariants is not False,
         Need.CLAIMS: program is not None,

@@ -17,8 +17,8 @@ from kcontroller_chaos.admin import ExecutePlan
 from kcontroller_chaos.campaign import checks, keys
 from kcontroller_chaos.campaign.builtin import campaign_path
 from kcontroller_chaos.campaign.definition import Campaign
+from kcontroller_chaos.campaign.entry_notes import entry_notes
 from kcontroller_chaos.campaign.expansion import expand_files
-from kcontroller_chaos.campaign.feasibility import Feasibility
 from kcontroller_chaos.campaign.plans import check_plan
 from kcontroller_chaos.campaign.retention import check_records_stay
 from kcontroller_chaos.campaign.seeds import parse_seeds
@@ -92,15 +92,15 @@ def parse_campaign(
             for name in (name for name, option in options.items() if option.keys() - {keys.WEIGHT.name}):
                 with variations.relocating(group, name):
                     alternatives[group, name] = build(variations.document({group: name}))
-        if not stored and _SHRUNK not in text.partition("\n")[0]:
-            feasibility = Feasibility([campaign, *alternatives.values()])
-            feasibility.check(campaign, variations.base)
-            for (group, name), alternative in alternatives.items():
-                with variations.relocating(group, name):
-                    feasibility.check(alternative, variations.document({group: name}))
+        if not stored:
+            campaign = replace(campaign, ineffective=entry_notes(campaign, alternatives, shrunk=_is_shrunk(text)))
     except InvalidEntryError as error:
         raise error.located(text, path) from error.__cause__
     return replace(campaign, alternatives=tuple(alternatives.values()), build=build) if variations.groups else campaign
+
+
+def _is_shrunk(text: str) -> bool:
+    return _SHRUNK in text.partition("\n")[0]
 
 
 def _build(
@@ -129,7 +129,7 @@ def _build(
 
 
 def _check_new_input(campaign: Campaign, rows: Mapping[str, list[Row]]) -> None:
-    """Rejects a campaign that is too large, or that could never give a valid run. A new check belongs here."""
+    """Rejects a campaign that is too large, or that could never give a valid run."""
     cluster, duration_s, programs = campaign.cluster, campaign.duration_s, bool(rows["system"])
     at = checks.placement_of(cluster, added=sum(spec.admin_action.nodes_added for spec in campaign.workload))
     checks.check_replicas(rows, cluster.ids, at)
@@ -183,6 +183,9 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         cluster = replace(cluster, kafka_release=str(parse_source(cluster.kafka_release).anchored(Path(file).parent)))
     own = _own_invariants(rows["invariants"])
     limits = [limit.name for limit in limits_in(rows["thresholds"][0])]
+    concurrent_topics = head["concurrent_topics"]
+    if concurrent_topics is None and _is_shrunk(text):
+        concurrent_topics = False  # shrinking states the key if its run was concurrent
     return Campaign(
         name=head["name"],
         file=file,
@@ -202,6 +205,7 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         text=text,
         catalogue=catalogue,
         client_workloads=workload_specs(rows, catalogue),
+        concurrent_topics=concurrent_topics,
     )
 
 

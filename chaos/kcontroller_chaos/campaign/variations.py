@@ -79,9 +79,9 @@ class Variations:
         try:
             yield
         except InvalidEntryError as error:
-            raise self._relocated(error, group, name) from error.__cause__
+            raise self.relocated(error, group, name) from error.__cause__
 
-    def _relocated(self, error: InvalidEntryError, group: str, name: str) -> InvalidEntryError:
+    def relocated(self, error: InvalidEntryError, group: str, name: str) -> InvalidEntryError:
         """Moves an error from the merged campaign to the option `name`, or to the faulty key if the option sets it."""
         own, index = self.groups[group][name].get(error.section), 0
         if own and isinstance(own, list):  # merging gives the entries of an array of tables other positions

@@ -8,7 +8,7 @@ _ADD_COMMAND = "add a `command` workload"
 
 
 class Need(Enum):
-    """A description for error messages, and how to meet the need. `campaign.feasibility` checks it."""
+    """A description for errors and notes, and how to meet the need. `campaign.feasibility` checks it."""
 
     FAULT = "a fault", "add [[faults]] or [generator]"
     TOPIC = "a topic", "add [[topics]]"

@@ -86,7 +86,7 @@ def _rewritten(
             _set_plan(document, files["plan"])
     except UsageError as error:
         raise UsageError(error.what, where=": ".join(filter(None, (where, error.where))), hint=error.hint) from None
-    spec = replace(spec, campaign=_text(document))
+    spec = replace(spec, campaign=_heading(campaign) + _text(document))
     try:
         with environment(spec.env):
             spec.load_campaign()
@@ -109,7 +109,7 @@ def _system_variant(spec: RunSpec, campaign: Campaign, settings: Mapping[str, An
     if env and isinstance(own := system.get("env", {}), dict):
         system["env"] = own | env
     try:
-        spec = replace(spec, campaign=_text(document))
+        spec = replace(spec, campaign=_heading(campaign) + _text(document))
     except TypeError as error:
         raise UsageError(str(error), where=where, hint="give a value that [system] accepts") from None
     try:
@@ -160,6 +160,12 @@ def _set_layout(document: dict[str, Any], name: str, campaign: Campaign) -> None
         tables[topic].pop("replication_factor", None)
         tables[topic] |= {"replicas": replicas} | ({"config": configs[topic]} if topic in configs else {})
     cluster["layout"] = layout_table(name, layout, notes)
+
+
+def _heading(campaign: Campaign) -> str:
+    """Returns the file's first line if it is a comment, because that line marks a shrunk campaign."""
+    line = campaign.text.partition("\n")[0]
+    return f"{line}\n" if line.startswith("#") else ""
 
 
 def _text(document: Mapping[str, Any]) -> str:

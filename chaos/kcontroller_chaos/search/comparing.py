@@ -8,6 +8,7 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.seeds import ascending
 from kcontroller_chaos.campaign.sequences import Chain
 from kcontroller_chaos.checking import Outcome
@@ -157,7 +158,7 @@ def compare(
         excluded=tuple(sorted(excluded, key=lambda run: (run.seed, run.variant))),
         figures=tuple(withhold_by_length(withhold_unfair(results, figures, unequal, unfinished), *endings)),
         notes=(
-            *_file_notes(first, second),
+            *_file_notes(campaign, first, second),
             *_notes(first, second, held, figures),
             *_notes(second, first, held, figures),
         ),
@@ -216,10 +217,17 @@ def _pairs(figure: Figure, a: _Variant, b: _Variant, seeds: list[int]) -> dict[i
     return {seed: (in_a, in_b) for seed, in_a, in_b in values if in_a is not None and in_b is not None}
 
 
-def _file_notes(a: _Variant, b: _Variant) -> list[str]:
-    """Returns what the runs do not reproduce of the layout and plan files. Each note names its file."""
+def _file_notes(campaign: Campaign, a: _Variant, b: _Variant) -> list[str]:
+    """Returns what has no effect in the campaign, layout and plan files. Each note names its file."""
     with environment(a.spec.env):
-        return list(dict.fromkeys(note for variant in (a, b) for note in variant.spec.load_campaign().notes))
+        notes = [*a.spec.load_campaign().notes, *b.spec.load_campaign().notes]
+    # A variant may have rewritten the campaign's text, so its line numbers are not those of the user's file.
+    originals = {_without_location(note): note for note in campaign.ineffective}
+    return list(dict.fromkeys(originals.get(_without_location(note), note) for note in notes))
+
+
+def _without_location(note: str) -> str:
+    return note.partition(": `")[2]
 
 
 def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequence[Figure]) -> Iterator[str]:

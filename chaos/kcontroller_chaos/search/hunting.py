@@ -19,6 +19,7 @@ from kcontroller_chaos.search.coverage import Coverage
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
+from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.errors import ExitCode, KControllerError
 from pytest_kcontroller.model.text import without_numbers
@@ -74,6 +75,12 @@ class Hunt:
     def runs(self) -> int:
         """The number of seeds that have finished."""
         return len(self._seeds)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """What has no effect in the campaign's files. Each run has these notes too."""
+        with environment(self.spec.env):
+            return self.spec.load_campaign().notes
 
     @property
     def violation(self) -> RunSummary | None:

@@ -79,6 +79,8 @@ def _hunt(hunt: Hunt, findings: list[Finding], args: argparse.Namespace, screen:
     from kcontroller_chaos.search.stopwatch import stopwatch
 
     name, error = hunt.spec.campaign_name, None
+    for note in hunt.notes:
+        screen.print(printable_lines(f"note: {note}"))
     try:
         with executors.chosen(args, screen) as executor:
             elapsed_s = stopwatch()
@@ -188,6 +190,7 @@ def _document(hunt: Hunt, findings: list[Finding], args: argparse.Namespace) -> 
         "mutant": mutant if hunt.spec.mutant else None,
         "plugin_calls": hunt.plugin_calls,
         "coverage": coverage_document(hunt.coverage),
+        "notes": hunt.notes,
         "next_seed": hunt.next_seed,
         "more": _continue_command(hunt, args),
         "shrunk": findings[0].document() if findings else None,

@@ -62,14 +62,15 @@ def loaded(directory: Path, kind: str, lines: str, nodes: int = 3) -> Campaign:
         ),
     ],
 )
-def test_unobservable_fault_is_rejected_even_if_optional(
+def test_unobservable_fault_is_rejected_unless_optional(
     tmp_path: Path, kind: str, lines: str, nodes: int, message: str
 ) -> None:
-    for optional in ("", "if_possible = true\n"):
-        with pytest.raises(UsageError) as raised:
-            loaded(tmp_path, kind, lines + optional, nodes)
-        assert message in str(raised.value)
-        assert "x.toml:" in str(raised.value)
+    with pytest.raises(UsageError) as raised:
+        loaded(tmp_path, kind, lines, nodes)
+    assert message in str(raised.value)
+    assert "x.toml:" in str(raised.value)
+    (note,) = loaded(tmp_path, kind, lines + "if_possible = true\n", nodes).notes
+    assert message.replace("\n  ", " ") in note
 
 
 @pytest.mark.parametrize("kind", ["bounce", "kill", "pause", "session_expiry:server", "latency:control"])

@@ -1,5 +1,6 @@
-"""An entry of a campaign file that no seed could run or measure is an error. One that any seed can reach is not."""
+"""An entry of a campaign file that no seed could run or measure gets a note, or an error if it lacks its client."""
 
+import json
 import re
 from pathlib import Path
 
@@ -11,8 +12,9 @@ from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS
-from kcontroller_chaos.search import InProcessExecutor, RunSpec
+from kcontroller_chaos.search import InProcessExecutor, RunSpec, compare
 from kcontroller_chaos.znode_invariants import KINDS
+from pytest_kcontroller import cli
 from pytest_kcontroller.errors import UsageError
 
 CATALOGUE = load_catalogue(installed=False)
@@ -37,11 +39,26 @@ def expected(invariant, faults="[]"):
     return f'[[expected]]\ninvariant = "{invariant}"\nfaults = {faults}\nreason = "x"\nuntil = 2999-01-01\n'
 
 
-def assert_border(rejected, accepted, place):
-    with pytest.raises(UsageError, match=rf"c.toml:\d+: `{re.escape(place)}`"):
+SHRUNK = "# c seed 1, minimised by `kcontroller shrink`.\n"
+
+
+def assert_border(noted, effective, place):
+    notes = load(noted).notes
+    assert notes
+    for note in notes:
+        assert re.match(rf"c.toml:\d+: `{re.escape(place)}`", note)
+    assert load(effective).notes == ()
+    assert load(noted, stored=True).notes == ()
+
+
+def assert_needs_client(rejected, accepted, place):
+    with pytest.raises(UsageError, match=rf"c.toml:\d+: `{re.escape(place)}`") as raised:
         load(rejected)
-    load(accepted)
-    load(rejected, stored=True)
+    assert load(accepted).notes == ()
+    assert load(rejected, stored=True).notes == ()
+    (note,) = parse_campaign((SHRUNK + HEAD + rejected).encode(), Path("c.toml"), CATALOGUE).notes
+    assert raised.value.what in note
+    assert "line 1 marks this file as shrunk" in note
 
 
 LIMIT_BORDERS = {
@@ -60,13 +77,15 @@ LIMIT_BORDERS = {
     ),
 }
 """A campaign that cannot measure the figure, and the addition with which it can."""
+WITHOUT_CLIENT = ("recovery_ms", "leaderless_partition_s", "failover_ms", "respawns", "unexplained_respawns")
 
 
 @pytest.mark.parametrize("limit", LIMITS, ids=lambda limit: limit.name)
 def test_a_limit_needs_a_campaign_that_measures_it(limit):
     without, addition = LIMIT_BORDERS[limit.figure]
     threshold = f"[thresholds]\n{limit.name} = 0\n"
-    assert_border(threshold + without, threshold + without + addition, f"thresholds.{limit.name}")
+    check = assert_border if limit.figure in WITHOUT_CLIENT else assert_needs_client
+    check(threshold + without, threshold + without + addition, f"thresholds.{limit.name}")
 
 
 STEPS_DOWN = '[[invariants]]\nkind = "steps_down_within"\npath = "/a"\nwithin_s = 1\n'
@@ -114,7 +133,8 @@ OPTIONAL = '[[faults]]\nkind = "kill"\nat_s = 1\ntarget = "leader-of:t-0"\nif_po
     ],
 )
 def test_an_entry_needs_something_to_act_on(without, addition, place):
-    assert_border(without, without + addition, place)
+    check = assert_needs_client if place == "invariants.kind" else assert_border
+    check(without, without + addition, place)
 
 
 @pytest.mark.parametrize(
@@ -163,9 +183,7 @@ def test_options_may_add_nodes_together():
 
 def test_an_optional_fault_may_suit_a_varied_cluster():
     ring = '[[faults]]\nkind = "partition"\nmode = "majorities-ring"\ntarget = "random"\nat_s = 1\nif_possible = true\n'
-    with pytest.raises(UsageError, match="at least 4 nodes"):
-        load(ring)
-    load(ring + "[vary.size.big]\ncluster.nodes = 4\n")
+    assert_border(ring, ring + "[vary.size.big]\ncluster.nodes = 4\n", "faults.kind")
 
 
 @pytest.mark.parametrize(
@@ -185,8 +203,8 @@ def test_the_generator_creates_no_misspelt_topic():
 def test_an_action_may_name_a_topic_of_an_admin_client():
     client = '[[workload]]\nkind = "admin_client"\n'
     (spec,) = load(client).client_workloads
-    rejected, accepted = (client + action("delete_topic", topic=name) for name in ("other-0", f"{spec.id}-0"))
-    assert_border(rejected, accepted, "workload.topic")
+    noted, effective = (client + action("delete_topic", topic=name) for name in ("other-0", f"{spec.id}-0"))
+    assert_border(noted, effective, "workload.topic")
 
 
 def test_a_partition_must_be_added_before_the_action():
@@ -200,34 +218,105 @@ def test_a_partition_must_be_added_before_the_action():
         (action("add_partitions") + action("create_topic"), "reorder the two entries"),
         (action("add_partitions") + action("create_topic", 2), "set `at_s` to more than 2"),
         (TOPIC + GENERATOR + 'admin = ["delete_topic"]\n', "the topics that it creates, and deletes only the latter"),
-        (TOPIC + "partitions = 10001\n", "use several topics"),
     ],
 )
 def test_the_hint_names_the_remedy(text, hint):
-    with pytest.raises(UsageError) as raised:
-        load(text)
-    assert hint in raised.value.hint
+    (note,) = load(text).notes
+    assert hint in note.partition(" -> ")[2]
+
+
+def test_the_hint_for_a_large_topic_names_the_remedy():
+    with pytest.raises(UsageError, match="use several topics"):
+        load(TOPIC + "partitions = 10001\n")
 
 
 def test_all_generated_actions_are_possible_together():
-    assert load(f"{GENERATOR}admin = {list(GENERATED)}\n").generator.admin == GENERATED
+    assert load(f"{GENERATOR}admin = {list(GENERATED)}\n").notes == ()
 
 
-def test_a_shrunk_campaign_may_have_lost_what_its_entries_need():
-    text = f"# c seed 1, minimised by `kcontroller shrink`.\n{HEAD}" + expected("epochs-grow", '["kill"]')
-    assert parse_campaign(text.encode(), Path("shrunk.toml"), CATALOGUE).expected
+def test_a_shrunk_campaign_names_its_exemption_only_where_it_applied():
+    text = SHRUNK + HEAD + expected("epochs-grow", '["kill"]')
+    (note,) = parse_campaign(text.encode(), Path("c.toml"), CATALOGUE).notes
+    assert note.endswith("the entry never matches -> remove the name")
+
+
+def test_each_entry_has_one_note_although_the_options_inherit_it():
+    text = action("delete_topic") + option("a", KILL) + option("b", action("delete_topic"))
+    places = [note.split("`")[1] for note in load(text).for_seed(1).notes]
+    assert places == ["workload.topic", "vary.b.on.workload.topic"]
+
+
+def test_notes_beyond_twenty_are_counted():
+    notes = load(action("delete_topic") * 22).notes
+    assert notes[20:] == ("c.toml: 2 more entries can never take effect",)
+
+
+PLUGIN = """
+from dataclasses import dataclass
+from kcontroller_chaos.faults.pause import Pause
+from pytest_kcontroller.hookspecs import hookimpl
+
+@dataclass(frozen=True, kw_only=True)
+class Tool(Pause):
+    "Runs a user's code."
+    kind = "tool"
+
+@hookimpl
+def kcontroller_faults():
+    return [Tool]
+"""
+
+
+@pytest.mark.parametrize(("kind", "notes"), [("tool", 0), ("kill", 2)])
+def test_a_fault_of_a_plugin_may_create_any_topic(kind, notes, tmp_path, monkeypatch):
+    (tmp_path / "topic_tool.py").write_text(PLUGIN)
+    monkeypatch.syspath_prepend(tmp_path)
+    text = HEAD + KILL.replace("kill", kind) + action("delete_topic") + "[thresholds]\nmax_leaderless_partition_s = 1\n"
+    campaign = RunSpec(campaign=text, plugins=("topic_tool",)).load_campaign()
+    assert len(campaign.notes) == notes
+
+
+BASELINE = HEAD + "[thresholds]\nmax_recovery_ms = 1\nfaults_applied = 0\noperations_ok = 0\n"
+
+
+def test_a_run_has_the_notes_and_no_idle_limit_holds():
+    text = SHRUNK + BASELINE + "max_leaderless_partition_s = 1\nmax_records_lost = 0\n"
+    spec = RunSpec(campaign=text, backend="sim", keep=False)
+    (summary,) = InProcessExecutor().run([spec])
+    assert summary.exit_code == 0
+    assert tuple(summary.notes[:3]) == spec.load_campaign().ineffective
+    assert {"max_recovery_ms", "max_leaderless_partition_s", "max_records_lost"} <= set(summary.never_exercised)
+
+
+@pytest.mark.slow
+def test_a_compared_variant_keeps_the_exemption_and_the_lines_of_the_file():
+    spec = RunSpec(campaign=SHRUNK + "\n" * 9 + BASELINE + "max_records_lost = 0\n", backend="sim")
+    comparison = compare(spec, {}, {"config.min.insync.replicas": 2}, [1], executor=InProcessExecutor())
+    notes = tuple(note for note in comparison.notes if note.startswith(spec.file))
+    assert notes == spec.load_campaign().ineffective
+
+
+@pytest.mark.slow
+def test_a_hunt_without_failures_prints_the_notes(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    Path("c.toml").write_text(BASELINE)
+    assert cli.main(["hunt", "c.toml", "--max-runs=1", "--jobs=1", "--json"]) == 0
+    output = capsys.readouterr()
+    (note,) = json.loads(output.out)["notes"]
+    assert note.startswith("c.toml:5: `thresholds.max_recovery_ms`: this limit needs a fault")
+    assert f"note: {note}" in output.err
 
 
 def test_an_action_that_needs_its_topic_is_rejected_without_it():
     required = {"reassign": "replicas = [0]", "set_config": 'setting = "retention.ms"\nvalue = "5"'}
     kinds = [kind for kind, declared in ACTIONS.items() if declared.needs_topic]
-    text = "# by `kcontroller shrink`\n" + HEAD + "".join(action(kind, more=required.get(kind, "")) for kind in kinds)
+    text = HEAD + "".join(action(kind, more=required.get(kind, "")) for kind in kinds)
     (summary,) = InProcessExecutor().run([RunSpec(campaign=text, backend="sim", keep=False)])
     assert [one["status"] for one in summary.details["operations"]] == ["fail"] * len(kinds)
 
 
 KEYS = {
-    "campaign": "name duration_s overtime_s seeds",
+    "campaign": "name duration_s overtime_s seeds concurrent_topics",
     "cluster": "nodes racks layout layout_configs log_dirs zookeeper session_timeout_ms assignment selectors "
     "plugin_limit_s kafka_compat kafka_release config timed_invariants",
     "generator": "faults every_s lasting_s max_concurrent heal_before_end_s targets admin swarm crash_points "
@@ -242,7 +331,7 @@ INVARIANTS = (
 
 
 def test_no_new_key_is_forgotten():
-    """If a campaign can leave the new key or kind without effect, reject that in feasibility.py. Then list it here."""
+    """If a campaign can leave the new key or kind without effect, detect that in feasibility.py. Then list it here."""
     declared = {section.name: set(section.names) for section in keys.sections(CATALOGUE)}
     assert declared.keys() - KEYS.keys() == {"system", "topics", "workload", "faults", "invariants"}
     assert {name: declared[name] for name in KEYS} == {name: set(names.split()) for name, names in KEYS.items()}
