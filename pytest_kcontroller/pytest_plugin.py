@@ -14,7 +14,7 @@ import sys
 from collections.abc import Generator
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -59,11 +59,12 @@ from pytest_kcontroller.fixtures.definitions.zookeeper import (
     zookeeper,
 )
 from pytest_kcontroller.fixtures.forks import exit_forked_child
+from pytest_kcontroller.fixtures.notes import NoteSummary, add_session_note
 from pytest_kcontroller.fixtures.options import (
     TIMEOUT_SCALE_VARIABLE,
     KcSettings,
     add_options,
-    check_ini_keys,
+    note_misspelt_ini_keys,
     read_settings,
     rerun_options,
 )
@@ -115,8 +116,11 @@ def pytest_configure(config: pytest.Config) -> None:
     for line in MARKERS:
         config.addinivalue_line("markers", line)
     config.pluginmanager.register(ScopeHooks())
-    check_ini_keys(config)
+    config.pluginmanager.register(NoteSummary(config))
     settings = read_settings(config)
+    if settings.kafka_release and not backend(settings.backend).releases:
+        note = f"backend {settings.backend} runs no Kafka release, so its tests ignore --kc-kafka-release"
+        add_session_note(config, note)
     _export_settings(config, settings)
     config.add_cleanup(bypass_capture())  # pytest suspends its capture during this hook
     if not (config.option.help or config.option.version):
@@ -131,6 +135,15 @@ def _export_settings(config: pytest.Config, settings: KcSettings) -> None:
     for name, value in variables.items():
         environment.setenv(name, value)
     config.add_cleanup(environment.undo)
+
+
+@pytest.hookimpl(wrapper=True, trylast=True)
+def pytest_collection(session: pytest.Session) -> Generator[None, object, object]:
+    """Checks the ini keys after each conftest.py has added its own, and just before pytest checks them."""
+    try:
+        return (yield)
+    finally:
+        note_misspelt_ini_keys(session.config)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -230,15 +243,6 @@ def _uses_our_fixtures(item: pytest.Item) -> bool:
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if (directory := config.stash.get(interrupted_key, None)) is not None:
         terminalreporter.write_line(f"kcluster: histories and logs of the interrupted test: {directory}")
-    for line in config.stash.get(marker.not_run_key, ()):
-        terminalreporter.write_line(line, yellow=True)
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_testnodedown(node: Any) -> None:
-    """With pytest-xdist, only the workers collect, so they report what they deselected."""
-    if lines := getattr(node, "workeroutput", {}).get("kc_not_run"):
-        node.config.stash[marker.not_run_key] = lines
 
 
 def _mark_failed(item: pytest.Item) -> None:
@@ -313,8 +317,6 @@ def pytest_report_header(config: pytest.Config) -> list[str]:
             f"only the fixtures zookeeper, zk and zk_proxy use {settings.zookeeper}; kcluster, kc_system and campaigns "
             "start their own ZooKeeper, because they check its transaction log"
         )
-    if settings.kafka_release and not backend(settings.backend).releases:
-        lines.append(f"backend {settings.backend} runs no Kafka release, so its tests ignore --kc-kafka-release")
     if settings.campaigns and campaign_items.named_key in config.stash:
         lines.append("kc_campaigns is not collected, because the command line names what to run")
     return [f"kcontroller: {line}" for line in lines]

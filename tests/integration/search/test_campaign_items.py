@@ -125,10 +125,10 @@ def test_the_summary_names_the_campaigns_that_the_option_deselects(pytester: pyt
         assert f"kcontroller: campaign not run on backend process: {name} needs --kc-backend=sim" in result.outlines
 
 
-def test_the_header_names_settings_without_effect(pytester: pytest.Pytester) -> None:
+def test_the_output_names_settings_without_effect(pytester: pytest.Pytester) -> None:
     project(pytester)
     result = run_in(pytester, "tests", "--kc-kafka-release=2.8.2")
-    result.stdout.fnmatch_lines(["*its tests ignore --kc-kafka-release", "*kc_campaigns is not collected*"])
+    result.stdout.fnmatch_lines(["*kc_campaigns is not collected*", "*its tests ignore --kc-kafka-release"])
     assert "kcontroller: " not in run_in(pytester, "--collect-only", "--kc-seed=1").stdout.str()
 
 
@@ -139,10 +139,12 @@ def test_the_header_names_settings_without_effect(pytester: pytest.Pytester) -> 
         ("kc_campaigns = smoke.*", "*smoke.* matches no .toml file; rename smoke.tml"),
     ],
 )
-def test_rejects_an_ini_line_that_would_list_nothing(pytester: pytest.Pytester, line: str, message: str) -> None:
+def test_notes_an_ini_line_that_would_list_nothing(pytester: pytest.Pytester, line: str, message: str) -> None:
     pytester.makefile(".tml", smoke=HOLDS)
     pytester.makeini(f"[pytest]\nkc_realm = of another plugin\n{line}\n")
-    run_in(pytester).stderr.fnmatch_lines([message])
+    result = run_in(pytester)
+    result.stdout.fnmatch_lines([message])
+    result.stdout.no_fnmatch_line("*no ini key kc_realm*")
 
 
 def test_rejects_absolute_glob(pytester: pytest.Pytester) -> None:
