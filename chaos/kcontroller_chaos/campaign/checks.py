@@ -31,6 +31,7 @@ from kcontroller_chaos.catalogue.placement import (
     is_znode_trigger,
     node_target,
 )
+from kcontroller_chaos.faults import session_expiry
 from kcontroller_chaos.injection import KeyProblem, Placement, format_ids
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.cluster.base import ClusterSettings
@@ -222,8 +223,16 @@ def check_fault(
     if spec.target == SAME and (spec.when or "").partition(":")[0] not in STEPS:
         raise invalid("target", "`same` needs a trigger that names a fault", 'add one (when = "recovering:ID")')
     at = replace(at, pause_ms=spec.pause_ms, target=spec.target)
-    if not spec.if_possible and (problem := check_placement(spec.fault, at)):
+    if not tolerates_placement(spec) and (problem := check_placement(spec.fault, at)):
         raise invalid(*problem)
+
+
+def tolerates_placement(spec: FaultSpec) -> bool:
+    """Whether a problem with the fault's placement gives a note instead of an error.
+
+    ZooKeeper expires sessions only at a tick, so a client may still close its own after a pause beyond the timeout.
+    """
+    return spec.if_possible or isinstance(spec.fault, session_expiry.Client)
 
 
 def _trigger_problem(spec: FaultSpec, key: str, trigger: str, kinds: Mapping[str, str]) -> KeyProblem | None:

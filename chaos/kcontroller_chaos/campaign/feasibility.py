@@ -17,7 +17,7 @@ from typing import Any
 
 from kcontroller_chaos.admin import ACTIONS, AddNode, AddPartitions, AdminAction, DeleteTopic, Situation
 from kcontroller_chaos.admin.add_node import MAX_GENERATED_NODES
-from kcontroller_chaos.campaign.checks import placement_of
+from kcontroller_chaos.campaign.checks import placement_of, tolerates_placement
 from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError
@@ -101,7 +101,7 @@ class Feasibility:
             position = spec.at_s, number if len(self._variants) == 1 else math.inf  # options change the numbers
             yield "workload", index, self._action_problem(spec.admin_action, position)
         for index, fault in enumerate(campaign.faults):
-            yield "faults", index, self._optional_fault_problem(fault) if fault.if_possible else None
+            yield "faults", index, self._fault_problem(fault) if tolerates_placement(fault) else None
         if campaign.generator is not None:
             for problem in self._generator_problems(campaign.generator):
                 yield "generator", 0, problem
@@ -177,7 +177,7 @@ class Feasibility:
         added += MAX_GENERATED_NODES * (AddNode.kind in self._generated)
         return [placement_of(one.cluster, added=added) for one in self._variants]
 
-    def _optional_fault_problem(self, spec: FaultSpec) -> KeyProblem | None:
+    def _fault_problem(self, spec: FaultSpec) -> KeyProblem | None:
         name, _, partition = spec.target.partition(":")
         topic, _, number = partition.rpartition("-")
         if name == "leader-of" and (problem := self._partition_problem(topic, int(number), _END)):

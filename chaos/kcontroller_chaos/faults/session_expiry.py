@@ -19,7 +19,7 @@ from kcontroller_chaos.faults._links import (
     zookeeper_streams,
 )
 from kcontroller_chaos.faults._reactions import expiry_s
-from kcontroller_chaos.injection import SESSION, Evidence, Injection
+from kcontroller_chaos.injection import SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE
 
 
@@ -89,7 +89,16 @@ class Client(SessionExpiry):
 
     mode = "client"
     needs = (SESSION_CLOSE,)
-    keeps_session = True
+
+    def check_placement(self, at: Placement) -> KeyProblem | None:
+        if at.pause_ms <= at.session_timeout_ms:
+            return None
+        what = f"pausing the node for {at.pause_ms:g} ms can expire its session (timeout {at.session_timeout_ms} ms)"
+        return (
+            "still_ms",
+            f"{what}, and then session_expiry:client cannot be observed",
+            "use less than `session_timeout_ms`",
+        )
 
     def declared_effects(self) -> Sequence[effects.Effect]:
         return (effects.SessionEnd(),)

@@ -181,6 +181,13 @@ def test_options_may_add_nodes_together():
     assert_border(text, text + option("b", ADD_NODE), "generator.faults")
 
 
+def test_a_client_may_close_its_session_after_a_long_pause():
+    text = (
+        '[cluster]\nsession_timeout_ms = 1000\n[[faults]]\nkind = "session_expiry"\nmode = "client"\nwhen = "write:1"\n'
+    )
+    assert_border(text + "still_ms = 1001\n", text + "still_ms = 1000\n", "faults.still_ms")
+
+
 def test_an_optional_fault_may_suit_a_varied_cluster():
     ring = '[[faults]]\nkind = "partition"\nmode = "majorities-ring"\ntarget = "random"\nat_s = 1\nif_possible = true\n'
     assert_border(ring, ring + "[vary.size.big]\ncluster.nodes = 4\n", "faults.kind")

@@ -1,4 +1,4 @@
-"""A node that is paused for longer than its session timeout has no session left to close."""
+"""A node that is paused for longer than its session timeout may have no session left to close."""
 
 import pytest
 
@@ -7,8 +7,8 @@ from kcontroller_chaos.injection import Placement
 
 
 @pytest.mark.parametrize(
-    ("fault", "pause_ms", "rejected"), [(Client(), 1001, True), (Client(), 500, False), (Server(), 1001, False)]
+    ("fault", "pause_ms", "noted"), [(Client(), 1001, True), (Client(), 500, False), (Server(), 1001, False)]
 )
-def test_only_a_close_by_the_paused_node_is_rejected(fault: Client | Server, pause_ms: int, rejected: bool) -> None:
+def test_only_a_close_by_the_paused_node_is_noted(fault: Client | Server, pause_ms: int, noted: bool) -> None:
     at = Placement(nodes=3, session_timeout_ms=1000, pause_ms=pause_ms)
-    assert (fault.check_placement(at) is not None) == rejected
+    assert (fault.check_placement(at) is not None) == noted
