@@ -1,12 +1,14 @@
 """Measures the cost of simulating a cluster with a production-sized layout.
 
-    python benchmarks/layout.py [--brokers 30] [--partitions 5000] [--topics 250] [--against TOPICS] [--keep] [--json]
+    python benchmarks/layout.py [--brokers 30] [--partitions 5000] [--topics 250] [--against TOPICS]
+                                [--revision REVISION] [--keep] [--json]
 
 Writes the output of `kafka-topics.sh --describe` for brokers in three racks, with three replicas per partition. The
 campaign kills the controller, and then a whole rack. One seed runs and is evaluated in this process. Times are CPU
 seconds, which depend less on background load. Memory is the peak resident size of the process.
 
 `--against` also runs the same partitions in that many topics, in a new process, and reports the ratio of the CPU times.
+`--revision` does the same for the same layout on an older revision.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from revisions import ROOT, measured_in
+from revisions import ROOT, measured_in, worktree
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import Outcome
@@ -54,6 +56,7 @@ def main() -> None:
     for name, default in (("brokers", 30), ("partitions", 5000), ("topics", 250)):
         parser.add_argument(f"--{name}", type=int, default=default, metavar="N", help="default: %(default)s")
     parser.add_argument("--against", type=int, metavar="TOPICS", help="compare with this number of topics")
+    parser.add_argument("--revision", help="compare with this revision")
     parser.add_argument("--keep", action="store_true", help="write a run directory, as `campaign run` does")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
@@ -68,9 +71,15 @@ def main() -> None:
         (folder / "layout.toml").write_text(CAMPAIGN.format(racks=racks))
         results: dict[str, float] = {"brokers": args.brokers, "partitions": args.partitions, "topics": args.topics}
         results |= measure(folder, keep=args.keep)
+    options = [f"--brokers={args.brokers}", f"--partitions={args.partitions}"]
+    if args.keep:
+        options.append("--keep")
+    if args.revision is not None:
+        with worktree(args.revision) as tree:
+            older_s = measured_in(tree, __file__, *options, f"--topics={args.topics}")["run_cpu_s"]
+        results |= {"revision_cpu_s": older_s, "revision_ratio": round(results["run_cpu_s"] / older_s, 2)}
     if args.against is not None:
-        sizes = f"--brokers={args.brokers}", f"--partitions={args.partitions}", f"--topics={args.against}"
-        other_s = measured_in(ROOT, __file__, *sizes, *["--keep"] * args.keep)["run_cpu_s"]
+        other_s = measured_in(ROOT, __file__, *options, f"--topics={args.against}")["run_cpu_s"]
         results |= {"against_cpu_s": other_s, "ratio": round(results["run_cpu_s"] / other_s, 2)}
     print(json.dumps(results) if args.json else "\n".join(f"{name:<20}{value:,}" for name, value in results.items()))
 

@@ -339,7 +339,7 @@ class BaseCluster(Cluster):
                 replication_factor=replication_factor,
                 topic=name,
             )
-            assignment, bad_answer = self._assign(name, request)
+            assignment, bad_answer = self.assign_replicas(request)
         create = partial(
             write_topic, name=name, assignment=assignment, draw=self._randrange, topic_id=topic_id, config=config
         )
@@ -352,7 +352,7 @@ class BaseCluster(Cluster):
         bad_answer, brokers = None, await self._registered_brokers()
         topic, version = await self.write("a topic was read", partial(read_topic, name=name))
         if assignment is None:
-            assignment, bad_answer = self._assign(name, added_partitions_request(topic, brokers, partitions))
+            assignment, bad_answer = self.assign_replicas(added_partitions_request(topic, brokers, partitions))
         check_added(topic, assignment, self.nodes)
         added = partial(extend_topic, topic=topic, version=version, assignment=assignment)
         await self.write(f"partitions were added to the topic {name!r}", added)
@@ -382,13 +382,13 @@ class BaseCluster(Cluster):
     async def _registered_brokers(self) -> tuple[AssignableBroker, ...]:
         return loaded_brokers(await self.tree())
 
-    def _assign(
-        self, topic: str, request: AssignmentRequest
+    def assign_replicas(
+        self, request: AssignmentRequest
     ) -> tuple[Mapping[int, Sequence[int]], StrategyBadAnswer | None]:
         assigned = self._assigner.assign(request)
         if assigned.bad_answer is None:
             return assigned.replicas, None
-        return assigned.replicas, StrategyBadAnswer(plugin=assigned.by, topic=topic, why=assigned.bad_answer)
+        return assigned.replicas, StrategyBadAnswer(plugin=assigned.by, topic=request.topic, why=assigned.bad_answer)
 
     # --- waiting
 

@@ -15,6 +15,7 @@ from typing import Protocol, TypeVar
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS, Capability
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.compat.imports import with_former_names
+from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.cluster import Address, TopicPartition
 from pytest_kcontroller.model.history import StrategyBadAnswer
 from pytest_kcontroller.model.toxics import STREAMS, Direction, Toxic
@@ -280,6 +281,12 @@ class Coordination(Protocol):
     @property
     def admin(self) -> ZkSession:
         """The admin session. It connects directly to ZooKeeper, so link faults do not affect it."""
+        ...
+
+    def assign_replicas(
+        self, request: AssignmentRequest
+    ) -> tuple[Mapping[int, Sequence[int]], StrategyBadAnswer | None]:
+        """Calls the configured strategy and writes nothing. See `create_topic` for the event and the errors."""
         ...
 
     async def create_topic(

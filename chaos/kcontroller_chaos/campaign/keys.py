@@ -31,6 +31,7 @@ MAX_TOTAL_PARTITIONS, MAX_TOTAL_REPLICAS = 250_000, 1_000_000
 
 DEFAULT_GENERATOR_TARGETS = ("controller", "leader", "random")
 GENERATOR_TARGETS = (*DEFAULT_GENERATOR_TARGETS, "others", "rack")
+MANY_TOPICS = 100
 EPISODE_ACTIONS = ("create_topic", "reassign", "elect_preferred")
 REASONS = ("offline", "reassigned", "preferred", "controlled_shutdown")
 
@@ -72,6 +73,11 @@ CAMPAIGN = Section(
             maximum=DAY_S,
         ),
         Key("seeds", "seeds", '"1..20", "1,4,7" or a list of integers; one run per seed', "1..1"),
+        Key(
+            "concurrent_topics",
+            "boolean",
+            f"create the initial topics concurrently; default: true above {MANY_TOPICS} topics, except in a shrunk campaign",
+        ),
     ),
     required=True,
 )

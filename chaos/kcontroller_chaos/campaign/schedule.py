@@ -13,6 +13,7 @@ from typing import Any
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.generator import generate, no_fault_reason
+from kcontroller_chaos.campaign.keys import MANY_TOPICS
 from kcontroller_chaos.campaign.ordering import admin_id, during, follows
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec, WorkloadSpec
 from kcontroller_chaos.history.schedule_file import read_actions
@@ -41,6 +42,8 @@ class Schedule:
     """Maps each action to the faults that the campaign file has active at its time, regardless of jitter."""
     workloads: tuple[WorkloadSpec, ...] = ()
     """The campaign's client workloads. They are not stored in schedule.jsonl."""
+    concurrent_topics: bool = False
+    """Whether the initial topics are created concurrently."""
 
     def rng(self, action: Action) -> random.Random:
         """Returns the random stream that picks this action's target."""
@@ -59,7 +62,12 @@ class Schedule:
     def facts(self) -> dict[str, Any]:
         """The schedule's entry in run.json, which lets a replay detect a changed or truncated schedule.jsonl."""
         digest = hashlib.sha256(self._text.encode()).hexdigest()
-        return {"actions": len(self.actions), "sha256": digest, "no_room": self.no_fault_reason}
+        return {
+            "actions": len(self.actions),
+            "sha256": digest,
+            "no_room": self.no_fault_reason,
+            "concurrent_topics": self.concurrent_topics,
+        }
 
     @classmethod
     def load(cls, path: Path, campaign: Campaign, seed: int = 0, no_fault_reason: str = "") -> Schedule:
@@ -98,6 +106,9 @@ def build_schedule(campaign: Campaign, seed: int) -> Schedule:
         actions += generate(campaign, campaign.generator, rng)
     timed = sorted((action for action in actions if action.at_us is not None), key=_time)
     untimed = (action for action in actions if action.at_us is None)
+    concurrent_topics = campaign.concurrent_topics
+    if concurrent_topics is None:
+        concurrent_topics = len(campaign.topics) > MANY_TOPICS
     return Schedule(
         seed,
         (*timed, *untimed),
@@ -106,6 +117,7 @@ def build_schedule(campaign: Campaign, seed: int) -> Schedule:
         follows(campaign),
         during(campaign),
         campaign.client_workloads,
+        concurrent_topics,
     )
 
 

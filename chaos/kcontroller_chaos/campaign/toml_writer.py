@@ -50,6 +50,8 @@ def with_defaults(campaign: Campaign, settings: ClusterSettings, *, apache: bool
     `settings` include the run's options. `apache` brokers take their defaults from their release.
     """
     document = campaign.variations.document(campaign.choices)
+    if campaign.concurrent_topics:  # without the key, shrunk files and stored schedules create one topic at a time
+        document["campaign"] = document["campaign"] | {"concurrent_topics": True}
     given = document.get("cluster", {})
     selectors = {} if apache else {reason: reason.replace("_", "-") for reason in keys.REASONS}
     config = {} if apache else {setting.name: setting.default for setting in KAFKA_CONFIG}

@@ -12,7 +12,6 @@ from kcontroller_chaos.admin.execute_plan import STALL_S
 from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
-from kcontroller_chaos.campaign.specs import TopicSpec
 from kcontroller_chaos.catalogue.placement import interrupts, is_crash_point, is_znode_trigger
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
@@ -21,6 +20,7 @@ from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
 from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
+from kcontroller_chaos.runner.initial_topics import create_initial_topics
 from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import Order
 from kcontroller_chaos.runner.rest import record_recovery
@@ -29,12 +29,10 @@ from kcontroller_chaos.runner.workload_runner import WorkloadRunner
 from kcontroller_chaos.runner.znode_triggers import explain_missed
 from kcontroller_chaos.workloads.process import OperationRecorder
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
-from pytest_kcontroller.cluster.admin.topics import write_topic
 from pytest_kcontroller.cluster.capabilities import BROKERS, CRASH_POINTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.model.history import (
     AdminFail,
     AdminInfo,
@@ -55,7 +53,6 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Clock
-from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.timeouts import within
 
 CONVERGE_S = 10.0
@@ -93,8 +90,7 @@ class Engine:
         async with Nursery() as tasks:
             tasks.start(self.feed.follow(), name="feed")
             await self._wait_for_brokers()
-            for topic in schedule.topics:
-                await self._create_topic(topic, schedule.seed)
+            await create_initial_topics(self.cluster, schedule, self.record)
             await self.converge()
             self._order = Order(schedule, self.clock)
             self._admission = Admission(self.cluster, self.feed, self.clock, schedule, self._order)
@@ -128,30 +124,6 @@ class Engine:
             await self.cluster.wait_until_known(timeout_s=timeout_s)
         except WaitTimeoutError:  # carry on: the invariants evaluate the consequences
             self.record(TriggerMissed(trigger="registration of all nodes with a controller", waited_s=timeout_s))
-
-    async def _create_topic(self, topic: TopicSpec, seed: int) -> None:
-        """Creates an initial topic. Raises EnvironmentFailure if it is rejected, because the seed cannot run without it."""
-        if len({len(replicas) for replicas in topic.replicas}) > 1:  # valid for an existing topic, not for a new one
-            draw, assignment = NamedRng(seed).stream(f"topic/{topic.name}").randrange, dict(enumerate(topic.replicas))
-            write = partial(write_topic, name=topic.name, assignment=assignment, draw=draw, config=topic.config)
-            await self.cluster.write(f"the topic {topic.name!r} was created", write)
-            return
-        try:
-            invalid_result = await self.cluster.create_topic(
-                topic.name,
-                partitions=topic.partitions,
-                replication_factor=topic.replication_factor,
-                assignment=dict(enumerate(topic.replicas)) or None,
-                config=topic.config,
-            )
-        except UsageError as error:
-            strategy = error.by if isinstance(error, AssignmentError) else ""
-            by = f" by the assignment strategy {strategy}" if strategy else ""
-            what = f"the campaign's topic {topic.name!r} was rejected{by}: {error}"
-            hint = "choose another strategy in the file or with --assignment; if this one is random, try another seed"
-            raise EnvironmentFailure(what, hint=hint if strategy else "") from None
-        if invalid_result is not None:
-            self.record(invalid_result)
 
     async def _wait_for_programs(self) -> None:
         """Waits for the campaign's full duration, because there is no way to tell when a user's program has finished."""

@@ -111,7 +111,10 @@ class StoredRun:
             spec,
             file=str(metadata["campaign"]["file"]),
             schedule=StoredSchedule(
-                schedule.seed, tuple(one.entry for one in schedule.actions), schedule.no_fault_reason
+                schedule.seed,
+                tuple(action.entry for action in schedule.actions),
+                schedule.no_fault_reason,
+                concurrent_topics=recorded.get("concurrent_topics") is True,
             ),
             assignment=_recorded_assignment(metadata["assignment"], campaign, verdicts),
             invariants=tuple(one.name for one in select_recorded(directory, campaign.invariants)),

@@ -170,6 +170,7 @@ class Shrink:
     def _standalone_spec(self) -> RunSpec:
         """Returns the spec with its defaults stated in the campaign, and only the options that the original lacks."""
         campaign = self.spec.load_campaign()
+        campaign = replace(campaign, concurrent_topics=schedule_of(self.spec, campaign).concurrent_topics)
         program, settings = campaign.program, cluster_settings(campaign, self.spec)
         if any(one.timed and one.name == self.invariant for one in campaign.invariants):
             settings = replace(settings, timed_invariants=True)  # otherwise each backend keeps its own default

@@ -40,6 +40,8 @@ class StoredSchedule:
     """The faults and admin actions, in the format of schedule.jsonl."""
     no_fault_reason: str = ""
     """Why the generator placed no fault, if it placed none."""
+    concurrent_topics: bool = False
+    """Whether the initial topics are created concurrently, unless the campaign sets the key of this name."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "actions", tuple(json.loads(json.dumps(self.actions))))
@@ -113,7 +115,12 @@ class RunSpec(Options):
     def to_json(self) -> str:
         """Serialises the spec as one line, for a process that has the same version of this package."""
         stored = self.schedule
-        schedule = stored and {"seed": stored.seed, "actions": stored.actions, "no_room": stored.no_fault_reason}
+        schedule = stored and {
+            "seed": stored.seed,
+            "actions": stored.actions,
+            "no_room": stored.no_fault_reason,
+            "concurrent_topics": stored.concurrent_topics,
+        }
         return json.dumps(_values(self) | {"out": str(self.out), "schedule": schedule})
 
     @property
@@ -155,6 +162,9 @@ def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
         return build_schedule(campaign, spec.seed)
     campaign = campaign.for_seed(spec.seed)
     actions = tuple(Action.of_entry(dict(entry), campaign.catalogue) for entry in stored.actions)
+    concurrent_topics = campaign.concurrent_topics
+    if concurrent_topics is None:
+        concurrent_topics = stored.concurrent_topics
     return Schedule(
         stored.seed,
         actions,
@@ -163,6 +173,7 @@ def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
         follows(campaign),
         during(campaign),
         campaign.client_workloads,
+        concurrent_topics,
     )
 
 

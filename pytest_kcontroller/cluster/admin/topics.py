@@ -84,6 +84,7 @@ async def write_topic(
     *,
     topic_id: bool = True,
     config: Mapping[str, object] | None = None,
+    check_collision: bool = True,
 ) -> TopicState:
     """Writes the config before the topic, so that any reader of the topic finds its config.
 
@@ -97,7 +98,8 @@ async def write_topic(
         partitions={number: Assignment(tuple(replicas)) for number, replicas in sorted(assignment.items())},
     )
     try:
-        await _check_collision(session, name)
+        if check_collision:
+            await _check_collision(session, name)
         await _check_deletion(session, name)
         await _write_config(session, name, config or {})
         await session.submit(Create(topic_path(name), encode_topic(topic)))

@@ -1,0 +1,111 @@
+"""Creates a campaign's initial topics. The two ways give different histories, so a schedule records which it uses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+
+from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.campaign.specs import TopicSpec
+from pytest_kcontroller.cluster.admin.topics import write_topic
+from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, Load
+from pytest_kcontroller.model.history import Record
+from pytest_kcontroller.runtime.nursery import Nursery
+from pytest_kcontroller.runtime.rng import NamedRng
+
+BATCH_SIZE = 500
+"""The most topics that are written at once. ZooKeeper throttles its clients at 1,000 outstanding requests."""
+
+Replicas = Mapping[int, Sequence[int]]
+
+
+async def create_initial_topics(cluster: Cluster, schedule: Schedule, record: Record) -> None:
+    """Raises EnvironmentFailure if a topic is rejected, because the seed cannot run without it."""
+    if schedule.topics and schedule.concurrent_topics:
+        await _create_concurrently(cluster, schedule, record)
+        return
+    for topic in schedule.topics:
+        await _create(cluster, topic, schedule.seed, record)
+
+
+async def _create(cluster: Cluster, topic: TopicSpec, seed: int, record: Record) -> None:
+    assignment = dict(enumerate(topic.replicas))
+    if len({len(replicas) for replicas in topic.replicas}) > 1:  # valid for an existing topic, not for a new one
+        await _write(cluster, topic, assignment, seed, check_collision=True)
+        return
+    with _reporting_rejection(topic):
+        invalid_result = await cluster.create_topic(
+            topic.name,
+            partitions=topic.partitions,
+            replication_factor=topic.replication_factor,
+            assignment=assignment or None,
+            config=topic.config,
+        )
+    if invalid_result is not None:
+        record(invalid_result)
+
+
+async def _create_concurrently(cluster: Cluster, schedule: Schedule, record: Record) -> None:
+    """The controller finds many new topics in one event, and sends each broker one request for all of them."""
+    assignments = await _place(cluster, schedule.topics, record)
+    for start in range(0, len(schedule.topics), BATCH_SIZE):
+        async with Nursery() as tasks:
+            writes = []
+            for topic in schedule.topics[start : start + BATCH_SIZE]:
+                # The campaign has no colliding names, and each check would list all topics.
+                write = _write(cluster, topic, assignments[topic.name], schedule.seed, check_collision=False)
+                writes.append(tasks.start(write, name=f"topic {topic.name}"))
+            for task in writes:
+                await task
+
+
+async def _place(cluster: Cluster, topics: Sequence[TopicSpec], record: Record) -> dict[str, Replicas]:
+    """Returns the replicas of each topic. The strategy sees the load of the earlier topics, as if they existed."""
+    brokers = (await cluster.tree()).brokers
+    load = Load()
+    assignments = {}
+    for topic in topics:
+        assignment: Replicas = dict(enumerate(topic.replicas))
+        if not assignment:
+            request = AssignmentRequest(
+                brokers=tuple(load.broker(node, brokers[node].rack) for node in sorted(brokers)),
+                partitions=topic.partitions,
+                replication_factor=topic.replication_factor,
+                topic=topic.name,
+            )
+            with _reporting_rejection(topic):
+                assignment, invalid_result = cluster.assign_replicas(request)
+            if invalid_result is not None:
+                record(invalid_result)
+        load.add((replicas, None) for replicas in assignment.values())
+        assignments[topic.name] = assignment
+    return assignments
+
+
+async def _write(cluster: Cluster, topic: TopicSpec, assignment: Replicas, seed: int, *, check_collision: bool) -> None:
+    write = partial(
+        write_topic,
+        name=topic.name,
+        assignment=assignment,
+        draw=NamedRng(seed).stream(f"topic/{topic.name}").randrange,
+        config=topic.config,
+        check_collision=check_collision,
+    )
+    with _reporting_rejection(topic):
+        await cluster.write(f"the topic {topic.name!r} was created", write)
+
+
+@contextmanager
+def _reporting_rejection(topic: TopicSpec) -> Iterator[None]:
+    try:
+        yield
+    except UsageError as error:
+        what = f"the campaign's topic {topic.name!r} was rejected"
+        hint = ""
+        if isinstance(error, AssignmentError) and error.by:
+            what += f" by the assignment strategy {error.by}"
+            hint = "choose another strategy in the file or with --assignment; if this one is random, try another seed"
+        raise EnvironmentFailure(f"{what}: {error}", hint=hint) from None
