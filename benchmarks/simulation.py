@@ -1,6 +1,6 @@
 """Measures the speed of simulated clusters, and profiles where the time goes.
 
-    python benchmarks/simulation.py [FILE] [--seeds 30] [--against REVISION] [--json]
+    python benchmarks/simulation.py [FILE] [--seeds 30] [--against REVISION [--command]] [--json]
 
 Runs and evaluates a campaign's seeds in one process without storing them, as `kcontroller hunt` does. Times are CPU
 seconds, which depend less on background load. Some seeds then run again under cProfile, and each function's own time is
@@ -8,6 +8,9 @@ summed by component. A built-in function's time counts for its caller.
 
 `--against` compares with an older revision instead of profiling. The two take turns, one schedule each, so that changes
 in load affect both. Both run the older revision's version of FILE, which must be a file of the repository.
+
+`--command` compares the whole of `kcontroller campaign run FILE --backend sim` instead, with a new process for each
+seed. Most of that is start-up. Both revisions have cached bytecode.
 """
 
 from __future__ import annotations
@@ -17,8 +20,10 @@ import cProfile
 import json
 import platform
 import pstats
+import resource
 import subprocess
 import sys
+import tempfile
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
@@ -60,11 +65,14 @@ def main() -> None:
     parser.add_argument("file", nargs="?", type=Path, default=CAMPAIGNS / "smoke.toml", metavar="FILE")
     parser.add_argument("--seeds", type=int, default=30, metavar="N", help="number of seeds (default: %(default)s)")
     parser.add_argument("--against", metavar="REVISION", help="compare with this revision instead of profiling")
+    parser.add_argument("--command", action="store_true", help="with --against: include the command's start-up")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
     file = args.file.resolve()
     if args.seeds < 1:
         parser.error("--seeds must be at least 1")
+    if args.command and args.against is None:
+        parser.error("--command needs --against")
     if args.against is None:
         speeds = measure({CURRENT: ROOT}, file, args.seeds)
         percent = shares(file)
@@ -74,7 +82,8 @@ def main() -> None:
         with worktree(args.against) as tree:
             if not (file.is_relative_to(ROOT) and (older_file := tree / file.relative_to(ROOT)).is_file()):
                 parser.error(f"{args.against} has no file {args.file}")
-            speeds = measure({args.against: tree, CURRENT: ROOT}, older_file, args.seeds)
+            compare = measure_commands if args.command else measure
+            speeds = compare({args.against: tree, CURRENT: ROOT}, older_file, args.seeds)
         ratio = speeds[CURRENT]["schedules_per_s"] / speeds[args.against]["schedules_per_s"]
         results = {"revisions": speeds, "ratio": ratio, "cpu_ratio": 1 / ratio}
         conclusion = [f"a schedule takes {1 / ratio:.2f} times the CPU time of {args.against}"]
@@ -109,6 +118,33 @@ def measure(trees: Mapping[str, Path], file: Path, seeds: int) -> dict[str, dict
                     print(f"{name}, seed {seed}: {cost['verdict']}", file=sys.stderr)
         garbage_s = {name: json.loads(worker.communicate()[0])["cpu_s"] for name, worker in workers.items()}
     return {name: figures(runs, garbage_s[name]) for name, runs in costs.items()}
+
+
+def measure_commands(trees: Mapping[str, Path], file: Path, seeds: int) -> dict[str, dict[str, float]]:
+    """Like `measure`, but runs one command for each seed."""
+    for tree in trees.values():
+        command_cpu_s(tree, file, 1)  # writes the bytecode
+    cpu_s = dict.fromkeys(trees, 0.0)
+    for seed in range(1, seeds + 1):
+        for name, tree in trees.items():
+            cpu_s[name] += command_cpu_s(tree, file, seed)
+    return {
+        name: {"schedules_per_s": seeds / spent, "ms_per_command": 1000 * spent / seeds}
+        for name, spent in cpu_s.items()
+    }
+
+
+def command_cpu_s(tree: Path, file: Path, seed: int) -> float:
+    env = environment_of(tree)
+    env.pop("PYTHONDONTWRITEBYTECODE", None)
+    program = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
+    arguments = ["campaign", "run", str(file), "--backend", backends.simulated().name, "--seeds", str(seed)]
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    with tempfile.TemporaryDirectory() as directory:
+        command = [sys.executable, "-c", program, *arguments]
+        subprocess.run(command, cwd=directory, env=env, stdout=subprocess.DEVNULL, check=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
 def figures(runs: Sequence[Mapping[str, Any]], garbage_s: float) -> dict[str, float]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import importlib
 import signal
+import sys
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
@@ -68,8 +69,9 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(argv: Sequence[str] | None) -> int:
     require_posix()
-    commands = _commands()
+    commands = _commands(sys.argv[1:] if argv is None else argv)
     args = _parser(commands).parse_args(argv)
+    args.owns_process = argv is None
     output = only_json(permanently=argv is None) if getattr(args, "json", False) else nullcontext()
     try:
         with _interrupt_on_termination(), output:
@@ -96,12 +98,11 @@ def _interrupt_on_termination() -> Iterator[None]:
             signal.signal(number, signal.SIG_DFL)
 
 
-def _commands() -> dict[str, ModuleType]:
+def _commands(argv: Sequence[str] = ()) -> dict[str, ModuleType]:
+    """Imports the command that `argv` starts with, or else all of them."""
     packages = {name: package for package, names in GROUPS.values() for name in names.split()}
-    return {
-        name: importlib.import_module(f"{__name__}.{packages[name]}.{name.replace('-', '_')}")
-        for name in sorted(packages)
-    }
+    wanted = [argv[0]] if argv and argv[0] in packages else sorted(packages)
+    return {name: importlib.import_module(f"{__name__}.{packages[name]}.{name.replace('-', '_')}") for name in wanted}
 
 
 def _parser(commands: dict[str, ModuleType]) -> argparse.ArgumentParser:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import importlib
 import importlib.util
-import inspect
 import sys
 from collections.abc import Callable
 from importlib.machinery import ModuleSpec
@@ -115,14 +114,16 @@ def with_former_names(cls: C) -> C:
 
 def _mirror(cls: type, pairs: list[tuple[str, str]]) -> None:
     """Binds both names of each pair to the nearest definition of either, so that `super()` works with both."""
+    namespaces = [vars(base) for base in cls.__mro__]
     for former, current in pairs:
-        definitions = [vars(base)[name] for base in cls.__mro__ for name in (current, former) if name in vars(base)]
+        definitions = [names[name] for names in namespaces for name in (current, former) if name in names]
         if not definitions:  # an instance attribute
             setattr(cls, former, _Forward(current))
         elif not isinstance(definitions[0], _Forward):
             for name in (former, current):
+                nearest = next((names[name] for names in namespaces if name in names), _MISSING)
                 # A copy of an inherited definition would hide the override in a later base of a subclass.
-                if inspect.getattr_static(cls, name, _MISSING) is not definitions[0]:
+                if nearest is not definitions[0]:
                     setattr(cls, name, definitions[0])
 
 

@@ -42,7 +42,7 @@ from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, forma
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, import_plugin, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
 from pytest_kcontroller.plugin.precedence import is_builtin
-from pytest_kcontroller.runtime.loading import load_with_timeout
+from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES, load_with_timeout
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
 
@@ -392,7 +392,7 @@ class _Manager(pluggy.PluginManager):
         Other plugins are inspected fully, so that a misnamed hook can be reported. In a conftest.py, a hook needs no
         marker, like pytest's own.
         """
-        if not name.startswith(f"{PROJECT}_") and getattr(plugin, "__name__", "").startswith(f"{BUILTIN_PACKAGE}."):
+        if not name.startswith(f"{PROJECT}_") and getattr(plugin, "__name__", "").startswith(BUILTIN_PREFIXES):
             return None
         function = getattr(plugin, name) if name in HOOKS and _is_conftest_module(plugin) else None
         if type(function) is FunctionType and not hasattr(function, f"{PROJECT}_impl"):

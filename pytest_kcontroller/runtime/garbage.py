@@ -14,6 +14,21 @@ With these, a small simulation ends before its first collection.
 
 
 @contextmanager
+def long_lived() -> Generator[None]:
+    """Collects nothing during start-up, and exempts all objects that exist by its end from later collections.
+
+    Scanning the imported modules, and freeing them at exit, would take a seventh of a short command's time. Garbage among
+    these objects is never freed, so use this only once, and never in a user's process.
+    """
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+@contextmanager
 def rare_collections() -> Generator[None]:
     """Sets `GC_THRESHOLDS` for one run, then frees the run's garbage and restores the caller's thresholds.
 

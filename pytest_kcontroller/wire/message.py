@@ -7,7 +7,7 @@ are lists, and a uuid is 16 bytes. A field that a version lacks is not encoded, 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from typing import Any, ClassVar, Generic, NamedTuple, TypeVar
 
 Write = Callable[[bytes], None]
@@ -30,8 +30,13 @@ class Struct:
     __slots__ = ()
     LAYOUTS: ClassVar[Mapping[int, Layout]]
 
+    def __repr__(self: Any) -> str:
+        """Like that of a dataclass. Generating it for each struct would slow every start."""
+        shown = [f"{member.name}={getattr(self, member.name)!r}" for member in fields(self) if member.repr]
+        return f"{type(self).__qualname__}({', '.join(shown)})"
 
-@dataclass(slots=True, kw_only=True)
+
+@dataclass(slots=True, kw_only=True, repr=False)
 class Entry(Struct):
     """A struct inside a message. `encoded` caches its bytes in the newest version; see `codec.encode_once`."""
 
@@ -55,7 +60,7 @@ R_co = TypeVar("R_co", bound=Response, covariant=True)
 NEWEST = 2**15 - 1
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class Request(Message, Generic[R_co]):
     """A request whose response is an `R_co`. `version` is the version that it was received in, or NEWEST."""
 

@@ -9,7 +9,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.read import History
@@ -17,7 +17,6 @@ from kcontroller_chaos.history.rundir import RunDirectory
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
 from pytest_kcontroller.cluster.nodes.logs import last_error
 from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
@@ -33,6 +32,9 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.real import RunStart
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
 
 ENGINE = "engine"
 """The writer name of the events that the harness records."""

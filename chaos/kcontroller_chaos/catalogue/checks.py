@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 import re
 from functools import cache
@@ -60,7 +61,7 @@ def fault_problem(offer: Any) -> str | None:
         return f"needs a `kind` of lowercase letters, digits and underscores: {getattr(offer, 'kind', None)!r}"
     if offer.mode is not None and not (isinstance(offer.mode, str) and _MODE.fullmatch(offer.mode)):
         return f"has a `mode` that is not a valid name: {offer.mode!r}"
-    if "__dataclass_params__" not in vars(offer):
+    if _lacks_decorator(offer):
         return "is not decorated with @dataclass(frozen=True, kw_only=True)"
     if not isinstance(offer.claims, tuple) or not all(claim in CLAIMS for claim in offer.claims):
         return f"has `claims` = {offer.claims!r}; expected a tuple of {', '.join(CLAIMS)}"
@@ -94,6 +95,21 @@ def _method_problem(offer: type[Fault]) -> str | None:
         except TypeError:
             return f"has a method `{name}` with a wrong signature: write `{name}(self, on)`"
     return None
+
+
+@cache
+def _lacks_decorator(fault: type[Fault]) -> bool:
+    """A class that only inherits its parameters needs no `@dataclass`, which takes a millisecond at every start."""
+    if "__dataclass_params__" in vars(fault):
+        return False
+    if len(fault.__bases__) > 1 or inspect.get_annotations(fault):
+        return True
+    for name, value in vars(fault).items():
+        if name == "__post_init__" or isinstance(value, dataclasses.Field):
+            return True
+    if any(field.name in vars(fault) for field in dataclasses.fields(fault)):
+        return True
+    return _lacks_decorator(fault.__bases__[0])
 
 
 @cache

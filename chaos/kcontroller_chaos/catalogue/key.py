@@ -156,8 +156,14 @@ def parameters(declared: type, types: Mapping[Any, str] = PARAMETER_TYPES) -> tu
     return tuple(_parameter(field, hints[field.name], types) for field in dataclasses.fields(declared))
 
 
-# One command makes hundreds of calls, and each would compile all annotations of the class and its bases.
-_types_of = functools.cache(get_type_hints)
+@functools.cache
+def _types_of(declared: type) -> Mapping[str, Any]:
+    """Returns the type of each field. `get_type_hints` is slow, as it compiles every annotation of all base classes."""
+    simple: dict[object, type] = {"str": str, "int": int, "float": float, "bool": bool}
+    fields = dataclasses.fields(declared)
+    if all(isinstance(field.type, str) and field.type in simple for field in fields):
+        return {field.name: simple[field.type] for field in fields}
+    return get_type_hints(declared)
 
 
 def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str]) -> Key:

@@ -127,7 +127,6 @@ class OnControl(ToxicFault):
         return await responsive_links(on, pairs)
 
 
-@dataclass(frozen=True, kw_only=True)
 class OnData(OnControl):
     """The fault mode that affects replication between the node and other nodes."""
 

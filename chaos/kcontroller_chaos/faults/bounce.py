@@ -6,7 +6,6 @@ Evidence: the process died of the signal, and the successor of a broker got a se
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import (
@@ -27,7 +26,6 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Bounce(SignalFault):
     """Kills a node with SIGKILL and restarts it at once, while its old session still owns the broker registration."""
 

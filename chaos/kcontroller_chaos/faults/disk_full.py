@@ -5,14 +5,11 @@ Evidence: as for `log_dir_failure`. The `process` backend lacks this fault, beca
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from kcontroller_chaos.faults._halting import HaltingFault
 from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.cluster.capabilities import SIZED_DISKS
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class DiskFull(HaltingFault):
     """Fills the node's disk, so that it halts at its next checkpoint. Healing frees the space and restarts the node."""
 

@@ -6,7 +6,6 @@ Evidence: as for `kill`, and the directory is empty.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_for_failover, wait_killed
@@ -15,7 +14,6 @@ from pytest_kcontroller.cluster.capabilities import DISKS
 from pytest_kcontroller.errors import EnvironmentFailure
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class DiskWipe(ProcessDownFault):
     """Kills the node with SIGKILL and empties its data directory. Healing restarts it with no data."""
 

@@ -172,7 +172,6 @@ class FlapControl(Flap):
         return {pair: trip is not None for pair, trip in zip(pairs, trips, strict=True)}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class FlapZooKeeper(Flap):
     """Affects the link to ZooKeeper. See `session_flap` for cycles relative to the session timeout."""
 
@@ -192,7 +191,6 @@ class FlapZooKeeper(Flap):
         return dict.fromkeys(links, trip is not None)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class FlapData(FlapControl):
     """Affects replication to and from all other nodes, or one `peer`."""
 

@@ -157,7 +157,6 @@ class Control(Partition):
         return with_peer(on, inbound(on), self.peer)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Outbound(Partition):
     """Cuts the connections that the node opens: it is reachable, but reaches no other node."""
 
@@ -174,7 +173,6 @@ class Outbound(Partition):
         return outbound(on)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Inbound(Partition):
     """Cuts the connections that other nodes open to it: it reaches them, but is unreachable."""
 
@@ -191,7 +189,6 @@ class Inbound(Partition):
         return inbound(on)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class ZooKeeper(Partition):
     """Cuts the node off from ZooKeeper. The session survives a cut shorter than the session timeout."""
 
@@ -202,7 +199,6 @@ class ZooKeeper(Partition):
     claims = (PROCESS, SESSION)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class All(Partition):
     """Cuts the node off from all other nodes and from ZooKeeper."""
 
@@ -212,7 +208,6 @@ class All(Partition):
     claims = (PROCESS, SESSION, NETWORK)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Shape(Partition):
     """A partition between groups of nodes. Each subclass defines the groups."""
 
@@ -236,7 +231,6 @@ class Shape(Partition):
         return [(other, one) for one, other in self.opened(on)]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Halves(Shape):
     """Splits the cluster into two halves. With an odd number of nodes, the target is in the smaller half."""
 
@@ -247,7 +241,6 @@ class Halves(Shape):
         return _shapes.halves(on.node, on.others)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Majority(Shape):
     """Separates the smallest majority that contains the node from the rest. Needs at least three nodes."""
 
@@ -258,7 +251,6 @@ class Majority(Shape):
         return _shapes.majority(on.node, on.others)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Minority(Shape):
     """Separates the largest minority that contains the node from the majority."""
 
@@ -269,7 +261,6 @@ class Minority(Shape):
         return _shapes.minority(on.node, on.others)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class MajoritiesRing(Shape):
     """Lets each node reach a different majority, its nearest neighbours on a ring. Needs at least four nodes."""
 
@@ -280,7 +271,6 @@ class MajoritiesRing(Shape):
         return _shapes.majorities_ring(on.node, on.others)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Bridge(Shape):
     """Separates two halves of the other nodes, while the target reaches both. Needs at least three nodes."""
 
@@ -291,7 +281,6 @@ class Bridge(Shape):
         return _shapes.bridge(on.node, on.others)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Data(Control):
     """Cuts replication between the node and all other nodes, or one `peer`. The controller still reaches the node."""
 
@@ -303,7 +292,6 @@ class Data(Control):
         return (DATA_PLANE,)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Client(Partition):
     """Cuts all Kafka clients off from the broker. It stays in the cluster, and keeps leading its partitions."""
 

@@ -6,7 +6,6 @@ Evidence: the process is stopped. If the fault outlasts 1.5 session timeouts, a 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import SignalFault, affects_session
@@ -17,7 +16,6 @@ from pytest_kcontroller.errors import EnvironmentFailure
 POLL_US = 10_000
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Pause(SignalFault):
     """Pauses the node's processes with SIGSTOP, like a long GC pause or a suspended machine. Healing sends SIGCONT."""
 

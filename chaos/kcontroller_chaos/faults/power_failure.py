@@ -78,7 +78,6 @@ def _has_logs(files: Iterable[str]) -> bool:
     return any(name.endswith(SEGMENT) for name in files)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Lost(PowerFailure):
     """The data is lost, and each file has its previous content."""
 
@@ -87,7 +86,6 @@ class Lost(PowerFailure):
     torn = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Torn(PowerFailure):
     """Only the first bytes of the data survive. A node without records that then fails to start gets an empty disk."""
 

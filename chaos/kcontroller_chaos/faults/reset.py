@@ -62,7 +62,6 @@ at_s = 2
             stream.close()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class ResetZooKeeper(Reset):
     """Resets the node's ZooKeeper connection. The session survives if the node resumes it in time."""
 
@@ -125,7 +124,6 @@ class ResetControl(Reset):
         return await _wait_probes_closed(on)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class ResetData(ResetControl):
     """Resets the replication connections to and from all other nodes, or one `peer`."""
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._processes import (
@@ -29,7 +28,6 @@ from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Restart(SignalFault):
     """Stops the node with SIGTERM and restarts it as soon as it has exited, like one step of a rolling restart."""
 

@@ -15,7 +15,6 @@ from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS, SENDER, sender
 ALL_BROKERS = -1
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Stall(HoldPointFault):
     """Blocks a controller thread when it takes its next work item. Pings, watches and the broker keep running."""
 
@@ -31,7 +30,6 @@ duration_s = 2
     targets_controller_only = True
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class ControllerEvents(Stall):
     """Blocks the event thread (Kafka's `controller-event-thread`), so the controller makes no decisions."""
 

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._zookeeper import LEADER, ServerFault, all_exited, modes, servers_with_role
 from kcontroller_chaos.injection import Evidence, Injection
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class KillLeader(ServerFault):
     """Kills the leader of the ZooKeeper ensemble with SIGKILL. Healing restarts it as a follower."""
 

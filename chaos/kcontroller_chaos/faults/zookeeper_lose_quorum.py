@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._zookeeper import (
@@ -19,7 +18,6 @@ from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class LoseQuorum(ServerFault):
     """Kills a majority of the ZooKeeper ensemble with SIGKILL, followers first. Healing restarts them."""
 

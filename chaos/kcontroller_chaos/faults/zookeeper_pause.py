@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from kcontroller_chaos.faults._zookeeper import RoleFault, modes, servers_of
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZooKeepers
@@ -12,7 +10,6 @@ from pytest_kcontroller.errors import EnvironmentFailure
 STOPPED = "T"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class PauseServer(RoleFault):
     """Pauses one or all ZooKeeper servers with SIGSTOP, like a long GC pause. Connections stay open. Healing sends
     SIGCONT.

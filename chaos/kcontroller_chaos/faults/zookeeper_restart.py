@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from kcontroller_chaos.faults._zookeeper import RoleFault, all_exited, modes
 from kcontroller_chaos.injection import Evidence, Injection
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class RestartServer(RoleFault):
     """Kills one or all ZooKeeper servers with SIGKILL. Healing restarts them on their data."""
 

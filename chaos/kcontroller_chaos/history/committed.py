@@ -13,12 +13,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kcontroller_chaos.history.transactions import WIPE
 from kcontroller_chaos.history.txnlog import CorruptLogError, TxnLogReader, log_files
-from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.infra.zookeeper.wipes import find_archive, wipe_time_ms
 from pytest_kcontroller.zookeeper.txn import Txn
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.infra.zookeeper.server import LogPosition
 
 SERVERS = "server-*"
 """The per-server directories in a run's `zookeeper` directory. A standalone server has none."""

@@ -14,11 +14,14 @@ import zlib
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.infra.zookeeper.wipes import ARCHIVE_PREFIX
 from pytest_kcontroller.zookeeper.txn import Op, Txn
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.infra.zookeeper.server import LogPosition
 
 MAGIC = b"ZKLG"
 HEADER_BYTES = 16

@@ -30,6 +30,8 @@ EXIT_TIMEOUT_S = 30.0
 """How long a worker may take to heal its cluster and exit before it is killed."""
 OUTPUT_BYTES = 64 * 1024
 OUTPUT_LINES = 20
+_RUN_MODULE = "import gc, runpy, sys; gc.disable(); runpy.run_module(sys.argv.pop(1), None, '__main__', True)"
+"""Like `python -m`, but collects no garbage during the imports. The worker enables the collector again."""
 
 
 class Executor(Protocol):
@@ -183,7 +185,7 @@ class _Worker:
         progress = progress_descriptor()
         try:
             self.process = subprocess.Popen(
-                [sys.executable, "-u", "-P", "-m", "kcontroller_chaos.search.worker", str(progress)],
+                [sys.executable, "-u", "-P", "-c", _RUN_MODULE, "kcontroller_chaos.search.worker", str(progress)],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._output,

@@ -42,6 +42,7 @@ def main() -> int:
     threading.Thread(target=_read_requests, args=(stdin, requests), daemon=True).start()
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
+    gc.enable()
     executor, completed = InProcessExecutor(), itertools.count(1)
     try:
         while request := requests.get().strip():

@@ -17,8 +17,10 @@ from pytest_kcontroller.cli.campaigns import executors, plan
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
+from pytest_kcontroller.infra.zookeeper import CONTAINER
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.runtime.garbage import long_lived
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import RunSpec
@@ -74,6 +76,8 @@ def run(args: argparse.Namespace) -> int:
         return plan.run(args)
     if args.verb == "new":
         return new.run(args)
+    if args.owns_process:
+        _preload(args.backend)
     from kcontroller_chaos.search.describe import run_command
     from pytest_kcontroller.cli.campaigns.batch import Batch
 
@@ -100,6 +104,16 @@ def run(args: argparse.Namespace) -> int:
     return run_documented("campaign run", args.json, work, document)
 
 
+def _preload(backend: str | None) -> None:
+    """Imports what the runs need. Users' plugins load later, so that their files are still flushed at exit."""
+    with long_lived():
+        from kcontroller_chaos import catalogue, search  # noqa: F401
+
+        catalogue.load_catalogue(installed=False)
+        if backend == backends.simulated().name:
+            backends.simulated().load()
+
+
 def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
     """Validates all files and options, and returns this shard's runs."""
     from kcontroller_chaos.campaign.seeds import parse_seeds
@@ -107,11 +121,15 @@ def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
     from kcontroller_chaos.runner.provenance import missing_commit_warning
     from kcontroller_chaos.search import RunSpec
     from kcontroller_chaos.search.batch_plan import batch_plans
-    from pytest_kcontroller.infra.zookeeper.source import image_of
 
     backend = backends.backend(arguments.chosen_backend(args) or backends.DEFAULT)
     executors.check(args, backend.name)
-    image = image_of(backend.zookeeper_kind(args.zookeeper), args.zookeeper_image, option="--zookeeper-image")
+    zookeeper = backend.zookeeper_kind(args.zookeeper)
+    image = None
+    if zookeeper == CONTAINER or args.zookeeper_image is not None:
+        from pytest_kcontroller.infra.zookeeper.source import image_of
+
+        image = image_of(zookeeper, args.zookeeper_image, option="--zookeeper-image")
     options = {
         "backend": backend.name,
         "kafka_release": args.kafka_release,

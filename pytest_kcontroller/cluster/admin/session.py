@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
-from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector, KazooSession
 from pytest_kcontroller.zookeeper.session import CLOSE_GRACE_S, Listener, SessionEvent, ZkSession
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector, KazooSession
 
 TIMEOUT_MS = 30_000
 """The admin session's timeout. It is long, so that the session survives on a busy machine."""
@@ -36,6 +38,8 @@ class AdminSession:
     @classmethod
     async def open(cls, servers: str, user: str | None = None) -> Self:
         """Opens the admin session. `user` is USER:PASSWORD for the `digest` scheme, or None for an anonymous session."""
+        from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector  # a simulation does not load kazoo
+
         grace_s = scaled(CLOSE_GRACE_S)
         connector = KazooConnector(servers, timeout_ms=TIMEOUT_MS, close_grace_s=grace_s, user=user)
         return cls(connector, servers, await open_session(connector, servers, _ignore))

@@ -83,6 +83,22 @@ class HistoryEvent:
     text: ClassVar[str] = ""
     """The template for `describe`, with field names in braces."""
 
+    # All kinds share these three methods, because generating them for each one slows every start.
+    def __repr__(self) -> str:
+        values = ", ".join(f"{name}={getattr(self, name)!r}" for name in _NAMES.get(type(self), ()))
+        return f"{type(self).__qualname__}({values})"
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, HistoryEvent) or type(other) is not type(self):
+            return NotImplemented
+        return self._values() == other._values()
+
+    def __hash__(self) -> int:
+        return hash(self._values())
+
+    def _values(self) -> tuple[object, ...]:
+        return tuple(getattr(self, name) for name in field_names(type(self)))
+
     def fields(self) -> dict[str, object]:
         """Returns the fields as JSON values, in the order of the history line."""
         return {name: getattr(self, name) for name in field_names(type(self))}
@@ -134,7 +150,7 @@ _MISSING_VALUE = "?"
 @dataclass_transform(kw_only_default=True, frozen_default=True)
 def event(cls: E) -> E:
     """Turns a class into a frozen dataclass with slots and registers its kind. Raises ValueError for a duplicate kind."""
-    event_class: Any = dataclass(frozen=True, slots=True, kw_only=True)(cls)
+    event_class: Any = dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)(cls)
     if event_class.kind in _KINDS:
         raise ValueError(
             f"the kind {event_class.kind!r} is declared twice: {_KINDS[event_class.kind].__name__}, {event_class.__name__}"

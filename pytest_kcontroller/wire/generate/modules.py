@@ -85,9 +85,12 @@ def _constants(names: Names) -> Iterator[str]:
 def _class(schema: MessageSchema, struct: StructSchema) -> Iterator[str]:
     message = struct.name == schema.name
     base = f"Request[{schema.api_name}Response]" if schema.is_request else "Response"
-    yield "@dataclass(slots=True, kw_only=True)"
+    yield "@dataclass(slots=True, kw_only=True, repr=False)"
     yield f"class {struct.name}({base if message else 'Entry'}):"
-    yield from (f'    """{struct.about}"""', "") if struct.about else ()
+    # For a class without a docstring, `dataclass` would compute one at every start.
+    about = struct.about or f"A {'message' if message else 'struct'} of the {schema.api_name} API."
+    yield f'    """{about}"""'
+    yield ""
     if message:
         yield f"    API_KEY = {schema.api_key}"
     for f in struct.fields:

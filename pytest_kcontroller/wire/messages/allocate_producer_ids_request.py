@@ -13,7 +13,7 @@ from pytest_kcontroller.wire.primitives import skip_tagged_fields
 _iqB = Struct(">iqB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AllocateProducerIdsRequest(Request[AllocateProducerIdsResponse]):
     """Broker to controller: allocate a block of producer ids."""
 

@@ -12,7 +12,7 @@ from pytest_kcontroller.wire.primitives import skip_tagged_fields
 _ihqiB = Struct(">ihqiB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AllocateProducerIdsResponse(Response):
     """The allocated block of producer ids."""
 

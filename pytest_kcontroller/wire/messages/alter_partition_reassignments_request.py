@@ -24,19 +24,23 @@ _i = Struct(">i")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ReassignablePartition(Entry):
+    """A struct of the AlterPartitionReassignments API."""
+
     partition_index: int
     replicas: tuple[int, ...] | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ReassignableTopic(Entry):
+    """A struct of the AlterPartitionReassignments API."""
+
     name: str
     partitions: list[ReassignablePartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterPartitionReassignmentsRequest(Request[AlterPartitionReassignmentsResponse]):
     """Client to controller: reassign partitions. Null replicas cancel a reassignment."""
 

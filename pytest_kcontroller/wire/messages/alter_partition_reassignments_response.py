@@ -21,20 +21,24 @@ from pytest_kcontroller.wire.primitives import (
 _ih = Struct(">ih")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ReassignablePartitionResponse(Entry):
+    """A struct of the AlterPartitionReassignments API."""
+
     partition_index: int
     error_code: int
     error_message: str | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ReassignableTopicResponse(Entry):
+    """A struct of the AlterPartitionReassignments API."""
+
     name: str
     partitions: list[ReassignablePartitionResponse]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterPartitionReassignmentsResponse(Response):
     """Whether each reassignment was accepted."""
 

@@ -28,14 +28,18 @@ _u = Struct(">16s")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterPartitionBrokerState(Entry):
+    """A struct of the AlterPartition API."""
+
     broker_id: int = 0
     broker_epoch: int = -1
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterPartitionPartition(Entry):
+    """A struct of the AlterPartition API."""
+
     partition_index: int
     leader_epoch: int
     new_isr: tuple[int, ...] = ()
@@ -44,14 +48,16 @@ class AlterPartitionPartition(Entry):
     partition_epoch: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterPartitionTopic(Entry):
+    """A struct of the AlterPartition API."""
+
     topic_name: str = ""
     topic_id: bytes = bytes(16)
     partitions: list[AlterPartitionPartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterPartitionRequest(Request[AlterPartitionResponse]):
     """Leader to controller: change the ISR."""
 

@@ -26,8 +26,10 @@ _u = Struct(">16s")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlteredPartition(Entry):
+    """A struct of the AlterPartition API."""
+
     partition_index: int
     error_code: int
     leader_id: int
@@ -37,14 +39,16 @@ class AlteredPartition(Entry):
     partition_epoch: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlteredTopic(Entry):
+    """A struct of the AlterPartition API."""
+
     topic_name: str = ""
     topic_id: bytes = bytes(16)
     partitions: list[AlteredPartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterPartitionResponse(Response):
     """The new state of each partition, or an error."""
 

@@ -10,7 +10,7 @@ from pytest_kcontroller.wire.messages.api_versions_response import ApiVersionsRe
 from pytest_kcontroller.wire.primitives import NO_TAGS, read_string, skip_tagged_fields, string
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ApiVersionsRequest(Request[ApiVersionsResponse]):
     """Client to broker: list the supported APIs."""
 

@@ -29,28 +29,34 @@ _q = Struct(">q")
 _t = Struct(">?")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ApiVersion(Entry):
+    """A struct of the ApiVersions API."""
+
     api_key: int
     min_version: int
     max_version: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class SupportedFeatureKey(Entry):
+    """A struct of the ApiVersions API."""
+
     name: str = ""
     min_version: int = 0
     max_version: int = 0
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FinalizedFeatureKey(Entry):
+    """A struct of the ApiVersions API."""
+
     name: str = ""
     max_version_level: int = 0
     min_version_level: int = 0
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ApiVersionsResponse(Response):
     """The supported APIs and their version ranges."""
 

@@ -20,20 +20,24 @@ from pytest_kcontroller.wire.primitives import (
 _iii = Struct(">iii")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class BeginQuorumEpochPartition(Entry):
+    """A struct of the BeginQuorumEpoch API."""
+
     partition_index: int
     leader_id: int
     leader_epoch: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class BeginQuorumEpochTopic(Entry):
+    """A struct of the BeginQuorumEpoch API."""
+
     topic_name: str
     partitions: list[BeginQuorumEpochPartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class BeginQuorumEpochRequest(Request[BeginQuorumEpochResponse]):
     """Leader to follower: start fetching these partitions."""
 

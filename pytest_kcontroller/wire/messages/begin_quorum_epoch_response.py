@@ -13,21 +13,25 @@ _h = Struct(">h")
 _ihii = Struct(">ihii")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class BeginQuorumEpochPartitionResult(Entry):
+    """A struct of the BeginQuorumEpoch API."""
+
     partition_index: int
     error_code: int
     leader_id: int
     leader_epoch: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class BeginQuorumEpochTopicResult(Entry):
+    """A struct of the BeginQuorumEpoch API."""
+
     topic_name: str
     partitions: list[BeginQuorumEpochPartitionResult]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class BeginQuorumEpochResponse(Response):
     """The leader that the follower knows for each partition, or an error."""
 

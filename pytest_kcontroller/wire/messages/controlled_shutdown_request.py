@@ -15,7 +15,7 @@ _iq = Struct(">iq")
 _iqB = Struct(">iqB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ControlledShutdownRequest(Request[ControlledShutdownResponse]):
     """Broker to controller: move leadership away before this broker stops."""
 

@@ -25,13 +25,15 @@ _i = Struct(">i")
 _iB = Struct(">iB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class RemainingPartition(Entry):
+    """A struct of the ControlledShutdown API."""
+
     topic_name: str
     partition_index: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ControlledShutdownResponse(Response):
     """The partitions that the broker still leads."""
 

@@ -32,19 +32,23 @@ _itB = Struct(">i?B")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatePartitionsAssignment(Entry):
+    """A struct of the CreatePartitions API."""
+
     broker_ids: tuple[int, ...]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatePartitionsTopic(Entry):
+    """A struct of the CreatePartitions API."""
+
     name: str
     count: int
     assignments: list[CreatePartitionsAssignment] | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatePartitionsRequest(Request[CreatePartitionsResponse]):
     """Client to controller: increase the partition count of topics."""
 

@@ -28,14 +28,16 @@ _h = Struct(">h")
 _i = Struct(">i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatePartitionsTopicResult(Entry):
+    """A struct of the CreatePartitions API."""
+
     name: str
     error_code: int
     error_message: str | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatePartitionsResponse(Response):
     """The result for each topic."""
 

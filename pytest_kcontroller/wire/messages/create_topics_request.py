@@ -33,20 +33,26 @@ _itB = Struct(">i?B")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatableReplicaAssignment(Entry):
+    """A struct of the CreateTopics API."""
+
     partition_index: int
     broker_ids: tuple[int, ...]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatableTopicConfig(Entry):
+    """A struct of the CreateTopics API."""
+
     name: str
     value: str | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatableTopic(Entry):
+    """A struct of the CreateTopics API."""
+
     name: str
     num_partitions: int
     replication_factor: int
@@ -54,7 +60,7 @@ class CreatableTopic(Entry):
     configs: list[CreatableTopicConfig]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreateTopicsRequest(Request[CreateTopicsResponse]):
     """Client to controller: create topics."""
 

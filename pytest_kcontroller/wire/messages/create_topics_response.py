@@ -34,8 +34,10 @@ _tbtB = Struct(">?b?B")
 _uh = Struct(">16sh")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatableTopicConfigs(Entry):
+    """A struct of the CreateTopics API."""
+
     name: str = ""
     value: str | None = ""
     read_only: bool = False
@@ -43,8 +45,10 @@ class CreatableTopicConfigs(Entry):
     is_sensitive: bool = False
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreatableTopicResult(Entry):
+    """A struct of the CreateTopics API."""
+
     name: str
     topic_id: bytes = bytes(16)
     error_code: int
@@ -55,7 +59,7 @@ class CreatableTopicResult(Entry):
     configs: list[CreatableTopicConfigs] | None = field(default_factory=list)
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class CreateTopicsResponse(Response):
     """The result and the settings of each topic."""
 

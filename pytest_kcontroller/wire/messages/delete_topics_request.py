@@ -27,13 +27,15 @@ _iB = Struct(">iB")
 _uB = Struct(">16sB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DeleteTopicState(Entry):
+    """A struct of the DeleteTopics API."""
+
     name: str | None = None
     topic_id: bytes = bytes(16)
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DeleteTopicsRequest(Request[DeleteTopicsResponse]):
     """Client to controller: delete these topics."""
 

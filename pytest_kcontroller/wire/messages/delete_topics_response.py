@@ -30,15 +30,17 @@ _i = Struct(">i")
 _uh = Struct(">16sh")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DeletableTopicResult(Entry):
+    """A struct of the DeleteTopics API."""
+
     name: str | None
     topic_id: bytes = bytes(16)
     error_code: int
     error_message: str | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DeleteTopicsResponse(Response):
     """The result for each topic."""
 

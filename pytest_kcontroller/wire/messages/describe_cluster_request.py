@@ -14,7 +14,7 @@ _tB = Struct(">?B")
 _tbB = Struct(">?bB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeClusterRequest(Request[DescribeClusterResponse]):
     """Client to broker: list the brokers and the controller."""
 

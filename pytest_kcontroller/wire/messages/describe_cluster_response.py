@@ -25,15 +25,17 @@ _iB = Struct(">iB")
 _ih = Struct(">ih")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeClusterBroker(Entry):
+    """A struct of the DescribeCluster API."""
+
     broker_id: int
     host: str
     port: int
     rack: str | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeClusterResponse(Response):
     """The brokers and the controller, from the broker's metadata cache."""
 

@@ -33,14 +33,16 @@ _tt = Struct(">??")
 _ttB = Struct(">??B")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeConfigsResource(Entry):
+    """A struct of the DescribeConfigs API."""
+
     resource_type: int
     resource_name: str
     configuration_keys: list[str] | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeConfigsRequest(Request[DescribeConfigsResponse]):
     """Client to broker: read the settings of topics and brokers."""
 

@@ -32,15 +32,19 @@ _tbt = Struct(">?b?")
 _ttt = Struct(">???")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeConfigsSynonym(Entry):
+    """A struct of the DescribeConfigs API."""
+
     name: str = ""
     value: str | None = ""
     source: int = 0
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeConfigsResourceResult(Entry):
+    """A struct of the DescribeConfigs API."""
+
     name: str
     value: str | None
     read_only: bool
@@ -52,8 +56,10 @@ class DescribeConfigsResourceResult(Entry):
     documentation: str | None = ""
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeConfigsResult(Entry):
+    """A struct of the DescribeConfigs API."""
+
     error_code: int
     error_message: str | None
     resource_type: int
@@ -61,7 +67,7 @@ class DescribeConfigsResult(Entry):
     configs: list[DescribeConfigsResourceResult]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DescribeConfigsResponse(Response):
     """The value and source of each setting."""
 

@@ -32,13 +32,15 @@ _iB = Struct(">iB")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ElectLeadersTopic(Entry):
+    """A struct of the ElectLeaders API."""
+
     topic: str
     partitions: tuple[int, ...]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ElectLeadersRequest(Request[ElectLeadersResponse]):
     """Client to controller: run preferred or unclean leader elections."""
 

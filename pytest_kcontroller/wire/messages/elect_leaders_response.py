@@ -28,20 +28,24 @@ _i = Struct(">i")
 _ih = Struct(">ih")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ElectLeadersPartitionResult(Entry):
+    """A struct of the ElectLeaders API."""
+
     partition_id: int
     error_code: int
     error_message: str | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ReplicaElectionResult(Entry):
+    """A struct of the ElectLeaders API."""
+
     topic: str
     partition_result: list[ElectLeadersPartitionResult]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ElectLeadersResponse(Response):
     """The result of each election."""
 

@@ -31,8 +31,10 @@ _iqqi = Struct(">iqqi")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FetchPartition(Entry):
+    """A struct of the Fetch API."""
+
     partition: int
     current_leader_epoch: int = -1
     fetch_offset: int
@@ -41,19 +43,23 @@ class FetchPartition(Entry):
     partition_max_bytes: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FetchTopic(Entry):
+    """A struct of the Fetch API."""
+
     topic: str
     partitions: list[FetchPartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ForgottenTopic(Entry):
+    """A struct of the Fetch API."""
+
     topic: str = ""
     partitions: tuple[int, ...] = ()
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FetchRequest(Request[FetchResponse]):
     """Consumer or follower to leader: read record batches."""
 

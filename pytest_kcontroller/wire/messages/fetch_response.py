@@ -41,20 +41,26 @@ _qq = Struct(">qq")
 _qqB = Struct(">qqB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class DivergingEpoch(Entry):
+    """A struct of the Fetch API."""
+
     epoch: int = 0
     end_offset: int = 0
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AbortedTransaction(Entry):
+    """A struct of the Fetch API."""
+
     producer_id: int
     first_offset: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FetchedPartition(Entry):
+    """A struct of the Fetch API."""
+
     partition_index: int
     error_code: int
     high_watermark: int
@@ -66,13 +72,15 @@ class FetchedPartition(Entry):
     records: bytes | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FetchableTopicResponse(Entry):
+    """A struct of the Fetch API."""
+
     topic: str
     partitions: list[FetchedPartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FetchResponse(Response):
     """The record batches and the high watermark of each partition, or an error."""
 

@@ -14,7 +14,7 @@ _b = Struct(">b")
 _bB = Struct(">bB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FindCoordinatorRequest(Request[FindCoordinatorResponse]):
     """Client to broker: find the coordinator of a group or a transactional id."""
 

@@ -25,7 +25,7 @@ _iB = Struct(">iB")
 _ih = Struct(">ih")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class FindCoordinatorResponse(Response):
     """The coordinator's address, or an error."""
 

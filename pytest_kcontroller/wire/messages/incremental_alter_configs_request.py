@@ -30,21 +30,25 @@ _t = Struct(">?")
 _tB = Struct(">?B")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterableConfig(Entry):
+    """A struct of the IncrementalAlterConfigs API."""
+
     name: str
     config_operation: int
     value: str | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterConfigsResource(Entry):
+    """A struct of the IncrementalAlterConfigs API."""
+
     resource_type: int
     resource_name: str
     configs: list[AlterableConfig]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class IncrementalAlterConfigsRequest(Request[IncrementalAlterConfigsResponse]):
     """Client to broker: change settings of topics and brokers."""
 

@@ -29,15 +29,17 @@ _h = Struct(">h")
 _i = Struct(">i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class AlterConfigsResourceResponse(Entry):
+    """A struct of the IncrementalAlterConfigs API."""
+
     error_code: int
     error_message: str | None
     resource_type: int
     resource_name: str
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class IncrementalAlterConfigsResponse(Response):
     """The result for each resource."""
 

@@ -25,7 +25,7 @@ _iB = Struct(">iB")
 _iqhB = Struct(">iqhB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class InitProducerIdRequest(Request[InitProducerIdResponse]):
     """Producer to broker: get a producer id and epoch."""
 

@@ -13,7 +13,7 @@ _ihqh = Struct(">ihqh")
 _ihqhB = Struct(">ihqhB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class InitProducerIdResponse(Response):
     """The producer id and epoch, or an error."""
 

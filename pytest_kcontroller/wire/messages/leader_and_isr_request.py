@@ -37,8 +37,10 @@ _u = Struct(">16s")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class LeaderAndIsrPartitionState(Entry):
+    """A struct of the LeaderAndIsr API."""
+
     topic_name: str = ""
     partition_index: int
     controller_epoch: int
@@ -53,21 +55,25 @@ class LeaderAndIsrPartitionState(Entry):
     leader_recovery_state: int = 0
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class LeaderAndIsrTopicState(Entry):
+    """A struct of the LeaderAndIsr API."""
+
     topic_name: str = ""
     topic_id: bytes = bytes(16)
     partition_states: list[LeaderAndIsrPartitionState]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class LeaderAndIsrLiveLeader(Entry):
+    """A struct of the LeaderAndIsr API."""
+
     broker_id: int
     host_name: str
     port: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class LeaderAndIsrRequest(Request[LeaderAndIsrResponse]):
     """Controller to broker: lead or follow these partitions."""
 

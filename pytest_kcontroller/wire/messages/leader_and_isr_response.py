@@ -27,20 +27,24 @@ _ihB = Struct(">ihB")
 _u = Struct(">16s")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class LeaderAndIsrPartitionError(Entry):
+    """A struct of the LeaderAndIsr API."""
+
     topic_name: str = ""
     partition_index: int
     error_code: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class LeaderAndIsrTopicError(Entry):
+    """A struct of the LeaderAndIsr API."""
+
     topic_id: bytes = bytes(16)
     partition_errors: list[LeaderAndIsrPartitionError] = field(default_factory=list)
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class LeaderAndIsrResponse(Response):
     """An error code per partition."""
 

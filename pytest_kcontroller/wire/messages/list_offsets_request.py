@@ -28,20 +28,24 @@ _iiqB = Struct(">iiqB")
 _iq = Struct(">iq")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListOffsetsPartition(Entry):
+    """A struct of the ListOffsets API."""
+
     partition_index: int
     current_leader_epoch: int = -1
     timestamp: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListOffsetsTopic(Entry):
+    """A struct of the ListOffsets API."""
+
     name: str
     partitions: list[ListOffsetsPartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListOffsetsRequest(Request[ListOffsetsResponse]):
     """Client to leader: find the first offset, the last offset, or the offset of a timestamp."""
 

@@ -26,8 +26,10 @@ _ihqqi = Struct(">ihqqi")
 _ihqqiB = Struct(">ihqqiB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListOffsetsPartitionResponse(Entry):
+    """A struct of the ListOffsets API."""
+
     partition_index: int
     error_code: int
     timestamp: int = -1
@@ -35,13 +37,15 @@ class ListOffsetsPartitionResponse(Entry):
     leader_epoch: int = -1
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListOffsetsTopicResponse(Entry):
+    """A struct of the ListOffsets API."""
+
     name: str
     partitions: list[ListOffsetsPartitionResponse]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListOffsetsResponse(Response):
     """The offset of each partition, or an error."""
 

@@ -24,13 +24,15 @@ _i = Struct(">i")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListPartitionReassignmentsTopics(Entry):
+    """A struct of the ListPartitionReassignments API."""
+
     name: str
     partition_indexes: tuple[int, ...]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListPartitionReassignmentsRequest(Request[ListPartitionReassignmentsResponse]):
     """Client to controller: list the reassignments in progress."""
 

@@ -24,21 +24,25 @@ _ih = Struct(">ih")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class OngoingPartitionReassignment(Entry):
+    """A struct of the ListPartitionReassignments API."""
+
     partition_index: int
     replicas: tuple[int, ...]
     adding_replicas: tuple[int, ...]
     removing_replicas: tuple[int, ...]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class OngoingTopicReassignment(Entry):
+    """A struct of the ListPartitionReassignments API."""
+
     name: str
     partitions: list[OngoingPartitionReassignment]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ListPartitionReassignmentsResponse(Response):
     """The partitions being reassigned, with their adding and removing replicas."""
 

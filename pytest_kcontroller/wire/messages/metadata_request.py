@@ -34,13 +34,15 @@ _tttB = Struct(">???B")
 _u = Struct(">16s")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class MetadataRequestTopic(Entry):
+    """A struct of the Metadata API."""
+
     topic_id: bytes = bytes(16)
     name: str | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class MetadataRequest(Request[MetadataResponse]):
     """Client to broker: read the brokers and the partition leaders."""
 

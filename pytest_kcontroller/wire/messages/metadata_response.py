@@ -37,16 +37,20 @@ _ut = Struct(">16s?")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class MetadataResponseBroker(Entry):
+    """A struct of the Metadata API."""
+
     node_id: int
     host: str
     port: int
     rack: str | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class MetadataResponsePartition(Entry):
+    """A struct of the Metadata API."""
+
     error_code: int
     partition_index: int
     leader_id: int
@@ -56,8 +60,10 @@ class MetadataResponsePartition(Entry):
     offline_replicas: tuple[int, ...] = ()
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class MetadataResponseTopic(Entry):
+    """A struct of the Metadata API."""
+
     error_code: int
     name: str | None
     topic_id: bytes = bytes(16)
@@ -66,7 +72,7 @@ class MetadataResponseTopic(Entry):
     topic_authorized_operations: int = -2147483648
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class MetadataResponse(Response):
     """The brokers, controller and partitions, from the broker's metadata cache."""
 

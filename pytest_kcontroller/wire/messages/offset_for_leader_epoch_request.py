@@ -26,20 +26,24 @@ _iii = Struct(">iii")
 _iiiB = Struct(">iiiB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class OffsetForLeaderPartition(Entry):
+    """A struct of the OffsetForLeaderEpoch API."""
+
     partition: int
     current_leader_epoch: int = -1
     leader_epoch: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class OffsetForLeaderTopic(Entry):
+    """A struct of the OffsetForLeaderEpoch API."""
+
     topic: str
     partitions: list[OffsetForLeaderPartition]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class OffsetForLeaderEpochRequest(Request[OffsetForLeaderEpochResponse]):
     """Consumer or follower to leader: find where a leader epoch ends."""
 

@@ -25,21 +25,25 @@ _hiiqB = Struct(">hiiqB")
 _i = Struct(">i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class EpochEndOffset(Entry):
+    """A struct of the OffsetForLeaderEpoch API."""
+
     error_code: int
     partition: int
     leader_epoch: int = -1
     end_offset: int = -1
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class OffsetForLeaderTopicResult(Entry):
+    """A struct of the OffsetForLeaderEpoch API."""
+
     topic: str
     partitions: list[EpochEndOffset]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class OffsetForLeaderEpochResponse(Response):
     """The end offset of each partition's epoch, or an error."""
 

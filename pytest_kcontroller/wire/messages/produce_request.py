@@ -34,19 +34,23 @@ _hi = Struct(">hi")
 _i = Struct(">i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class PartitionProduceData(Entry):
+    """A struct of the Produce API."""
+
     index: int
     records: bytes | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class TopicProduceData(Entry):
+    """A struct of the Produce API."""
+
     name: str
     partition_data: list[PartitionProduceData]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ProduceRequest(Request[ProduceResponse]):
     """Producer to leader: append record batches."""
 

@@ -31,14 +31,18 @@ _ihqq = Struct(">ihqq")
 _ihqqq = Struct(">ihqqq")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class BatchIndexAndErrorMessage(Entry):
+    """A struct of the Produce API."""
+
     batch_index: int = 0
     batch_index_error_message: str | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class PartitionProduceResponse(Entry):
+    """A struct of the Produce API."""
+
     index: int
     error_code: int
     base_offset: int
@@ -48,13 +52,15 @@ class PartitionProduceResponse(Entry):
     error_message: str | None = None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class TopicProduceResponse(Entry):
+    """A struct of the Produce API."""
+
     name: str
     partition_responses: list[PartitionProduceResponse]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class ProduceResponse(Response):
     """The offset of each partition's first appended record, or an error."""
 

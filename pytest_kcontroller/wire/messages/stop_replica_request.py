@@ -32,32 +32,40 @@ _itiq = Struct(">i?iq")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class StopReplicaPartitionV0(Entry):
+    """A struct of the StopReplica API."""
+
     topic_name: str = ""
     partition_index: int = 0
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class StopReplicaTopicV1(Entry):
+    """A struct of the StopReplica API."""
+
     name: str = ""
     partition_indexes: tuple[int, ...] = ()
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class StopReplicaPartitionState(Entry):
+    """A struct of the StopReplica API."""
+
     partition_index: int = 0
     leader_epoch: int = -1
     delete_partition: bool = False
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class StopReplicaTopicState(Entry):
+    """A struct of the StopReplica API."""
+
     topic_name: str = ""
     partition_states: list[StopReplicaPartitionState] = field(default_factory=list)
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class StopReplicaRequest(Request[StopReplicaResponse]):
     """Controller to broker: stop, and optionally delete, these replicas."""
 

@@ -25,14 +25,16 @@ _ih = Struct(">ih")
 _ihB = Struct(">ihB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class StopReplicaPartitionError(Entry):
+    """A struct of the StopReplica API."""
+
     topic_name: str
     partition_index: int
     error_code: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class StopReplicaResponse(Response):
     """An error code per partition."""
 

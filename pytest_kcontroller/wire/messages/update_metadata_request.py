@@ -41,8 +41,10 @@ _u = Struct(">16s")
 _int32s = Numbers("i")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class UpdateMetadataPartitionState(Entry):
+    """A struct of the UpdateMetadata API."""
+
     topic_name: str = ""
     partition_index: int
     controller_epoch: int
@@ -54,29 +56,35 @@ class UpdateMetadataPartitionState(Entry):
     offline_replicas: tuple[int, ...] = ()
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class UpdateMetadataTopicState(Entry):
+    """A struct of the UpdateMetadata API."""
+
     topic_name: str = ""
     topic_id: bytes = bytes(16)
     partition_states: list[UpdateMetadataPartitionState]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class UpdateMetadataEndpoint(Entry):
+    """A struct of the UpdateMetadata API."""
+
     port: int
     host: str
     listener: str
     security_protocol: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class UpdateMetadataBroker(Entry):
+    """A struct of the UpdateMetadata API."""
+
     id: int
     endpoints: list[UpdateMetadataEndpoint]
     rack: str | None
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class UpdateMetadataRequest(Request[UpdateMetadataResponse]):
     """Controller to broker: update the live brokers and partition states in the metadata cache."""
 

@@ -13,7 +13,7 @@ _h = Struct(">h")
 _hB = Struct(">hB")
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, repr=False)
 class UpdateMetadataResponse(Response):
     """A single error code."""
 

@@ -185,6 +185,7 @@ def test_plugin_appears_in_schema_listings_and_noop_fault(
         ('kind = "flood"', 'kind = "Flood!"', "needs a `kind` of lowercase letters"),
         ('kind = "flood"', 'kind = "flood"\n    claims = ("boat",)', "`claims` = ('boat',); expected a tuple of"),
         ("@dataclass(frozen=True, kw_only=True)\nclass Flood", "class Flood", "is not decorated with @dataclass"),
+        ("[Flood, Flash]", "[type('Deep', (Flood,), {'depth_m': 9})]", "is not decorated with @dataclass"),
         ("    async def inject(self, on):\n        pass\n", "", "has no method `inject`"),
         (
             'kind = "flood"',

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import COMMAND, OK
@@ -17,17 +18,18 @@ from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, St
 from kcontroller_chaos.workloads.process import Process
 from kcontroller_chaos.workloads.workload import KEY, STOP_S, Workload
 from pytest_kcontroller.cluster.capabilities import BROKERS, CLIENTS
-from pytest_kcontroller.cluster.nodes.program.node import DEFAULT_ENV
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program
 from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
 from pytest_kcontroller.cluster.program.placeholders import Placeholders, substitute
-from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RealClock
 from pytest_kcontroller.runtime.timeouts import within
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.cluster.real.cluster import RealCluster
 
 PLACEHOLDERS = ("nodes", "nodes:NAME", "bootstrap", "zk", "python", "process", "dir", "seed")
 DRAIN_S = 30.0
@@ -178,6 +180,10 @@ class Command(Workload):
         return self._launch(on, "`final_command`", self.final_command, f"{on.workload}-final-{attempt}")
 
     def _launch(self, on: Process, name: str, command: str, log: str) -> Launch:
+        # Every campaign loads this module, and a simulated one needs nothing of real clusters.
+        from pytest_kcontroller.cluster.nodes.program.node import DEFAULT_ENV
+        from pytest_kcontroller.cluster.real.cluster import RealCluster
+
         cluster = on.cluster
         assert isinstance(cluster, RealCluster)  # only real clusters have CLIENTS
         work = cluster.host.work / on.workload
