@@ -474,7 +474,8 @@ def _hook_problem(plugin: object, hooks: Sequence[str]) -> str:
     return "" if hooks else "it implements no hook"
 
 
-def builtin_modules() -> list[str]:
+@cache
+def builtin_modules() -> Sequence[str]:
     """Returns the sorted module names under kcontroller_plugins, except helpers whose names start with `_`."""
     package = importlib.import_module(BUILTIN_PACKAGE)
     names = (

@@ -104,7 +104,7 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
     if campaign.program is not None:
         backend.check_runs_programs(in_image=bool(campaign.program.image), where=f"{campaign.file}: `system`")
         _check_program_options(options, source)
-    plugins = load_plugins((*options.plugins, MUTANTS))
+    plugins = load_plugins(options.plugins if options.mutant is None else (*options.plugins, MUTANTS))
     _check_mutant(plugins, options.mutant, f"{source}: `mutant`" if source else "--mutant")
     plugins.selectors_for(options.selectors, where=f"{source}: selectors" if source else "--selector")
     if options.assignment is not None:

@@ -15,8 +15,6 @@ from functools import cache
 from pathlib import Path
 from typing import Self
 
-import psutil
-
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.forked import discard_server, fork, prestart
 from pytest_kcontroller.infra.supervision.supervisor import STAY
@@ -59,6 +57,8 @@ def _start_time(pid: int) -> int | None:
     if sys.platform == "linux":
         fields = _stat(pid)
         return None if fields is None or fields[0] in (b"Z", b"X") else int(fields[19])
+    import psutil  # slow to import, and rarely needed on Linux
+
     try:
         return int(psutil.Process(pid).create_time() * 1000)
     except psutil.NoSuchProcess:
@@ -309,6 +309,8 @@ def state_of(pid: int) -> str | None:
         if fields is None or fields[0] in (b"Z", b"X") or int(fields[6]) & EXITING:
             return None
         return "T" if fields[0] == b"T" else "S"
+    import psutil
+
     try:
         status = psutil.Process(pid).status()
     except psutil.NoSuchProcess:
@@ -421,6 +423,8 @@ class Leftover:
 
 def leftovers() -> list[Leftover]:
     """Returns every visible process whose KCONTROLLER_SESSION is a valid session id, sorted by session and pid."""
+    import psutil
+
     found = []
     for process in psutil.process_iter():
         try:

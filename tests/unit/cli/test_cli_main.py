@@ -51,7 +51,7 @@ def test_each_exception_has_its_status(
 ) -> None:
     monkeypatch.delenv("KCONTROLLER_DEBUG", raising=False)
     command = SimpleNamespace(HELP="tries", add_arguments=lambda parser: None, run=run)
-    monkeypatch.setattr(cli, "_commands", lambda: {"try": command})
+    monkeypatch.setattr(cli, "_commands", lambda argv: {"try": command})
     assert cli.main(["try"]) == status
     printed = capsys.readouterr()
     assert message in printed.err
@@ -91,7 +91,7 @@ def test_debug_variable_prints_the_traceback(
 ) -> None:
     monkeypatch.setenv("KCONTROLLER_DEBUG", "1")
     command = SimpleNamespace(HELP="", add_arguments=lambda p: None, run=_raises(ZeroDivisionError()))
-    monkeypatch.setattr(cli, "_commands", lambda: {"try": command})
+    monkeypatch.setattr(cli, "_commands", lambda argv: {"try": command})
     assert cli.main(["try"]) == 3
     assert "Traceback" in capsys.readouterr().err
 
@@ -189,7 +189,7 @@ def test_node_reports_a_busy_port_before_connecting(capsys: pytest.CaptureFixtur
 def test_ctrl_c_during_imports_is_one_message(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def interrupted() -> None:
+    def interrupted(argv) -> None:
         raise KeyboardInterrupt
 
     monkeypatch.setattr(cli, "_commands", interrupted)
