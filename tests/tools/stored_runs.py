@@ -30,6 +30,13 @@ RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
     "0.4.0": dict.fromkeys(("drain", "durable", "explore", "records"), "held")
     | dict.fromkeys(("KAFKA-3143", "kazoo-election", "zombie"), "violated"),
+    "0.5.0": {
+        "KAFKA-3143": "violated",
+        "explore": "held",
+        "kazoo-election": "violated",
+        "records": "held",
+        "smoke": "held",
+    },
 }
 """The archive of a release has one complete run of each of these campaigns.
 

@@ -23,10 +23,10 @@ SAMPLES = sorted(DATA.glob("format-*"))
 
 
 def unpacked(version: str, directory: Path) -> Path:
-    """Extracts a release's `store` of two writes, its packed `inputs`, and the `expected-summary.json` of a report on it.
+    """Extracts a release's `store` of two writes, and the `expected-summary.json` of a report on it.
 
-    The runs are real, but their dates were rewritten. A plugin that is not included caused the violations, so the runs
-    cannot be replayed.
+    The archives of 0.3.0 and 0.4.0 also have the packed `inputs`. Those runs are real, but their dates were rewritten. A
+    plugin that is not included caused their violations, so they cannot be replayed.
     """
     return stored_runs.unpacked(version, directory, DATA)
 
