@@ -17,6 +17,7 @@ from kcontroller_chaos.history.read import read_history
 GUIDE = ROOT / "docs/guides/campaigns.md"
 
 
+@pytest.mark.slow
 def test_reference_campaigns_run_and_print_what_the_page_shows(docs_project: Callable[..., Any]) -> None:
     page = ROOT / "docs/campaigns.md"
     project = docs_project([block for block in blocks(page) if block.title])
@@ -66,6 +67,7 @@ def comparable(output: str) -> str:
     return re.sub(r" +\[100%\]|(?<=passed) in .*", "", without_times(output))
 
 
+@pytest.mark.slow
 def test_the_guide_fails_and_then_passes_as_shown(docs_project: Callable[..., Any]) -> None:
     """Follows the page from top to bottom: a titled block writes its file, and a console block shows the whole output."""
     project = docs_project([])

@@ -31,6 +31,7 @@ def named(found: Block | Command) -> str:
     return found.where
 
 
+@pytest.mark.slow
 def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     """The README's example runs as a walk-through, in test_fixture_examples.py."""
     examples = [block for block in of("python") if block.page != ROOT / "README.md"]

@@ -12,6 +12,7 @@ from examples import OF_TESTS, of, passed, without_numbers, without_times
 from pages import ROOT, blocks
 
 
+@pytest.mark.slow
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     """Except those that use a real server."""
     pages = (ROOT / "docs/fixtures.md", ROOT / "docs/nodes.md")

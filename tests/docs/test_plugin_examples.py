@@ -18,6 +18,7 @@ from tests.integration.cli.test_cli_plugins_new import install
 GUIDE = ROOT / "docs/guides/plugins.md"
 
 
+@pytest.mark.slow
 def test_the_reference_adds_every_kind_of_plugin(docs_project: Callable[..., Any]) -> None:
     """The project has only the page's files, and no checkout."""
     project = docs_project([block for block in blocks() if block.page == PLUGINS])

@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 from examples import passed, without_numbers
 from pages import ROOT, Block, blocks
 
@@ -27,6 +28,7 @@ def run_as_shown(project: Any, console: Block, status: int) -> subprocess.Comple
     return ran
 
 
+@pytest.mark.slow
 def test_the_guides_failover_test_passes(docs_project: Callable[..., Any]) -> None:
     passed(run_as_shown(docs_project(FILES), CONSOLE[0], status=0), tests=1)
 
@@ -35,6 +37,7 @@ def test_the_guides_campaign_finds_a_split_brain(docs_project: Callable[..., Any
     run_as_shown(docs_project(FILES), CONSOLE[1], status=1)
 
 
+@pytest.mark.slow
 def test_the_guides_campaign_holds_with_an_epoch(docs_project: Callable[..., Any]) -> None:
     project = docs_project(FILES)
     (fix,) = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
@@ -43,6 +46,7 @@ def test_the_guides_campaign_holds_with_an_epoch(docs_project: Callable[..., Any
     run_as_shown(project, CONSOLE[2], status=0)
 
 
+@pytest.mark.slow
 def test_a_partition_between_nodes_gives_two_leaders(docs_project: Callable[..., Any]) -> None:
     (console,) = [block for block in blocks(REFERENCE) if block.language == "console"]
     run_as_shown(docs_project([block for block in blocks(REFERENCE) if block.title]), console, status=1)

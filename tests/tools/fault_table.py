@@ -18,7 +18,6 @@ import sys
 import tempfile
 import textwrap
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 
 from kcontroller_chaos import backends
@@ -116,10 +115,8 @@ def groups(backend: Backend, only: Sequence[str] = (), ensemble: bool = False) -
     return list(found.values())
 
 
-def campaign(
-    directory: Path, backend: Backend, names: Sequence[str], *, at_once: bool = False, ensemble: bool = False
-) -> Campaign:
-    """Schedules armed faults first, one per slot, then the rest in sequence. With `at_once`, all start together."""
+def campaign(directory: Path, backend: Backend, names: Sequence[str], *, ensemble: bool = False) -> Campaign:
+    """Schedules armed faults first, one per slot, then the rest in sequence."""
     ((zookeepers, session_timeout_ms),) = {cluster_for(name, backend, ensemble) for name in names}
     duration_s = session_timeout_ms / 1000 + 1 if ensemble else 1
     text, before, number = HEAD.format(session_timeout_ms=session_timeout_ms, zookeepers=zookeepers), "", 0
@@ -128,9 +125,7 @@ def campaign(
         lines = [] if ZOOKEEPERS in fault.needs else ['target = "controller"']
         lines += [] if fault.mode is None else [f'mode = "{fault.mode}"']
         lines.append(PARAMETERS.get(name, PARAMETERS.get(fault.kind, f"duration_s = {duration_s}")))
-        if at_once:
-            lines.append("at_s = 1")
-        elif fault.may_miss:
+        if fault.may_miss:
             begin_s, number = 1 + SLOT_S * number, number + 1
             lines.append(f"at_s = {begin_s}")
             text += TOPIC.format(number=number, at_s=begin_s + 0.7)
@@ -151,17 +146,15 @@ def run_faults(
     directory: Path,
     backend: Backend,
     *,
-    noop: bool = False,
     image: str | None = None,
     only: Sequence[str] = (),
     ensemble: bool = False,
 ) -> list[RunResult]:
-    """`noop` omits every injection. `image` is the ZooKeeper container image."""
+    """`image` is the ZooKeeper container image."""
     results = []
     for names in groups(backend, only, ensemble):
-        loaded = campaign(directory, backend, names, at_once=noop, ensemble=ensemble)
-        options = Options(out=directory / "runs", backend=backend.name, noop_fault=",".join(names) if noop else None)
-        options = replace(options, zookeeper_image=image)
+        loaded = campaign(directory, backend, names, ensemble=ensemble)
+        options = Options(out=directory / "runs", backend=backend.name, zookeeper_image=image)
         results.append(asyncio.run(run_once(loaded, 1, options)))
     return results
 

@@ -63,6 +63,7 @@ def test_this_machine_is_ready() -> None:
         assert f" {name} " in text.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variable", "value", "finding", "message", "how"),
     [
@@ -107,6 +108,7 @@ def test_missing_cluster_dependency_exits_6(variable: str, value: str, finding: 
     assert ("To simulate them, use --kc-backend sim" in text.stdout) == (finding != "settings")
 
 
+@pytest.mark.slow
 def test_low_descriptor_limit_suggests_ulimit() -> None:
     def limit() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100))

@@ -12,6 +12,7 @@ from pytest_kcontroller.infra.timing import scaled
 MAIN = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_signal_stops_a_download(number, tmp_path):
     os.mkfifo(alive := tmp_path / "alive")

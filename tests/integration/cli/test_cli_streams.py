@@ -43,6 +43,7 @@ def test_run_completes_with_closed_streams(closed: str, tmp_path: Path) -> None:
     assert len(list((tmp_path / "runs").glob("quiet/*/verdicts.json"))) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("closed", ["<&-", "<&- >&- 2>&-"])
 def test_child_process_gets_all_standard_streams(closed: str, tmp_path: Path) -> None:
     """`kcontroller report <&-` could not start Java, because another file had become descriptor 0."""

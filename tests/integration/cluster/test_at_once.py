@@ -15,6 +15,7 @@ from tests.integration.cluster.conftest import LIMIT_S, OnBackend, on_sim_and_pr
 BUILTIN_BACKENDS = [backends.backend(name) for name in ("sim", "process", "docker")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("on_backend", BUILTIN_BACKENDS, indirect=True, ids=lambda backend: backend.name)
 def test_concurrent_add_node_calls_get_distinct_ids(on_backend: OnBackend) -> None:
     async def join(cluster: Cluster) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
@@ -39,6 +41,7 @@ async def call(cluster: Cluster, name: str, node: int) -> tuple[type, str] | Non
     return None
 
 
+@pytest.mark.slow
 @on_sim_and_process
 def test_invalid_calls_raise_the_same_errors(on_backend: Any) -> None:
     found: dict[tuple[str, int], tuple[type, str] | None] = {}

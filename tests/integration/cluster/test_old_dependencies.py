@@ -13,6 +13,7 @@ from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
 from pytest_kcontroller.infra.zookeeper.shared_server import SharedServerHandle
 
 
+@pytest.mark.slow
 def test_a_cluster_rejects_zookeeper_3_5_before_any_node_starts(tmp_path, monkeypatch):
     async def version(self):
         return "3.5.10"

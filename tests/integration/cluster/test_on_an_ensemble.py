@@ -33,6 +33,7 @@ def test_each_server_has_a_proxy_and_link_faults_affect_all(kcluster_module: KCl
     kcluster_module.wait_until_converged()
 
 
+@pytest.mark.slow
 def test_added_node_gets_a_proxy_for_each_server(kcluster_module: KCluster) -> None:
     node = kcluster_module.add_node()
     kcluster_module.wait_until_converged()

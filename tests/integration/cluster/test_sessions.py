@@ -31,6 +31,7 @@ async def changes(cluster: Cluster, node: int, what: Callable[[NodeSession | Non
     return cluster.session(node)
 
 
+@pytest.mark.slow
 @on_those_with([REPORTS])
 def test_the_session_is_what_zookeeper_granted_and_the_node_reports(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
@@ -92,6 +93,7 @@ async def check_expired_session_is_replaced(cluster: Cluster) -> None:
     assert not cluster.sessions(1)[0].connected
 
 
+@pytest.mark.slow
 def test_capabilities_former_names_link_reset_and_expiry(on_backend: Any) -> None:
     """These share a cluster, because starting one takes longer than all of them."""
 

@@ -249,6 +249,7 @@ async def test_child_has_the_session_id_and_its_exit_removes_nothing(tmp_path: P
     assert kept.is_dir()
 
 
+@pytest.mark.slow
 @asyncio_run
 async def test_cancelled_start_kills_the_child_and_keeps_shared_directories(tmp_path: Path) -> None:
     """The cleanup directories are removed only when the owner dies."""
@@ -259,6 +260,7 @@ async def test_cancelled_start_kills_the_child_and_keeps_shared_directories(tmp_
         assert (tmp_path / "used").exists()
 
 
+@pytest.mark.slow
 def test_closing_loop_waits_for_cancelled_starts(tmp_path: Path) -> None:
     """Otherwise the process would not be reaped, and the closed pipe would signal the owner's death."""
     turns = count()

@@ -57,6 +57,7 @@ def test_collects_campaigns_outside_testpaths(pytester: pytest.Pytester) -> None
     assert collected(pytester, "--kc-seed=77") == [items[0], "chaos/campaigns/smoke.toml::seed-77"]
 
 
+@pytest.mark.slow
 def test_collects_once_without_testpaths(pytester: pytest.Pytester) -> None:
     project(pytester)
     pytester.makeini("[pytest]\nkc_campaigns = chaos/campaigns/*.toml\n")
@@ -109,6 +110,7 @@ def simulated_project(pytester: pytest.Pytester, *keys: str) -> None:
     pytester.makepyfile(test_it=f"import pytest\n{marked}\ndef test_plain(): pass")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["", "kc_backend = docker"])
 def test_a_campaign_runs_on_a_backend_that_supports_it(pytester: pytest.Pytester, key: str) -> None:
     simulated_project(pytester, key)

@@ -204,6 +204,7 @@ def test_mutant_is_found_kept_and_explained(tmp_path: Path) -> None:
     assert lines[-1] == on
 
 
+@pytest.mark.slow
 def test_passing_runs_are_counted_but_not_kept(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--max-runs", 5, "--mutant", "KAFKA-6082", "--jobs", 2)
     assert done.returncode == 0, done.stdout + done.stderr

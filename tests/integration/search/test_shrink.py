@@ -64,6 +64,7 @@ written_path = "/brokers/ids/1"
 """
 
 
+@pytest.mark.slow
 def test_removes_unneeded_actions_and_writes_a_campaign(tmp_path: Path) -> None:
     def kcontroller(*arguments: object) -> tuple[int, str]:
         done = run_kcontroller(*arguments, timeout=scaled(120), cwd=tmp_path)

@@ -35,7 +35,6 @@ duration_s = 5
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("delay_ms", "states"),
     [

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import shutil
 from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos import search
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, read_document
@@ -137,7 +139,9 @@ def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
     assert by_name(replayed()) == by_name(original)
 
 
-def test_shrinking_leaves_the_fault_that_causes_the_violation(run):
+def test_shrinking_leaves_the_fault_that_causes_the_violation(run, monkeypatch):
+    if load(run / "run.json")["schema"] != SCHEMA:  # one run is enough to test the new worker, which costs a second
+        monkeypatch.setattr(search, "LocalExecutor", lambda: contextlib.nullcontext(search.InProcessExecutor()))
     assert main(["shrink", str(run), "-o", "small.toml"]) == 0
     small = Path("small.toml").read_text()
     assert 'id = "crash"' in small and 'id = "stop"' not in small and "[[workload]]" not in small

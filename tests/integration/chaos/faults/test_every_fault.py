@@ -89,6 +89,7 @@ def test_fault_is_injected_observed_and_healed(
     assert "1 of 1 faults applied" in output.out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", SUPPORTED, ids=name_of)
 def test_noop_fault_is_reported_as_not_observed(
     fault: type[Fault], tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -1,6 +1,6 @@
 """Backs the fault times in benchmarks/README.md: every fault is injected, observed and healed on one cluster.
 
-Also pins the faults that each backend lacks. test_every_fault_for_real.py has the no-op check on real processes.
+Also pins the faults that each backend lacks. test_every_fault.py and test_every_fault_for_real.py have the no-op checks.
 """
 
 from __future__ import annotations
@@ -45,16 +45,6 @@ def test_every_fault_is_observed_and_healed_on_one_cluster(
     details = fault_table.format_results(results)
     assert sorted(fault_table.observation_times(results)) == sorted(fault_table.supported(backend)), details
     assert {result.verdict for result in results} == {"held"}, details
-
-
-@pytest.mark.slow
-@pytest.mark.simulated
-def test_every_noop_fault_is_reported_as_not_observed(tmp_path: Path) -> None:
-    backend = backends.simulated()
-    results = fault_table.run_faults(tmp_path, backend, noop=True)
-    assert {result.status for result in results} == {6}
-    details = "".join(result.details["parts"]["observed"]["detail"] for result in results)
-    assert [fault for fault in fault_table.supported(backend) if f"({fault})" not in details] == []
 
 
 @pytest.mark.parametrize("name", backends.NAMES)

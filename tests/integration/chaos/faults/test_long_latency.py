@@ -29,7 +29,6 @@ duration_s = 300
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "delay_ms"), [("control", 70_000), ("zookeeper", 12_000)])
 def test_a_long_delay_is_observed(tmp_path, mode, delay_ms):
     (tmp_path / "late.toml").write_text(CAMPAIGN.format(mode=mode, delay_ms=delay_ms))

@@ -141,6 +141,7 @@ def test_externally_reverted_fault_ends_early(kcluster_module: KCluster, chaos: 
         fault.heal()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", KINDS, ids=lambda fault: fault.kind)
 def test_fault_without_effect_is_not_observed(
     kcluster_module: KCluster, chaos: Chaos, fault: Any, monkeypatch: pytest.MonkeyPatch
@@ -156,6 +157,7 @@ def test_fault_without_effect_is_not_observed(
     chaos._faults.clear()  # otherwise teardown raises the same failure again
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "more", "what"),
     [

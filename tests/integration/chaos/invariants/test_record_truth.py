@@ -135,6 +135,7 @@ def compare(spec: RunSpec, destroyed: set[Stored]) -> Counter[tuple[str, str, bo
     return counts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds", [range(1, 9), pytest.param(range(9, 49), marks=pytest.mark.slow)], ids=["few", "many"]
 )

@@ -11,7 +11,7 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.timing import scaled
 
-pytestmark = [pytest.mark.slow, pytest.mark.simulated]
+pytestmark = pytest.mark.simulated
 
 PLUGIN = """
 from pytest_kcontroller.hookspecs import hookimpl

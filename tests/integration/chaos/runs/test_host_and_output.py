@@ -20,6 +20,7 @@ from tests.tools.waiting import wait_until
 VIOLATED = ["campaign", "run", "builtin:zombie", "--backend", "sim", "--mutant", "KAFKA-6082"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [["--seeds", "1..2"], ["--seeds", "1", "--json"]], ids=["text", "json"])
 def test_a_full_stdout_does_not_replace_the_verdict(tmp_path, capsys, options):
     with Path("/dev/full").open("w") as full, contextlib.redirect_stdout(full):

@@ -75,6 +75,7 @@ SMOKE_ONLY = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "also_idle"),
     [("smoke", ()), ("zombie", SMOKE_ONLY), ("links", (*SMOKE_ONLY, "deposed-resign-in-time", "due-work-is-done"))],
