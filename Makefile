@@ -15,7 +15,7 @@ INSTALLED := $(VENV)/.kcontroller-installed
 DEV_TOOLS := $(VENV)/.kcontroller-dev-tools
 TOX := $(VENV)/.kcontroller-tox
 
-.PHONY: help setup demo test test-slow test-all unit sim twin hunt lint docs bench generated sim-proof clean
+.PHONY: help setup demo test test-slow test-jvm test-sessions test-installs test-all tox unit sim twin hunt lint docs bench generated sim-proof clean
 
 help:
 	@echo "make demo    set up, run chaos/campaigns/smoke.toml with seeds $(SEEDS), report"
@@ -35,6 +35,8 @@ help:
 	@echo "make clean   remove $(RUNS)/, $(REPORT)/ and caches (not $(VENV))"
 
 setup: $(INSTALLED)
+
+tox: $(TOX)
 
 $(BIN)/python:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { \
@@ -68,12 +70,18 @@ demo: $(INSTALLED)
 	$(BIN)/kcontroller report $(RUNS)/demo -o $(REPORT)
 	@echo "the report is $(abspath $(REPORT))/report.html"
 
-# The short environments use the second core while `fast` installs and checks types.
+# The short environments use the second core while `suite` installs and checks types.
 test: $(TOX)
-	$(BIN)/tox run-parallel --parallel all --parallel-live -m fast
+	$(BIN)/tox run-parallel --parallel all --parallel-live
 
-test-slow: $(TOX)
-	$(BIN)/tox run -m slow
+test-slow:
+	$(MAKE) --keep-going test-jvm test-sessions test-installs
+
+test-jvm test-sessions: test-%: $(TOX)
+	$(BIN)/tox run -e suite -- $*
+
+test-installs: $(TOX) $(INSTALLED)
+	KC_TEST_VENV="$(abspath $(VENV))" $(BIN)/tox run-parallel --parallel 2 --parallel-live -e lowest,newest,editable
 
 test-all:
 	$(MAKE) test
@@ -101,7 +109,7 @@ generated: $(INSTALLED)
 	$(BIN)/python tests/tools/generated.py
 
 lint: $(TOX)
-	$(BIN)/tox run -e lint,types
+	$(BIN)/tox run -e lint,suite -- types
 
 docs: $(TOX)
 	$(BIN)/tox run -e docs
