@@ -69,6 +69,8 @@ class Options:
     """The release or source of Kafka brokers. Overrides the campaign's. Backends without such brokers ignore it."""
     plan: Mapping[str, Any] | None = field(default=None, repr=False, compare=False)
     """The batch that the run belongs to, for run.json. `kcontroller campaign run` sets it."""
+    notes: tuple[str, ...] = field(default=(), repr=False, compare=False)
+    """Added to the run's notes. The pytest plugin passes those on markers and ini keys."""
 
     def noop_in(self, campaign: Campaign) -> str | None:
         """Returns `noop_fault` with former fault names translated to those that this campaign uses."""
@@ -215,10 +217,11 @@ def run_facts(
 ) -> dict[str, Any]:
     """Returns what run.json records at the start, as the arguments of `new_run_document`."""
     backend = backends.backend(options.backend).load()
+    notes = [*campaign.notes, *options.notes]
     return dict(
         campaign={"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256}
         | ({"choices": dict(campaign.choices)} if campaign.choices else {})
-        | ({"notes": list(campaign.notes)} if campaign.notes else {}),
+        | ({"notes": notes} if notes else {}),
         seed=settings.seed,
         start=start,
         selectors=dict(settings.selectors),

@@ -90,6 +90,7 @@ class RunSpec(Options):
             raise UsageError(f"backend {self.backend!r} always writes a run directory", hint="remove keep=False")
         object.__setattr__(self, "out", Path(self.out))
         object.__setattr__(self, "plugins", tuple(self.plugins))
+        object.__setattr__(self, "notes", tuple(self.notes))
 
     @classmethod
     def from_file(cls, path: str | Path, *, seed: int | None = None, **options: Any) -> Self:
