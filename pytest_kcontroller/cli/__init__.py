@@ -11,11 +11,12 @@ import importlib
 import signal
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from types import ModuleType
 
 from pytest_kcontroller import __version__
+from pytest_kcontroller.cli import server_options
 from pytest_kcontroller.cli.output.failures import exit_status_of, print_error
 from pytest_kcontroller.cli.output.json_output import only_json
 from pytest_kcontroller.cli.output.streams import prepare_streams
@@ -36,6 +37,9 @@ GROUPS = {
     "Single nodes and cleanup": ("environment", "node gc"),
 }
 """Section title in `--help` -> the subpackage and the commands in it."""
+
+COMMANDS_OF_VERB = {"run": ("campaign",), "plan": ("campaign",), "new": ("campaign", "plugins")}
+"""What to suggest for a verb that is given without its command."""
 
 COMMON_PATH = """\
 Start here:
@@ -69,16 +73,29 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(argv: Sequence[str] | None) -> int:
     require_posix()
-    commands = _commands(sys.argv[1:] if argv is None else argv)
-    args = _parser(commands).parse_args(argv)
+    words = sys.argv[1:] if argv is None else argv
+    commands = _commands(words)
+    parser = _parser(commands)
+    if words and words[0] not in commands and not words[0].startswith("-"):
+        parser.error(f"unknown command {words[0]!r}\n  -> {_command_hint(words[0], commands)}")
+    args = parser.parse_args(words)
     args.owns_process = argv is None
     output = only_json(permanently=argv is None) if getattr(args, "json", False) else nullcontext()
     try:
-        with _interrupt_on_termination(), output:
+        with _interrupt_on_termination(), output, server_options.exported(args):
             status: int = commands[args.command].run(args)
             return status
     except SystemExit as exited:  # a plugin's exit status must not be mistaken for a verdict
         raise UsageError(f"a plugin called sys.exit({exited.code!r})", hint="fix or remove the plugin") from None
+
+
+def _command_hint(word: str, commands: Iterable[str]) -> str:
+    from pytest_kcontroller.model.suggestions import nearest
+
+    if word not in COMMANDS_OF_VERB:
+        return nearest(word, commands)
+    meant = " or ".join(f"`kcontroller {command} {word}`" for command in COMMANDS_OF_VERB[word])
+    return f"did you mean {meant}?"
 
 
 @contextmanager

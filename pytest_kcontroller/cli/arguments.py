@@ -34,15 +34,6 @@ def add_plugin(parser: argparse.ArgumentParser, text: str = "load this plugin mo
     parser.add_argument("--plugin", action="append", default=[], metavar="MODULE", help=text)
 
 
-def add_zookeeper(parser: argparse.ArgumentParser) -> None:
-    from pytest_kcontroller.infra.zookeeper import EMBEDDED, ZOOKEEPER_KINDS
-
-    parser.add_argument(
-        "--zookeeper", choices=ZOOKEEPER_KINDS, default=EMBEDDED, help="where ZooKeeper runs (default: %(default)s)"
-    )
-    parser.add_argument("--zookeeper-image", metavar="IMAGE", help="ZooKeeper container image (default: zookeeper:3.9)")
-
-
 def add_backend(parser: argparse.ArgumentParser, text: str, choices: Sequence[str] = backends.NAMES) -> None:
     """Adds `--backend` and `--kafka-release`. `chosen_backend` reads them."""
     parser.add_argument("--backend", choices=choices, help=text)

@@ -11,13 +11,24 @@ COMMA_LISTS = frozenset({"--noop-fault", "--seeds"})
 """Options whose values are joined with commas."""
 OVERRIDABLE = frozenset(
     {"--out", "--output", "--keep", "--directory", "--host", "--port"}
-    | {"--backend", "--executor", "--master", "--jobs", "--zookeeper", "--zookeeper-image"}
+    | {
+        "--backend",
+        "--executor",
+        "--master",
+        "--jobs",
+        "--zookeeper",
+        "--zookeeper-image",
+        "--toxiproxy",
+        "--node-base",
+    }
     | {"--limit-s", "--max-runs", "--max-seconds", "--shrink-seconds", "--times", "--tries"}
     | {"--seed", "--from-seed", "--log-dirs", "--session-timeout-ms"}
 )
 """Options that are overridden without a note. They set where or how a command runs, not what it reads or tests."""
 SETTINGS = frozenset({"--option", "--set"})
 """Lists of KEY=VALUE in which overriding a key gives a note."""
+NEWER = frozenset({"--toxiproxy", "--node-base", "--node-requirements"})
+"""Options that leave a shared abbreviation to an older option, so that `up --node 3` still means `--nodes`."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -27,6 +38,11 @@ class Parser(argparse.ArgumentParser):
         super().__init__(**kwargs)
         self.register("action", None, _Store)
         self.register("action", "append", _Append)
+
+    def _get_option_tuples(self, option_string: str) -> list[Any]:
+        matches = super()._get_option_tuples(option_string)
+        older = [match for match in matches if NEWER.isdisjoint(match[0].option_strings)]
+        return older or matches
 
 
 class _Store(argparse.Action):

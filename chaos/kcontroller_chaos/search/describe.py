@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
@@ -10,7 +11,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.checking import Outcome, plain_name, plain_text
 from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
-from kcontroller_chaos.evaluation.documents import PluginCalls, Verdicts
+from kcontroller_chaos.evaluation.documents import Part, PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.explain import by_importance
 from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
@@ -83,7 +84,8 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
     if details:
         lines += [f"{place}: ignored an incomplete line from a killed process" for place in details.get("cut", ())]
         lines += run.notes
-        parts, invariants = _part_lines(run), _invariant_lines(run)
+        parts = _part_lines(run, run.parts)
+        invariants = _invariant_lines(run)
         lines += [*parts, *invariants] if run.unexpected == Outcome.ENVIRONMENT else [*invariants, *parts]
         if (
             "operations" not in run.parts or run.parts["operations"]["verdict"] != Outcome.UNKNOWN
@@ -104,6 +106,14 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
     return [printable_lines(line) for line in lines]
 
 
+def failure_lines(run: RunSummary, reason: str) -> list[str]:
+    """Returns those of `detail_lines` that repeat `reason`, describe failed invariants or give the command to reproduce."""
+    repeated = {name: part for name, part in run.parts.items() if plain_text(part["detail"]) in reason}
+    lines = [plain_text(line) for line in (*_invariant_lines(run), *_part_lines(run, repeated))]
+    lines.append(f"to reproduce: {replay_command(run)}")
+    return [printable_lines(line) for line in lines]
+
+
 def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[str]:
     """Yields a line such as `selector mine (offline): 12 calls` for each plugin. `scope` follows the count."""
     for entry in entries:
@@ -119,24 +129,30 @@ def _invariant_lines(run: RunSummary) -> Iterator[str]:
     for entry in by_importance(run.invariants):
         if entry["verdict"] == Outcome.VIOLATED:
             known = f" (known: {reason})" if (reason := entry.get("known")) else ""
-            yield f"{entry['name']}{known}: {entry['seen']} ({entry['where']}); expected {entry['expected']}"
+            yield f"{entry['name']}{known}: {entry['seen']} ({entry['where']}); expected: {entry['expected']}"
             if entry["witness"]:
                 yield f"witness: {format_value(entry['witness'])}"
         elif entry["verdict"] == Outcome.UNKNOWN:
             yield f"{entry['name']}: unknown: {entry['seen']}"
 
 
-def _part_lines(run: RunSummary) -> Iterator[str]:
+def _part_lines(run: RunSummary, parts: Mapping[str, Part]) -> Iterator[str]:
     """Reports the failed parts of the verdict, unless the run's error or an invariant already gives the reason."""
     error = run.error.partition("\n")[0]
     unknown_invariant = any(entry["verdict"] == Outcome.UNKNOWN for entry in run.invariants)
-    for name, part in run.parts.items():
+    for name, part in parts.items():
         if error and part["detail"].endswith(f": {error}"):
             continue
         if part["verdict"] == Outcome.ENVIRONMENT:
-            yield f"not {name}: {part['detail']}"
+            yield f"not {name}: {_without_status(name, part['detail'])}"
         elif part["verdict"] == Outcome.UNKNOWN and not (name == "invariants" and unknown_invariant):
             yield f"unknown: {part['detail']}"
+
+
+def _without_status(part: str, detail: str) -> str:
+    """Removes the faults' status from the detail of a part where it only repeats the part's name."""
+    status = "not-applied" if part == "injected" else f"not-{part}"
+    return detail.replace(f"; {status}: ", ": ", 1).replace(f"{status}: ", "")
 
 
 def _coverage_lines(run: RunSummary, details: Verdicts) -> Iterator[str]:
@@ -255,13 +271,28 @@ def command_line(spec: RunSpec, *words: str) -> str:
     """Returns a shell command line, preceded by the environment variables that the spec's backend and plugins need."""
     backend = backends.backend(spec.backend)
     versions = {} if backend.releases and spec.kafka_release else backend.version_environment
-    return shell_command(words, spec.plugins, {**versions, **spec.env})
+    return shell_command(words, spec.plugins, {**versions, **_server_variables(spec), **spec.env})
+
+
+def _server_variables(spec: RunSpec) -> dict[str, str]:
+    """Returns the settings of a real run that its directory does not restore. They may have come from options."""
+    if spec.simulated:
+        return {}
+    from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE
+
+    variables = {}
+    server = os.environ.get(CHOICE_VARIABLE, "")
+    if server and "@" not in server:  # a URL with a password is never printed
+        variables[CHOICE_VARIABLE] = server
+    if requirements := os.environ.get("KCONTROLLER_NODE_REQUIREMENTS"):
+        variables["KCONTROLLER_NODE_REQUIREMENTS"] = requirements
+    return variables
 
 
 def replay_command(run: RunSummary) -> str:
     if run.directory is None:
         return run_command(run.spec)
-    return shell_command(["kcontroller", "replay", str(run.directory)], run.spec.plugins)
+    return shell_command(["kcontroller", "replay", str(run.directory)], run.spec.plugins, _server_variables(run.spec))
 
 
 def run_command(spec: RunSpec, seeds: Sequence[int] = ()) -> str:

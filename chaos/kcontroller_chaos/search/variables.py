@@ -23,7 +23,7 @@ class _Turns:
         with self._queue, self._changed:  # a waiting thread holds the queue, so that later blocks cannot starve it
             self._changed.wait_for(lambda: not self._blocks or variables == self._variables)
             if not self._blocks:
-                self._restore.enter_context(_set(variables))
+                self._restore.enter_context(set_variables(variables))
             self._variables, self._blocks = variables, self._blocks + 1
         try:
             yield
@@ -42,12 +42,13 @@ _has_turn = PerThread(False)
 @contextmanager
 def environment(variables: Mapping[str, str]) -> Iterator[None]:
     """Sets environment variables for the duration of the block. Waits while another thread's block has other ones."""
-    with _set(variables) if _has_turn.get() else _turns.take(dict(variables)), _has_turn.holding(True):
+    with set_variables(variables) if _has_turn.get() else _turns.take(dict(variables)), _has_turn.holding(True):
         yield
 
 
 @contextmanager
-def _set(variables: Mapping[str, str]) -> Iterator[None]:
+def set_variables(variables: Mapping[str, str]) -> Iterator[None]:
+    """Sets environment variables for the duration of the block, without waiting for other threads."""
     previous = {name: os.environ[name] for name in variables if name in os.environ}
     os.environ.update(variables)
     try:

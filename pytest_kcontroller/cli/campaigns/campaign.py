@@ -12,12 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.compat.names import current_faults
-from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors, plan
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
-from pytest_kcontroller.infra.zookeeper import CONTAINER
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.wording import inflect
 from pytest_kcontroller.runtime.garbage import long_lived
@@ -50,7 +49,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("-v", "--verbose", action="store_true", help="show how much each run checked")
     text = "skip injecting these faults (comma-separated), to test that the missing effect is detected"
     add("--noop-fault", type=current_faults, metavar="KIND[:MODE]", help=text)
-    arguments.add_zookeeper(parser)
+    server_options.add_arguments(parser)
     arguments.add_output(parser)
     arguments.add_overrides(parser)
     arguments.add_epilog(
@@ -124,17 +123,11 @@ def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
 
     backend = backends.backend(arguments.chosen_backend(args) or backends.DEFAULT)
     executors.check(args, backend.name)
-    zookeeper = backend.zookeeper_kind(args.zookeeper)
-    image = None
-    if zookeeper == CONTAINER or args.zookeeper_image is not None:
-        from pytest_kcontroller.infra.zookeeper.source import image_of
-
-        image = image_of(zookeeper, args.zookeeper_image, option="--zookeeper-image")
     options = {
         "backend": backend.name,
         "kafka_release": args.kafka_release,
         "noop_fault": args.noop_fault,
-        "zookeeper_image": image,
+        "zookeeper_image": server_options.zookeeper_image(args, backend.name),
     }
     campaigns = [RunSpec.from_file(path, **options | arguments.overrides(args)) for path in args.files]
     try:

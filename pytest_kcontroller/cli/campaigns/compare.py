@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
-from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen
@@ -34,6 +34,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--seeds", default="1..50", metavar="A..B", help="seeds to run in both variants (default: %(default)s)")
     text = "how to run the cluster (default: sim; process with [system], kafka with settings that need it)"
     arguments.add_backend(parser, text)
+    server_options.add_arguments(parser)
     add("--jobs", type=int, metavar="N", help="number of parallel simulated runs (default: all cores)")
     executors.add_arguments(parser)
     text = "write comparison.json to this directory, for `kcontroller report`; an earlier one is replaced"
@@ -73,6 +74,7 @@ def run(args: argparse.Namespace) -> int:
         spec = replace(spec, backend=backends.DEFAULT)
     elif chosen is None and (RELEASE_KEY in a | b or simulated.unsupported_setting(campaign) is not None):
         spec = replace(spec, backend=backends.with_releases().name)
+    spec = replace(spec, zookeeper_image=server_options.zookeeper_image(args, spec.backend))
     executors.check(args, spec.backend)
     jobs = _jobs(args, spec)
     keep = args.keep or args.executor == executors.SPARK

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos import backends
-from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.errors import UsageError
 
@@ -27,6 +27,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--seed", type=int, metavar="N", help="with a campaign file: the seed to run (default: its first seed)")
     text = f"with a campaign file: the backend (default: {backends.DEFAULT}, or the first that supports the file)"
     arguments.add_backend(parser, text)
+    server_options.add_arguments(parser)
+    parser.set_defaults(zookeeper=None)  # a run directory rejects any value
     arguments.add_plugin_choices(parser)
     add("--times", type=int, default=1, metavar="N", help="number of replays (default: %(default)s)")
     add("-v", "--verbose", action="store_true", help="show how much each replay checked")
@@ -54,6 +56,7 @@ def run(args: argparse.Namespace) -> int:
     if probe_path(args.what, Path.is_dir):
         options = {"seed": "seed", "backend": "backend", "kafka-release": "Kafka release", "plugin": "plugins"}
         options |= {"selector": "selectors", "assignment": "assignment strategy"}
+        options |= {"zookeeper": "ZooKeeper", "zookeeper-image": "ZooKeeper image"}
         for option, recorded in options.items():
             if getattr(args, option.replace("-", "_")) not in (None, []):
                 hint = "remove the option, or pass a campaign file"
@@ -68,7 +71,8 @@ def run(args: argparse.Namespace) -> int:
     else:
         spec = RunSpec.from_file(args.what, seed=args.seed, out=args.out, **arguments.plugin_choices(args))
         backend = arguments.chosen_backend(args) or backends.first_supporting(spec.load_campaign()).name
-        spec = replace(spec, backend=backend, kafka_release=args.kafka_release)
+        image = server_options.zookeeper_image(args, backend)
+        spec = replace(spec, backend=backend, kafka_release=args.kafka_release, zookeeper_image=image)
         spec.check()
     batch = Batch(LazySequence(range(min(args.times, sys.maxsize)), lambda _: spec), verbose=args.verbose)
 

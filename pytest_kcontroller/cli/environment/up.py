@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kcontroller_chaos import backends
-from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.errors import ExitCode, StartError, UsageError
 from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
@@ -61,7 +61,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--config", action="append", default=[], metavar="NAME=VALUE", help="a Kafka setting; may be repeated"
     )
     arguments.add_plugin_choices(parser)
-    arguments.add_zookeeper(parser)
+    server_options.add_arguments(parser)
     parser.add_argument(
         "--keep",
         type=arguments.nonempty_path,
@@ -86,7 +86,6 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.output.json_output import stdout
     from pytest_kcontroller.cli.output.streams import discard_output
     from pytest_kcontroller.cluster.base import ClusterSettings
-    from pytest_kcontroller.infra.zookeeper.source import image_of
 
     topology = _topology(args.nodes, args.racks)
     limits = {"log_dirs": MAX_LOG_DIRS, "session_timeout_ms": MAX_SESSION_MS}
@@ -99,7 +98,7 @@ def run(args: argparse.Namespace) -> int:
     if (invalid := backend.find_invalid_config(config, args.kafka_release)) is not None:
         raise UsageError(invalid.what, where="--config", hint=invalid.hint)
     choices = arguments.checked_plugin_choices(args)
-    image = image_of(backend.zookeeper_kind(args.zookeeper), args.zookeeper_image, option="--zookeeper-image")
+    image = server_options.zookeeper_image(args, backend.name)
     backend.load().check(image, args.kafka_release)
     settings = ClusterSettings(
         nodes=len(topology.ids),

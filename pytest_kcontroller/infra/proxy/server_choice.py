@@ -21,7 +21,7 @@ from pytest_kcontroller.errors import UsageError
 
 CHOICE_VARIABLE = "KCONTROLLER_TOXIPROXY"
 URL_VARIABLE = "KCONTROLLER_TOXIPROXY_URL"
-OPTION = f"--kc-toxiproxy or ${CHOICE_VARIABLE}"
+OPTION = f"--toxiproxy, pytest's --kc-toxiproxy or ${CHOICE_VARIABLE}"
 """How a user chooses the server, for error hints."""
 BINARY = "toxiproxy-server"
 IMAGE = "ghcr.io/shopify/toxiproxy:2.12.0"

@@ -1,0 +1,67 @@
+"""The options that choose a real cluster's ZooKeeper, toxiproxy server and node image, named as in pytest."""
+
+from __future__ import annotations
+
+import argparse
+from contextlib import AbstractContextManager, nullcontext
+
+from kcontroller_chaos import backends
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.zookeeper import CONTAINER, EMBEDDED, ZOOKEEPER_KINDS
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
+    add("--zookeeper", choices=ZOOKEEPER_KINDS, default=EMBEDDED, help=f"where ZooKeeper runs (default: {EMBEDDED})")
+    add("--zookeeper-image", metavar="IMAGE", help="ZooKeeper container image (default: zookeeper:3.9)")
+    add(
+        "--toxiproxy",
+        metavar="SERVER",
+        help="toxiproxy server to use: embedded, path, container[=IMAGE] or a URL "
+        "(default: $KCONTROLLER_TOXIPROXY, else toxiproxy-server on PATH, else embedded)",
+    )
+    add(
+        "--node-base",
+        metavar="IMAGE",
+        help="base image for nodes that run in containers (default: $KCONTROLLER_NODE_BASE, else python:X.Y-slim)",
+    )
+    add(
+        "--node-requirements",
+        action="append",
+        default=[],
+        metavar="NAMES",
+        help="extra packages for the node image: installed distributions or package paths; may be repeated "
+        "(default: $KCONTROLLER_NODE_REQUIREMENTS)",
+    )
+
+
+def zookeeper_image(args: argparse.Namespace, backend: str) -> str | None:
+    """Returns ZooKeeper's image, or None if it does not run in a container. Raises UsageError."""
+    kind = backends.backend(backend).zookeeper_kind(args.zookeeper or EMBEDDED)
+    if kind != CONTAINER and args.zookeeper_image is None:
+        return None
+    from pytest_kcontroller.infra.zookeeper.source import image_of
+
+    return image_of(kind, args.zookeeper_image, option="--zookeeper-image")
+
+
+def exported(args: argparse.Namespace) -> AbstractContextManager[None]:
+    """Sets the environment variables that pass the other options to every process of a run. Raises UsageError."""
+    if "toxiproxy" not in args:
+        return nullcontext()
+    values = {
+        "KCONTROLLER_TOXIPROXY": args.toxiproxy,
+        "KCONTROLLER_NODE_BASE": args.node_base,
+        "KCONTROLLER_NODE_REQUIREMENTS": " ".join(args.node_requirements),
+    }
+    given = {name: value for name, value in values.items() if value}
+    if not given:
+        return nullcontext()
+    from kcontroller_chaos.search.variables import set_variables
+    from pytest_kcontroller.infra.proxy.server_choice import BINARY, parse_choice
+
+    try:
+        parse_choice(args.toxiproxy or "")
+    except ValueError as error:
+        raise UsageError(str(error), where="--toxiproxy", hint=f"the value `path` runs {BINARY} from PATH") from None
+    return set_variables(given)
