@@ -22,6 +22,8 @@ Each message states what happened, where, and what to do.
 from __future__ import annotations
 
 import errno
+import json
+import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from enum import IntEnum
@@ -216,8 +218,26 @@ def writing(path: Path) -> Iterator[None]:
 
 
 def install_hint(extra: str) -> str:
-    """Returns the command that installs an extra. It uses a path, because the project does not own its name on PyPI."""
+    """Returns the command that installs an extra. It names a source, because the project does not own its name on PyPI."""
+    if url := _install_url():
+        return f"pip install {shlex.quote(f'pytest-kcontroller[{extra}] @ {url}')}"
     return f'pip install "PATH[{extra}]", where PATH is your checkout or wheel of pytest-kcontroller'
+
+
+def _install_url() -> str:
+    """Returns the repository and commit, or the remote archive, that this package was installed from, if any."""
+    from importlib import metadata
+
+    try:
+        origin = json.loads(metadata.distribution("pytest-kcontroller").read_text("direct_url.json") or "{}")
+        url: str = origin["url"]
+        if vcs := origin.get("vcs_info"):
+            url = f"{vcs['vcs']}+{url}@{vcs['commit_id']}"
+    except (metadata.PackageNotFoundError, KeyError, ValueError):
+        return ""
+    if url.startswith("file:"):
+        return ""
+    return f"{url}#subdirectory={origin['subdirectory']}" if "subdirectory" in origin else url
 
 
 def _indented(lines: list[str]) -> str:

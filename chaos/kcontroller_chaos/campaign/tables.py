@@ -159,12 +159,22 @@ def _invariant_row(section: Section, index: int, table: Row) -> Row:
     return {"invariants": invariants_of(row["kind"], parameters)}
 
 
+def _kind_hint(catalogue: Catalogue, kinds: Sequence[str], text: str) -> str:
+    """Returns the hint for an unknown kind of fault, which may be KIND:MODE, as the output shows faults."""
+    kind, _, mode = text.partition(":")
+    if kind not in catalogue.kinds or not catalogue.kinds[kind].modes:
+        return f"{nearest(kind, kinds)} (or is a --plugin missing?)"
+    modes = catalogue.kinds[kind].modes
+    if mode in modes:
+        return f'write kind = "{kind}" and mode = "{mode}"'
+    return f'write kind = "{kind}", and set `mode` to one of: {", ".join(modes)}'
+
+
 def _fault_row(catalogue: Catalogue, kinds: Sequence[str], section: Section, index: int, table: Row) -> Row:
     """Reads a `[[faults]]` entry. The Fault, under `fault`, replaces `kind`, `mode` and the parameters."""
     row, parameters = _split(section, index, table, FAULT_KEYS)
     if (kind := row.pop("kind")) not in catalogue.kinds:
-        hint = f"{nearest(kind, kinds)} (or is a --plugin missing?)"
-        raise InvalidEntryError("faults", index, "kind", f"{kind!r} is not known", hint)
+        raise InvalidEntryError("faults", index, "kind", f"{kind!r} is not known", _kind_hint(catalogue, kinds, kind))
     row["fault"] = catalogue.kinds[kind].fault(row.pop("mode"), parameters)
     if "target" not in table:
         row["target"] = default_target(row["fault"])

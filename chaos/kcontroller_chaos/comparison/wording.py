@@ -96,14 +96,11 @@ def rows(comparison: Comparison) -> list[tuple[str, ...]]:
 
 
 def interval(comparison: Comparison, figure: FigureComparison) -> str:
-    """Returns the interval, or the bound that replaces it if all pairs have the same difference."""
+    """Returns the interval, or the difference if it is the same in all pairs."""
     if figure.interval is None:
         return "too few pairs"
-    if (rate := comparison.exception_rate(figure)) is not None:
-        percent = math.ceil(rate * 100) if rate > 0.01 else math.ceil(rate * 10_000) / 100
-        if figure.ties:
-            return f"differ in < {percent:g} %"
-        return f"{number(figure.difference, signed=True)} in > {100 - percent:g} %"
+    if comparison.exception_rate(figure) is not None:
+        return "all pairs tie" if figure.ties else f"{number(figure.difference, signed=True)} in all pairs"
     for digits in range(3, 16):  # rounding must not make the ends equal
         low, high = (number(end, signed=True, digits=digits) for end in figure.interval)
         if low != high:
@@ -136,6 +133,21 @@ def exclusions(comparison: Comparison) -> list[tuple[str, str]]:
     ]
 
 
+def _exception_notes(comparison: Comparison, figures: list[FigureComparison], exception: str) -> list[str]:
+    """For the figures with the same difference in all pairs, returns a note with the weakest bound on exceptions."""
+    rates = []
+    cells = []
+    for figure in figures:
+        if figure.interval is not None and (rate := comparison.exception_rate(figure)) is not None:
+            rates.append(rate)
+            cells.append(f'"{interval(comparison, figure)}"')
+    if not rates:
+        return []
+    highest = max(rates)
+    percent = math.ceil(highest * 100) if highest > 0.01 else math.ceil(highest * 10_000) / 100
+    return [f"{', '.join(dict.fromkeys(cells))}: up to {percent:g} % of other seeds may still show {exception}."]
+
+
 def notes(comparison: Comparison) -> list[str]:
     """Returns the remarks that follow the figures."""
     figures, lines = comparison.figures, list(comparison.notes)
@@ -145,14 +157,8 @@ def notes(comparison: Comparison) -> list[str]:
         )
     if partial := [figure.label for figure in figures if len(figure.seeds) < comparison.pairs]:
         lines.append(f"Only the pairs in which both runs measured it count for: {', '.join(partial)}.")
-    cells = {figure.name: interval(comparison, figure) for figure in figures}
-    if tied := next((one for one in figures if one.interval and one.ties == len(one.seeds)), None):
-        rate = cells[tied.name].removeprefix("differ in < ")
-        lines.append(
-            f'"{cells[tied.name]}": all pairs tie. A difference of any size may remain in up to {rate} of seeds.'
-        )
-    if constant := next((cell for cell in cells.values() if " in > " in cell), None):
-        lines.append(f'"{constant}": all pairs have this difference. The remaining share of seeds may have any other.')
+    lines += _exception_notes(comparison, [figure for figure in figures if figure.ties], "a difference, of any size")
+    lines += _exception_notes(comparison, [figure for figure in figures if not figure.ties], "another difference")
     if any(one.interval and 0 in one.interval and 0 < one.ties < len(one.seeds) for one in figures):
         lines.append("An interval that ends at 0 does so because of ties. A rare difference beyond 0 remains possible.")
     if any(figure.withheld == ENDS_WORSE for figure in figures):

@@ -73,15 +73,18 @@ def _nearest_events(events: Sequence[WindowEvent], limit: int) -> list[WindowEve
     return [events[index] for index in sorted(sorted(range(len(events)), key=distance)[:limit])]
 
 
-def format_failures(findings: Findings, windows: Iterable[FailureWindow], *, full: bool = False) -> str:
+def format_failures(
+    findings: Findings, windows: Iterable[FailureWindow], *, full: bool = False, heading: str = ""
+) -> str:
     """Describes the most important failure with the events around it, and every other one in a line.
 
     A failure is an invariant that did not hold, or a fault that failed. `full` gives the details and events of all.
+    `heading` is the line that a campaign item shows above the text. What it states is not repeated.
     """
     entries = failed_invariants(findings)
     new = [entry for entry in entries if entry["verdict"] == Outcome.VIOLATED and not entry.get("known")]
     failures = [
-        *map(_invariant_failure, new),
+        *(_invariant_failure(entry, heading) for entry in new),
         *map(_fault_failure, filter(fault_failed, findings.get("faults", ()))),
         *map(_invariant_failure, entries[len(new) :]),
     ]
@@ -94,10 +97,16 @@ def format_failures(findings: Findings, windows: Iterable[FailureWindow], *, ful
     if full:
         return "\n\n".join(blocks)
     lines = [*blocks, *(f"also {failure.line}" for failure in failures[1:])]
-    # Programs match this text by the stored names, as in `pytest.raises(match="violated: one-believer")`.
-    if former := [f"{one['verdict']}: {one['name']}" for one in entries if plain_name(one["name"]) != one["name"]]:
-        lines.append(f"(under former names, {'; '.join(former)})")
+    if not heading:
+        lines += _former_name_lines(entries)
     return "\n".join(lines)
+
+
+def _former_name_lines(entries: Iterable[InvariantEntry]) -> list[str]:
+    """Tests match an exception by the stored names, as in `pytest.raises(match="violated: one-believer")`."""
+    renamed = [entry for entry in entries if plain_name(entry["name"]) != entry["name"]]
+    titles = "; ".join(f"{entry['verdict']}: {entry['name']}" for entry in renamed)
+    return [f'(for tests that match a former name: "{titles}")'] if renamed else []
 
 
 class _Failure(NamedTuple):
@@ -107,11 +116,13 @@ class _Failure(NamedTuple):
     line: str
 
 
-def _invariant_failure(entry: InvariantEntry) -> _Failure:
+def _invariant_failure(entry: InvariantEntry, heading: str = "") -> _Failure:
     title = f"{entry['verdict']}: {plain_name(entry['name'])} ({entry['kind']})"
     keys = ("known", "expected", "seen", "where", "witness")
     values = {key: _line(value) for key in keys if (value := entry.get(key))}
-    block = "\n".join([title, *(f"  {key}: {value}" for key, value in values.items())])
+    fields = [f"{key}: {value}" for key, value in values.items()]
+    unstated = [field for field in fields if field not in heading]
+    block = "\n  ".join([title, *unstated])
     remarks = "".join(f"; {key}: {values[key]}" for key in ("where", "known") if key in values)
     return _Failure(("invariant", entry["name"]), block, f"{title}: {values.get('seen', '')}{remarks}")
 

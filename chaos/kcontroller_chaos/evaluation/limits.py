@@ -26,6 +26,7 @@ from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import RunStarted
 
+_TIME_UNITS = ("ms", "s")
 _NO_FINAL_READ = "no write was acknowledged, or the workload has no `final_command`"
 _CLIENT_FIGURES = ("writes_lost", "client_unavailable_s", *ANOMALIES)
 """The figures that need only the operations of a user's client."""
@@ -88,7 +89,7 @@ class ClientLimit(Invariant):
 
 
 def _expected(limit: Limit, maximum: float) -> str:
-    return f"at most {_amount(maximum, limit)} for {limit.subject}"
+    return f"a limit of {_amount(maximum, limit)} on {limit.subject}"
 
 
 def _doubt(figure: str, history: History) -> tuple[float, str]:
@@ -103,7 +104,7 @@ def _doubt(figure: str, history: History) -> tuple[float, str]:
 def _check(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     """A limit on a time is unknown if stalls of the host can account for the excess."""
     verdict = _CHECKS.get(limit.figure, _check_figure)(limit, maximum, measured)
-    if (witness := verdict.witness) is None or limit.unit not in ("ms", "s"):
+    if (witness := verdict.witness) is None or limit.unit not in _TIME_UNITS:
         return verdict
     is_period = limit.figure in _CHECKS  # the other figures are sums over the run
     unit_us = 1000 if limit.unit == "ms" else 1_000_000
@@ -198,4 +199,5 @@ def _label(entry: Recovery | Failover) -> str:
 
 
 def _amount(value: float, limit: Limit) -> str:
-    return f"{value:.12g} {limit.unit}"
+    """A count has no unit, because the name and the subject of its limit already state what it counts."""
+    return f"{value:.12g} {limit.unit}" if limit.unit in _TIME_UNITS else f"{value:.12g}"

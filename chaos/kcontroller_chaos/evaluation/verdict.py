@@ -72,6 +72,7 @@ from pytest_kcontroller.model.history import (
     WorkloadStarted,
 )
 from pytest_kcontroller.model.history.engine import describe_clock_step
+from pytest_kcontroller.model.wording import inflect
 
 
 def evaluate_run(
@@ -236,7 +237,7 @@ def evaluate_history(
             *_suspension_notes(history, invariants),
             *(_overrun_notes(history, plan) if plan is not None and run.get("system") else ()),
             *unchecked_notes(entries),
-            *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
+            *_link_notes(history),
             *(note for note in idle if note not in parts["invariants"]["detail"]),
         ],
         unexpected=Outcome.UNKNOWN,
@@ -278,6 +279,16 @@ def _requested_invariants(run: Mapping[str, Any]) -> list[list[str]]:
         [one.name for one in from_entries([entry]) if run.get("system") or not isinstance(one, OneClaimant)]
         for entry in run.get("invariants", ())
     ]
+
+
+def _link_notes(history: History) -> list[str]:
+    """Returns each note on links once, with the faults that it concerns."""
+    faults_by_note: dict[str, list[str]] = {}
+    for event in history.of(LinkNote):
+        faults = faults_by_note.setdefault(event["why"], [])
+        if event["fault"] not in faults:
+            faults.append(event["fault"])
+    return [f"{inflect(len(faults), 'fault')} {', '.join(faults)}: {note}" for note, faults in faults_by_note.items()]
 
 
 def _clock_notes(history: History) -> list[str]:

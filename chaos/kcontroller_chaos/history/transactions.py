@@ -62,7 +62,8 @@ class ZkTxn(HistoryEvent):
         if self.type in ("create-session", "close-session", WIPE):
             return Rank.DECISIVE
         if self.type == "error":
-            return Rank.ROUTINE
+            # Clients create their parent znodes without checking first, and the log omits the path.
+            return Rank.HIDDEN if self.error == NodeExistsError.code else Rank.ROUTINE
         if codes := self._codes:
             return Rank.DECISIVE if BadVersionError.code in codes else Rank.WRITE
         paths = [op["path"] for op in self.accepted]

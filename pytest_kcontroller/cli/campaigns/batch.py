@@ -42,6 +42,7 @@ class Batch:
     _first_with_cause: dict[object, str] = field(default_factory=dict)
     _elapsed_s: Callable[[], float] = field(default_factory=stopwatch)
     _last_finished_s: float = 0
+    _server_note_shown: bool = False
 
     def execute(self) -> ExitCode:
         """Runs the batch and returns the worst exit code.
@@ -105,7 +106,19 @@ class Batch:
                 self._first_with_cause[describe.failure_key(run)] = run.spec.name
             elif not self.verbose:
                 details = [f"same failure as {first}; to reproduce: {describe.replay_command(run)}"]
+        if not run.spec.simulated:
+            details = self._without_repeated_server_note(details)
         screen.print(describe.summary_line(run, screen.coloured(describe.verdict_text(run), run.unexpected)), details)
+
+    def _without_repeated_server_note(self, details: list[str]) -> list[str]:
+        """The note on the toxiproxy server holds for the whole batch, so only the first run with it shows it."""
+        from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT
+
+        others = [line for line in details if not line.endswith(IMITATED_CUT)]
+        if self._server_note_shown:
+            return others
+        self._server_note_shown = others != details
+        return details
 
     def _print_totals(self, screen: Screen) -> None:
         if self.stopped:

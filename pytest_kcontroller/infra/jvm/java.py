@@ -174,7 +174,7 @@ def zookeeper_classpath() -> str:
     if (download := zookeeper_download()) is not None:
         return f"{download.directory}/*"
     if (installed := _installed_zookeeper()) is None:
-        raise MissingExtraError("the embedded ZooKeeper", "process")
+        raise MissingExtraError("running ZooKeeper as a local process", "process")
     return installed
 
 

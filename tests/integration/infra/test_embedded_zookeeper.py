@@ -199,7 +199,7 @@ def test_missing_jars_name_the_extra(tmp_path: Path, monkeypatch: pytest.MonkeyP
     monkeypatch.delenv("KCONTROLLER_ZOOKEEPER_HOME", raising=False)
     monkeypatch.setattr(java_module, "_package", without_pyspark)
     monkeypatch.setattr(java_module, "DEBIAN", tmp_path)
-    with pytest.raises(MissingExtraError, match=r"the embedded ZooKeeper needs the extra \[process\]"):
+    with pytest.raises(MissingExtraError, match=r"ZooKeeper as a local process needs the extra \[process\]"):
         zookeeper_classpath()
     (tmp_path / "zookeeper.jar").touch()
     assert zookeeper_classpath().split(":")[0] == str(tmp_path / "zookeeper.jar")

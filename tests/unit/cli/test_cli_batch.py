@@ -18,6 +18,7 @@ from pytest_kcontroller.cli.campaigns.batch import SUMMARY_ROWS, Batch, append_s
 from pytest_kcontroller.cli.campaigns.campaign import parse_shard
 from pytest_kcontroller.cli.output.screen import CLEAR_LINE, Screen, duration
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT
 from pytest_kcontroller.infra.timing import scaled
 
 SPEC = RunSpec(campaign='[campaign]\nname = "x"\nduration_s = 5\n')
@@ -252,3 +253,20 @@ def test_colour_only_on_terminals(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("NO_COLOR")
     monkeypatch.setenv("TERM", "dumb")
     assert Screen(Terminal()).coloured("held", "held") == "held"
+
+
+def test_a_failed_step_of_a_fault_is_named_once():
+    detail = "a (kill), b (pause); not-observed: no exit; not-lasting: resumed; not-observed: no stop"
+    run = result("environment", parts={"observed": {"verdict": "environment", "detail": detail}})
+    assert detail_lines(run)[0] == "not observed: a (kill), b (pause): no exit; not-lasting: resumed; no stop"
+
+
+def test_the_note_on_the_toxiproxy_server_is_shown_once_per_batch():
+    held = result("held", notes=[f"faults a, b: {IMITATED_CUT}", "another note"])
+    run = replace(held, spec=replace(SPEC, backend="process"))
+    output = io.StringIO()
+    batch = Batch([run.spec] * 3)
+    for _ in batch.specs:
+        batch._print_run(Screen(output), run)
+    assert output.getvalue().count(IMITATED_CUT) == 1
+    assert output.getvalue().count("another note") == 3

@@ -128,3 +128,11 @@ def test_describes_damaged_events(kind: type[HistoryEvent]) -> None:
             assert value is not None and isinstance(value.describe(), str)
             value.weight()
             value.concerns("t-0")
+
+
+def test_a_znode_that_already_exists_is_shown_only_as_the_witness():
+    errors = {1: -110, 2: -103, 3: -110}
+    history = build_history([txn(zxid, zxid) | {"type": "error", "error": code} for zxid, code in errors.items()])
+    entry = {"name": "mine", "verdict": "violated", "witness": {"zxid": 3}}
+    (window,) = failure_windows(history, {"invariants": [entry], "faults": []}, {})
+    assert [event["t_us"] for event in window["events"]] == [2, 3]

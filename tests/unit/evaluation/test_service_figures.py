@@ -168,7 +168,7 @@ def test_lost_writes_are_unknown_without_a_final_read():
     service = Service().write(1, 0, "ok").write(2, 0, "ok").write(3, 0, "info")
     assert service.verdicts(max_writes_lost=0)["overall"] == "unknown"
     verdicts = service.final_read([0]).verdicts(max_writes_lost=0)
-    assert limit(verdicts, "max_writes_lost")["seen"] == "writes_lost is 1 writes; the limit is 0 writes"
+    assert limit(verdicts, "max_writes_lost")["seen"] == "writes_lost is 1; the limit is 0"
     assert describe.summary_line(summary(verdicts)).endswith("2 writes acknowledged, 1 lost, unavailable for 0.0 s")
 
 

@@ -160,7 +160,11 @@ def test_equal_differences_bound_a_rate_and_not_a_size() -> None:
     for figure, trials in zip(comparison.figures, (PAIRS, PAIRS - 1), strict=True):
         exact = stats.binomtest(0, trials, alternative="less").proportion_ci(1 - 0.05 / 2).high
         assert comparison.exception_rate(figure) == pytest.approx(exact)
-    assert [row[4] for row in wording.rows(comparison)] == ["differ in < 27 %", "+2 in > 71 %"]
+    assert [row[4] for row in wording.rows(comparison)] == ["all pairs tie", "+2 in all pairs"]
+    assert wording.notes(comparison)[:2] == [
+        '"all pairs tie": up to 27 % of other seeds may still show a difference, of any size.',
+        '"+2 in all pairs": up to 29 % of other seeds may still show another difference.',
+    ]
 
 
 def test_a_stored_comparison_keeps_its_shortfalls_and_an_older_one_opens(tmp_path: Path) -> None:

@@ -181,10 +181,7 @@ def test_node_without_reports_needs_each_failure_observed_first(
         assert observed["first"]["zxid"] < observed["second"]["zxid"]
     else:
         assert observed.keys() == {"first"}
-        assert (
-            "not injected: second (log_dir_failure); not-applied: node 1 has not yet reported the log directory"
-            in output
-        )
+        assert "not injected: second (log_dir_failure): node 1 has not yet reported the log directory" in output
 
 
 @pytest.mark.parametrize("kind", ["log_dir_failure", "disk_full", "kill"])

@@ -137,7 +137,7 @@ def test_an_expected_failure_hides_no_environment_failure(tmp_path: Path) -> Non
 def test_an_expected_failure_hides_no_other_violation(tmp_path: Path) -> None:
     status, lines = zombie(tmp_path, expected(FIRST), "--mutant", "KAFKA-6082")
     assert status == 1, lines
-    names = [line.strip().partition(":")[0] for line in lines if "; expected " in line]
+    names = [line.strip().partition(":")[0] for line in lines if "; expected: " in line]
     assert names == [*CONSEQUENCES, f"{FIRST} (known"], "the new ones first, and the known one is marked"
 
 
