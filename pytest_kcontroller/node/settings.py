@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -23,6 +23,7 @@ from pytest_kcontroller.model.shapes import (
     shape_of,
 )
 from pytest_kcontroller.model.text_files import parse_json, read_text
+from pytest_kcontroller.plugin.options import encode_choice, encode_selectors
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.zookeeper.connect_string import ConnectString
 from pytest_kcontroller.zookeeper.session import CLOSE_GRACE_S
@@ -111,8 +112,9 @@ class NodeSettings:
         return None if text is None else Address.parse(text)
 
     def save(self, path: Path) -> None:
+        encoded = replace(self, selectors=encode_selectors(self.selectors), assignment=encode_choice(self.assignment))
         with writing(path):
-            path.write_text(json.dumps(asdict(self), indent=1) + "\n", encoding="utf-8")
+            path.write_text(json.dumps(asdict(encoded), indent=1) + "\n", encoding="utf-8")
 
     @classmethod
     def load(cls, path: Path) -> NodeSettings:

@@ -1,16 +1,18 @@
-"""Describes an exception from a plugin's import or hooks: its message, its location and a hint."""
+"""Describes an exception from a plugin's import, hooks or constructor: its message, its traceback and a hint."""
 
 from __future__ import annotations
 
 import traceback
 from pathlib import Path
 
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.text import printable_lines, safe_repr
 from pytest_kcontroller.plugin.importing import ROOT_VARIABLE, current_directory
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError
 from pytest_kcontroller.runtime.scale import VARIABLE
 
 WHERE = "run the command in its directory, or put that directory on PYTHONPATH"
+
+_LOADERS = ("pytest_kcontroller.", "kcontroller_plugins.", "importlib", "_pytest.")
 
 INTERRUPTS = (KeyboardInterrupt, CallAborted)
 """Ctrl-C and timeouts propagate through plugin code. Every other BaseException counts as the plugin's failure, so that
@@ -21,8 +23,28 @@ def format_exception(error: BaseException) -> str:
     """Formats an exception as one line. `error_location` gives the location of a SyntaxError."""
     if isinstance(error, CallTimeoutError):
         return str(error)
-    text = error.msg if isinstance(error, SyntaxError) else safe_repr(error, str)
+    text = error.msg if isinstance(error, SyntaxError) else error_text(error)
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
+
+
+def error_text(error: BaseException) -> str:
+    """Returns an exception's message, with its lines joined."""
+    try:
+        lines = str(error).splitlines()
+    except Exception:  # noqa: BLE001  # plugin code may raise anything
+        return safe_repr(error, str)
+    return safe_repr(" ".join(map(str.strip, lines)), str)
+
+
+def with_traceback(hint: str, error: BaseException) -> str:
+    """Appends the traceback to a hint, from the first frame that is not the loader's, if there is one."""
+    frames = error.__traceback__
+    while frames is not None and str(frames.tb_frame.f_globals.get("__name__")).startswith(_LOADERS):
+        frames = frames.tb_next
+    if frames is None:
+        return hint
+    text = "".join(traceback.format_exception(type(error), error, frames))
+    return f"{hint}\n{printable_lines(text.rstrip())}"
 
 
 def error_location(module: str, error: BaseException) -> str:

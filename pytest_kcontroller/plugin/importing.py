@@ -14,6 +14,8 @@ from importlib.machinery import PathFinder
 from pathlib import Path
 from types import ModuleType
 
+from pytest_kcontroller.plugin.copies import follow_pins
+
 PATH_VARIABLE = "KCONTROLLER_PLUGIN_PATH"
 """Extra import paths for plugins in a child process, so that it finds the same modules as its parent."""
 ROOT_VARIABLE = "KCONTROLLER_PLUGIN_ROOT"
@@ -68,6 +70,7 @@ def module_name(plugin: str) -> str:
 
 
 def extend_path() -> None:
+    follow_pins()
     for entry in filter(None, os.environ.get(PATH_VARIABLE, "").split(os.pathsep)):
         _append(entry)
 

@@ -11,6 +11,7 @@ import hashlib
 import importlib
 import importlib.metadata
 import importlib.util
+import inspect
 import json
 import os
 import pkgutil
@@ -18,7 +19,7 @@ import shlex
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
@@ -32,15 +33,25 @@ from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.history import PluginChosen
-from pytest_kcontroller.model.selection import check_reason
+from pytest_kcontroller.model.history import HistoryEvent, PluginChosen, SelectorDefinesPreferred
+from pytest_kcontroller.model.selection import check_reason, defines_preferred_leader
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.plugin import importing
+from pytest_kcontroller.plugin import copies, importing
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
-from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception, import_hint, shadowing_hint
+from pytest_kcontroller.plugin.failures import (
+    INTERRUPTS,
+    error_location,
+    error_text,
+    format_exception,
+    import_hint,
+    shadowing_hint,
+    with_traceback,
+)
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, import_plugin, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
+from pytest_kcontroller.plugin.options import Choice as Choice
+from pytest_kcontroller.plugin.options import split_choice as split_choice
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES, load_with_timeout
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
@@ -49,8 +60,7 @@ from pytest_kcontroller.seams import Mutant
 BUILTIN_PACKAGE = "kcontroller_plugins"
 HOOKS = tuple(sorted(name for name in vars(hookspecs) if name.startswith(f"{PROJECT}_")))
 
-Choice = str | Mapping[str, Any]
-"""Selects a plugin object: a name, or a mapping with the key "name" and options."""
+MISSING_PLUGIN = "if it is your own: is a --plugin missing? (pytest: --kc-plugin)"
 
 T = TypeVar("T")
 
@@ -76,7 +86,8 @@ class Offers(Generic[T]):
     def add(self, plugin: str, offer: Any) -> None:
         name = getattr(offer, "name", None)
         if not isinstance(name, str) or not name:
-            raise UsageError(f"the plugin {plugin} offers a {self.kind} without a name: {offer!r}")
+            what = f"the plugin {plugin} offers a {self.kind} without a name: {offer!r}"
+            raise UsageError(what, hint='return a list of classes, each with an attribute such as name = "mine"')
         if name in self._offers and is_builtin(plugin) != is_builtin(self._plugins[name]):
             if is_builtin(plugin):
                 self.replaced[name] = offer
@@ -92,7 +103,8 @@ class Offers(Generic[T]):
     def get(self, name: str, *, where: str = "") -> Any:
         """Returns the registered class or instance. Raises UsageError with a spelling suggestion."""
         if name not in self._offers:
-            raise UsageError(f"unknown {self.kind} {name!r}", where=where, hint=nearest(name, self.names))
+            hint = f"{nearest(name, self.names)}\n  -> {MISSING_PLUGIN}"
+            raise UsageError(f"unknown {self.kind} {name!r}", where=where, hint=hint)
         return self._offers[name]
 
     def make(self, choice: Choice, *, where: str = "") -> T:
@@ -113,8 +125,17 @@ class Offers(Generic[T]):
         except INTERRUPTS:
             raise
         except BaseException as error:
-            raise UsageError(f"{subject} rejected its options: {safe_repr(error, str)}", where=where) from error
+            raise _creation_error(subject, options, error, where) from error
         return instance
+
+
+def _creation_error(subject: str, options: Mapping[str, Any], error: BaseException, where: str) -> UsageError:
+    if options and isinstance(error, TypeError | ValueError | UsageError):
+        what = f"{subject} rejected its options: {error_text(error)}"
+    else:
+        what = f"{subject} cannot be created: {format_exception(error)}"
+    given = f"its options were {safe_repr(options)}" if options else "it was given no options"
+    return UsageError(what, where=where, hint=with_traceback(given, error))
 
 
 class Plugins:
@@ -149,13 +170,15 @@ class Plugins:
         builtin = self.assignments.replaced.get(DEFAULT_STRATEGY) or self.assignments.get(DEFAULT_STRATEGY)
         return Assigner(strategy, builtin() if isinstance(builtin, type) else builtin, draw, limit_s=limit_s)
 
-    def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[PluginChosen]:
-        """Returns one event for each selector, and for the strategy, that is not the built-in default."""
-        events = []
+    def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[HistoryEvent]:
+        """Returns the events for each selector, and for the strategy, that is not the built-in default."""
+        events: list[HistoryEvent] = []
         for reason in sorted(one.value for one in ElectionReason):
             name = split_choice(selectors.get(reason, _default_selector(reason)))[0]
             if name != _default_selector(reason) or name in self.selectors.replaced:
                 events.append(PluginChosen(plugin=name, reason=reason))
+                if reason == ElectionReason.PREFERRED and defines_preferred_leader(self.selectors.get(name)):
+                    events.append(SelectorDefinesPreferred(plugin=name))
         if (name := split_choice(assignment)[0]) != DEFAULT_STRATEGY or name in self.assignments.replaced:
             events.append(PluginChosen(plugin=name, reason=None))
         return events
@@ -183,7 +206,7 @@ class Plugins:
                 raise UsageError(
                     f"{name!r} is not a Kafka 3.9 behaviour that kafka_compat can enable",
                     where=where,
-                    hint=nearest(name, available),
+                    hint=f"{nearest(name, available)}\n  -> {MISSING_PLUGIN}",
                 )
         return tuple(available[name] for name in dict.fromkeys(names))
 
@@ -202,6 +225,7 @@ class Plugins:
                 raise UsageError(
                     f"the plugin {implementation.plugin_name} failed in {hook}: {format_exception(error)}",
                     where=error_location(module, error),
+                    hint=with_traceback("fix the plugin", error),
                 ) from error
         return found
 
@@ -211,7 +235,12 @@ class Plugins:
 
 
 def _offers_of(implementation: Any) -> list[tuple[str, Any]]:
-    return [(implementation.plugin_name, offer) for offer in implementation.function()]
+    offers = implementation.function()
+    if not isinstance(offers, Iterable) and not hasattr(offers, "__getitem__"):
+        returned = f"the class {offers.__name__}" if isinstance(offers, type) else safe_repr(offers)
+        example = offers.__name__ if isinstance(offers, type) else "MyClass"
+        raise TypeError(f"the hook returned {returned} instead of a list, as in `return [{example}]`")
+    return [(implementation.plugin_name, offer) for offer in offers]
 
 
 @dataclass(frozen=True, slots=True)
@@ -269,7 +298,25 @@ def _module_source(name: str, origin: str) -> Source:
 def child_environment() -> dict[str, str]:
     """Returns the environment that passes this process's import path, as absolute paths, to a child process."""
     entries = dict.fromkeys(str(Path(entry).absolute()) for entry in sys.path)
-    return {PATH_VARIABLE: os.pathsep.join(entries), ROOT_VARIABLE: str(importing.root())}
+    return {
+        PATH_VARIABLE: os.pathsep.join(entries),
+        ROOT_VARIABLE: str(importing.root()),
+        copies.PINS_VARIABLE: json.dumps(copies.pins(entries), sort_keys=True),
+    }
+
+
+def other_copy_notes(modules: Sequence[str] = ()) -> list[str]:
+    """Returns a note for each imported plugin of which the current directory has a different copy."""
+    names = [point.module for point in entry_points()]
+    names += [name for name in modules if not is_conftest(name)]
+    notes = []
+    for name in dict.fromkeys(names):
+        if difference := copies.differing_copy(name, importing.current_directory()):
+            used, other = difference
+            notes.append(
+                f"the plugin {name} runs {used}, which differs from {other}; to run that copy: pip install -e ."
+            )
+    return notes
 
 
 def shell_command(command: Sequence[str], modules: Sequence[str], variables: Mapping[str, str] | None = None) -> str:
@@ -421,22 +468,6 @@ def _default_selector(reason: str) -> str:
     return reason.replace("_", "-")
 
 
-def split_choice(choice: Choice, *, where: str = "") -> tuple[str, dict[str, Any]]:
-    """Splits a choice into its name and options. Raises UsageError."""
-    if isinstance(choice, str):
-        return choice, {}
-    if not isinstance(choice, Mapping) or not isinstance(choice.get("name"), str):
-        raise UsageError(f"{choice!r} is neither a name nor a table with a name", where=where, hint='{ name = "..." }')
-    options = {str(key): value for key, value in choice.items() if key != "name"}
-    for key, value in options.items():
-        try:
-            json.dumps(value)
-        except (TypeError, ValueError) as error:
-            what = f"the option `{key}` is {safe_repr(value)}, which cannot be passed on to a node"
-            raise UsageError(what, where=where, hint="options must be JSON values: write it as a string") from error
-    return choice["name"], options
-
-
 def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
     """Imports and registers a plugin, and returns the hooks that it implements. Raises UsageError if it is invalid."""
     try:
@@ -444,10 +475,11 @@ def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
     except INTERRUPTS:
         raise
     except BaseException as error:
+        hint = source.hint or import_hint(source.module, error, conftest=is_conftest(source.name))
         raise UsageError(
             f"the plugin {source.name} cannot be imported: {format_exception(error)}",
             where=error_location(source.module, error),
-            hint=source.hint or import_hint(source.module, error, conftest=is_conftest(source.name)),
+            hint=with_traceback(hint, error),
         ) from error
     try:
         if not manager.is_registered(plugin):
@@ -457,7 +489,7 @@ def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
         raise UsageError(f"the plugin {source.name} is invalid: {error}") from error
     hooks = tuple(sorted(caller.name for caller in manager.get_hookcallers(plugin) or ()))
     if problem := _hook_problem(plugin, hooks):
-        hint = shadowing_hint(plugin) or "the hooks are in docs/plugins.md"
+        hint = shadowing_hint(plugin) or "the hooks are in docs/guides/plugins.md (Hooks)"
         raise UsageError(f"the plugin {source.name} is invalid: {problem}", hint=hint)
     return hooks
 
@@ -470,8 +502,23 @@ def _hook_problem(plugin: object, hooks: Sequence[str]) -> str:
         return ""
     for name, value in sorted(vars(plugin).items() if isinstance(plugin, ModuleType) else ()):
         if name.startswith(f"{PROJECT}_") and callable(value) and name not in hooks:
-            return f"{name} is not marked with @hookimpl" if name in HOOKS else f"{name}: {nearest(name, HOOKS)}"
-    return "" if hooks else "it implements no hook"
+            return _unmarked_hook(name, value) if name in HOOKS else f"{name}: {nearest(name, HOOKS)}"
+    return "" if hooks else _missing_hooks(plugin)
+
+
+def _unmarked_hook(name: str, function: object) -> str:
+    problem = f"{name} is not marked with @hookimpl from pytest_kcontroller.hookspecs"
+    if hasattr(function, "pytest_impl"):
+        return f"{problem}; @pytest.hookimpl marks only pytest's own hooks"
+    return problem
+
+
+def _missing_hooks(plugin: object) -> str:
+    for name, cls in inspect.getmembers_static(plugin, inspect.isclass):
+        for hook in HOOKS:
+            if hook in vars(cls):
+                return f"it implements no hook: {name}.{hook} is a method; make it a function of the module"
+    return "it implements no hook"
 
 
 @cache

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
@@ -25,6 +26,10 @@ class FoundPlugin:
     replaces: tuple[tuple[str, str], ...] = ()
     """The offers that are used instead of a built-in one with the same name."""
     problem: str = ""
+    hint: str = ""
+    """What to do about the problem, followed by the plugin's traceback if it raised."""
+    file: str = ""
+    """The imported file; empty for a built-in plugin, or if the import failed."""
 
 
 def survey(
@@ -50,10 +55,25 @@ def _survey(source: Source, more: Offered) -> FoundPlugin:
         raise
     except BaseException as error:  # noqa: BLE001  # reported as this plugin's problem
         what = format_exception(error)
+        hint = ""
         if isinstance(error, UsageError):
+            hint = error.hint
             what = f"{error.what} ({error.where})" if error.where else error.what
-        return FoundPlugin(name=source.name, origin=source.origin, hooks=hooks, problem=" ".join(what.split()))
-    return FoundPlugin(name=source.name, origin=source.origin, hooks=hooks, offers=offers)
+        return FoundPlugin(
+            name=source.name,
+            origin=source.origin,
+            hooks=hooks,
+            problem=" ".join(what.split()),
+            hint=hint,
+            file=_file_of(source),
+        )
+    return FoundPlugin(name=source.name, origin=source.origin, hooks=hooks, offers=offers, file=_file_of(source))
+
+
+def _file_of(source: Source) -> str:
+    if is_builtin(source.name):
+        return ""
+    return getattr(sys.modules.get(source.module), "__file__", None) or ""
 
 
 def _mark_duplicates(found: list[FoundPlugin], plain_name: Callable[[str], str]) -> list[FoundPlugin]:

@@ -85,9 +85,7 @@ def _plugin_choice(key: str, inner: str = "") -> Iterator[None]:
     try:
         yield
     except UsageError as error:
-        missing = "" if error.__cause__ else "is a --plugin missing?"  # a plugin that raised is not missing
-        hint = "; ".join(filter(None, (error.hint, missing)))
-        raise InvalidEntryError("cluster", 0, key, error.what, hint, inner=inner) from None
+        raise InvalidEntryError("cluster", 0, key, error.what, error.hint, inner=inner) from None
 
 
 def placement_of(cluster: ClusterSettings, *, added: int) -> Placement:

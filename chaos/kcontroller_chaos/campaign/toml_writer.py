@@ -17,6 +17,7 @@ from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
+from pytest_kcontroller.plugin.options import encode_choice, encode_selectors
 
 ACTION_SECTIONS = ("faults", "workload", "generator")
 """The campaign sections that are replaced by the actions that remain after shrinking."""
@@ -56,8 +57,8 @@ def with_defaults(campaign: Campaign, settings: ClusterSettings, *, apache: bool
     selectors = {} if apache else {reason: reason.replace("_", "-") for reason in keys.REASONS}
     config = {} if apache else {setting.name: setting.default for setting in KAFKA_CONFIG}
     in_effect = {
-        "assignment": settings.strategy,
-        "selectors": selectors | dict(settings.selectors) or None,
+        "assignment": encode_choice(settings.strategy),
+        "selectors": selectors | encode_selectors(settings.selectors) or None,
         "kafka_release": settings.kafka_release,
         "timed_invariants": settings.timed_invariants,
     }

@@ -21,7 +21,7 @@ from kcontroller_chaos.compat.plain_names import plain_name
 from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.verdict import select_recorded
 from kcontroller_chaos.history.read import read_history
-from kcontroller_chaos.history.rundir import RunDirectory, probe_path, read_document
+from kcontroller_chaos.history.rundir import RunDirectory, probe_path, read_document, read_json
 from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
 from kcontroller_chaos.search.differences import simulation_difference
@@ -42,6 +42,7 @@ from pytest_kcontroller.model.shapes import (
 )
 from pytest_kcontroller.model.text import printable_lines
 from pytest_kcontroller.model.text_files import read_bytes, stored_size
+from pytest_kcontroller.plugin.options import decode_choice, with_exact_keys
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 _METADATA = record(
@@ -82,6 +83,7 @@ class StoredRun:
             hint = "run its campaign file instead: kcontroller replay FILE --seed N"
             raise UsageError("this run has no campaign.toml", where=str(path), hint=hint)
         _check_metadata(metadata, file)
+        metadata = _with_recorded_options(metadata, file)
         env = _recorded_env(metadata, file)
         if (release := env.pop(RELEASE_VARIABLE, None)) is not None:
             warnings += _source_warnings(release, metadata["versions"].get(DIGEST_KEY), file)
@@ -236,6 +238,18 @@ def _source_warnings(release: str, recorded: object, file: Path) -> list[str]:
         change = f"{source.name} has changed since the run: it is {current}, the run had {recorded}"
         warnings.append(printable_lines(f"{file}: {change}\n  -> replaying on the current one; the verdict may differ"))
     return warnings
+
+
+def _with_recorded_options(metadata: dict[str, Any], file: Path) -> dict[str, Any]:
+    """Restores the options that the run's plugins had, and how the user's plugins looked them up before format 9."""
+    has_plugins = metadata["plugins"] or metadata.get("plugin_versions")
+    exact_keys = has_plugins and read_json(file).get("schema") in range(1, 9)
+
+    def restore(choice: Any) -> Any:
+        return with_exact_keys(choice) if exact_keys else decode_choice(choice, where=str(file))
+
+    selectors = {reason: restore(choice) for reason, choice in metadata["selectors"].items()}
+    return {**metadata, "selectors": selectors, "assignment": restore(metadata["assignment"])}
 
 
 def _recorded_assignment(recorded: Any, campaign: Campaign, verdicts: Mapping[str, Any] | None) -> Any:

@@ -71,10 +71,13 @@ def _text(plugin: FoundPlugin) -> str:
     from pytest_kcontroller.model.text import printable
 
     rows = [("found as", plugin.origin)]
+    if plugin.file:
+        rows.append(("file", plugin.file))
     rows += [("hook", hook) for hook in plugin.hooks]
     rows += [("offers", f"{kind} {plain_name(name)}") for kind, name in plugin.offers]
     rows += [("replaces", f"the built-in {kind} {plain_name(name)}") for kind, name in plugin.replaces]
     if plugin.problem:
         rows.append(("BROKEN", plugin.problem))
     rows = [(label, printable(text)) for label, text in rows]
-    return "\n".join([printable(plugin.name), *labelled(rows, indent="    ")])
+    hint = [f"    {printable(line)}" for line in plugin.hint.splitlines()]
+    return "\n".join([printable(plugin.name), *labelled(rows, indent="    "), *hint])

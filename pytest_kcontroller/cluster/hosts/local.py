@@ -24,6 +24,7 @@ from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.node.control import MAX_SOCKET_PATH_BYTES
+from pytest_kcontroller.plugin.importing import current_directory
 from pytest_kcontroller.plugin.manager import child_environment
 
 MIN_RELAYED_NODES = 5
@@ -72,7 +73,7 @@ class LocalMachine(Machine):
             spec.command,
             log=spec.log,
             output=spec.stdout,
-            cwd=(spec.cwd or self.work) if spec.program is None else spec.program.cwd,
+            cwd=self._working_directory(spec),
             env=child_environment() if spec.builtin else spec.env,
             cleanup=[self.work],
             forkable=spec.builtin,
@@ -80,6 +81,13 @@ class LocalMachine(Machine):
         )
         self._children = [*(each for each in self._children if each.root_pid is not None), child]
         return child
+
+    def _working_directory(self, spec: ProcessSpec) -> Path | None:
+        if spec.builtin:
+            return current_directory()  # so that a plugin finds the same files as in this process
+        if spec.program is not None:
+            return spec.program.cwd
+        return spec.cwd or self.work
 
     def shell_command(self, spec: ProcessSpec) -> str:
         command = shlex.join(spec.command)

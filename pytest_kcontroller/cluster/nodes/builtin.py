@@ -58,7 +58,8 @@ class BuiltinNode(SupervisedNode):
 
     @property
     def _spec(self) -> ProcessSpec:
-        command = [self._python, "-m", "pytest_kcontroller.node", str(self._settings_file)]
+        # -P: a file in the working directory must not shadow a module.
+        command = [self._python, "-P", "-m", "pytest_kcontroller.node", str(self._settings_file)]
         return ProcessSpec(command=command, log=self.log, builtin=True)
 
     def _prepare(self) -> None:

@@ -140,7 +140,8 @@ def _bind_mounts(spec: ContainerSpec) -> list[Any]:
     """Returns the bind mounts. Uses `--mount`, because `--volume` would recreate a just-removed directory as root."""
     from docker.types import Mount
 
-    return [Mount(target, source, type="bind") for source, target in spec.volumes.items()]
+    writable = [Mount(target, source, type="bind") for source, target in spec.volumes.items()]
+    return writable + [Mount(path, path, type="bind", read_only=True) for path in spec.read_only]
 
 
 def _disks(spec: ContainerSpec) -> list[Any]:

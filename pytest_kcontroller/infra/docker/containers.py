@@ -47,6 +47,7 @@ class ContainerSpec:
     - `user`: UID:GID, which must be able to write `volumes`. Without `disks`, also a name in the image.
     - `init`: run the engine's init process, which forwards signals.
     - `volumes`: bind mounts, from host path to container path.
+    - `read_only`: host paths that are mounted read-only at the same path.
     - `disks`: in-memory file systems of DISK_MB, from volume name to container path. A disk is created on demand, is
       emptied when no running container uses it, and is removed with its last container.
     - `cleanup`: directories to remove if the owner dies.
@@ -67,6 +68,7 @@ class ContainerSpec:
     directory: str = ""
     environment: Mapping[str, str] = field(default_factory=dict)
     volumes: Mapping[str, str] = field(default_factory=dict)
+    read_only: tuple[str, ...] = ()
     disks: Mapping[str, str] = field(default_factory=dict)
     cleanup: tuple[str, ...] = ()
     command: tuple[str, ...] = ()

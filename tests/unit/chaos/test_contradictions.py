@@ -189,6 +189,6 @@ def test_unknown_plugin_name_reports_file_and_line(tmp_path: Path, cluster: str,
     with pytest.raises(UsageError) as raised:
         load_campaign(tmp_path / "x.toml")
     assert message in str(raised.value)
-    assert str(raised.value).endswith("is a --plugin missing?") == ("x = 1" not in cluster), (
+    assert ("is a --plugin missing?" in str(raised.value)) == ("x = 1" not in cluster), (
         "not for a plugin that is loaded"
     )

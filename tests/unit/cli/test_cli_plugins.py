@@ -85,7 +85,9 @@ def test_control_characters_in_names_are_escaped(write: Write, capsys: pytest.Ca
 def test_a_good_plugin_is_listed_with_its_hook(write: Write, capsys: pytest.CaptureFixture[str]) -> None:
     status, found = listed(capsys, write("kct_good", GOOD))
     assert status == 0
+    assert found["kct_good"].pop("file").endswith("/kct_good.py")
     assert found["kct_good"] == {
+        "hint": "",
         "name": "kct_good",
         "origin": "option",
         "hooks": ["kcontroller_leader_selectors"],

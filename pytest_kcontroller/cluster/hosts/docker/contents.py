@@ -19,6 +19,7 @@ from importlib.metadata import Distribution
 from pathlib import Path, PurePosixPath
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.plugin.copies import find_module, pins
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
 
@@ -32,13 +33,14 @@ OWN_PACKAGES = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos"
 NOT_NEEDED = ("pytest", "toxiproxy-python")
 """Dependencies that are left out of the image unless the project asks for them."""
 REQUIREMENTS_VARIABLE = "KCONTROLLER_NODE_REQUIREMENTS"
+VARIABLE_PREFIX = "env:"
 
 Files = dict[str, Path]
 """Maps a relative path in the image to a local path."""
 
 
 def requirements() -> tuple[str, ...]:
-    """Returns the additional distributions and paths that the project asks for. A path with spaces must be quoted."""
+    """Returns the additional distributions, paths and variables of the project. A path with spaces must be quoted."""
     words = shlex.shlex(os.environ.get(REQUIREMENTS_VARIABLE, ""), posix=True, punctuation_chars=False)
     words.whitespace += ","
     words.whitespace_split, words.commenters = True, ""
@@ -50,18 +52,43 @@ def requirements() -> tuple[str, ...]:
         ) from None
 
 
+def passed_variables() -> dict[str, str]:
+    """Returns the variables that the requirements name as `env:NAME`, if they are set."""
+    names = [word.removeprefix(VARIABLE_PREFIX) for word in requirements() if word.startswith(VARIABLE_PREFIX)]
+    return {name: os.environ[name] for name in names if name in os.environ}
+
+
+def settings_paths() -> list[str]:
+    """Returns the absolute paths of the required files and directories that are not a Python module or package."""
+    found = []
+    for path in map(Path, requirements()):
+        is_code = path.suffix == ".py" or (path / "__init__.py").is_file()
+        if path.exists() and not is_code:
+            found.append(os.path.normpath(path.absolute()))
+    return found
+
+
 def dependency_files(plugins: Sequence[str]) -> Files:
     """Returns the files of dependencies, installed plugins, `plugins` and `requirements()`. Raises UsageError."""
     names = [point.dist.name for point in entry_points() if point.dist]
     names += [name for name in OPTIONAL if any(importlib.metadata.distributions(name=name))]
     folders = list[Path]()
     for wanted in requirements():
-        (folders if os.sep in wanted or Path(wanted).exists() else names).append(wanted)  # type: ignore[arg-type]
+        if wanted.startswith(VARIABLE_PREFIX):
+            if "=" in wanted:
+                name = wanted.partition("=")[0]
+                hint = f"write {name}, and set the variable in your environment"
+                raise UsageError(f"{name} takes no value", where="kc_node_requirements", hint=hint)
+        elif os.sep in wanted or Path(wanted).exists():
+            folders.append(Path(wanted))
+        else:
+            names.append(wanted)
     found: Files = {}
     for distribution in _with_dependencies([f"{DISTRIBUTION}[{','.join(EXTRAS)}]", *names]):
         if _key(distribution.name) == DISTRIBUTION:
             continue
         found |= _files_of(distribution)
+    found = _with_imported_copies(found)
     for module in plugins:
         if is_conftest(module):
             raise UsageError(
@@ -72,7 +99,20 @@ def dependency_files(plugins: Sequence[str]) -> Files:
         if top not in OWN_PACKAGES:
             found |= _module(top)
     for folder in folders:
-        found |= _folder(Path(folder))
+        found |= _folder(folder)
+    return found
+
+
+def _with_imported_copies(files: Files) -> Files:
+    """Replaces each installed module of which this process imports another copy."""
+    found = dict(files)
+    for module in pins(sys.path):
+        top = module.partition(".")[0]
+        installed = [name for name in found if name == f"{top}.py" or name.startswith(f"{top}/")]
+        for name in installed:
+            del found[name]
+        if installed:
+            found |= _module(top)
     return found
 
 
@@ -143,7 +183,7 @@ def _files_of(distribution: Distribution) -> Files:
     for file in distribution.files:
         path = Path(str(distribution.locate_file(file)))
         if file.suffix == ".pth":  # in a regular install it runs start-up code, as coverage's does
-            found |= _editable(path, distribution.name) if editable else {}
+            found |= _editable(path, distribution) if editable else {}
         elif ".." not in file.parts and file.suffix != ".pyc" and path.is_file():
             found[file.as_posix()] = path
     return found
@@ -155,25 +195,36 @@ def _is_editable(distribution: Distribution) -> bool:
     return bool(record.get("dir_info", {}).get("editable"))
 
 
-def _editable(pth: Path, name: str) -> Files:
+def _editable(pth: Path, distribution: Distribution) -> Files:
     """Returns the packages in the directories that an editable install's .pth file lists."""
     found: Files = {}
     for line in pth.read_text(encoding="utf-8").splitlines():
         if line.startswith("import "):
-            raise UsageError(
-                f"{name} is an editable install whose files cannot be located from {pth.name}",
-                hint="name the folders of its packages in kc_node_requirements",
-            )
+            return _top_level_modules(pth, distribution)
         for entry in sorted(Path(line).iterdir()) if line and Path(line).is_dir() else []:
             if (entry / "__init__.py").is_file() or (entry.suffix == ".py" and entry.name != "setup.py"):
                 found |= _folder(entry)
     return found
 
 
+def _top_level_modules(pth: Path, distribution: Distribution) -> Files:
+    """Returns the files of an editable install that uses an import hook, as setuptools does without `src`."""
+    names = (distribution.read_text("top_level.txt") or "").split()
+    if not names:
+        raise UsageError(
+            f"{distribution.name} is an editable install whose files cannot be located from {pth.name}",
+            hint="install it without -e",
+        )
+    found: Files = {}
+    for name in names:
+        found |= _module(name)
+    return found
+
+
 def _module(name: str) -> Files:
     """Returns the files of a top-level module or package, as this process would import it."""
     path = [*sys.path, *filter(None, os.environ.get(PATH_VARIABLE, "").split(os.pathsep))]
-    spec = importlib.machinery.PathFinder.find_spec(name, path)
+    spec = find_module(name) or importlib.machinery.PathFinder.find_spec(name, path)
     if spec is None:
         raise UsageError(
             f"there is no module {name!r}",
@@ -182,7 +233,7 @@ def _module(name: str) -> Files:
     if spec.submodule_search_locations is None:
         return {} if spec.origin is None else _folder(Path(spec.origin))
     found: Files = {}
-    for location in spec.submodule_search_locations:
+    for location in reversed(list(spec.submodule_search_locations)):  # the first one takes precedence
         found |= _folder(Path(location))
     return found
 

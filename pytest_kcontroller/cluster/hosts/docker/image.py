@@ -173,7 +173,8 @@ def unused(used: Mapping[T, datetime]) -> list[T]:
 
 _HINT = (
     f"the base image needs Python {PYTHON} as python3 and this machine's architecture; choose another with "
-    f"${BASE_VARIABLE} or pytest's --kc-node-base. Proxies and relays use this image even if the nodes use yours"
+    f"${BASE_VARIABLE}, --node-base or pytest's --kc-node-base. "
+    "Proxies and relays use this image even if the nodes use yours"
 )
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec
-from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE
+from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, passed_variables, settings_paths
 from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork, disk_mount
 from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
@@ -20,6 +20,7 @@ from pytest_kcontroller.infra.docker.supervised_container import SupervisedConta
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.supervision.signalling import send
 from pytest_kcontroller.infra.supervision.tree import descendants
+from pytest_kcontroller.plugin.importing import current_directory
 
 POLL_S = 0.02
 FILL_CHUNK_BYTES = 1 << 16
@@ -153,7 +154,15 @@ class ContainerMachine(_InContainer):
             return replace(container, init=True, volumes={work: work}, directory=program.directory, user=user)
         shared = (work, str(network.directory / "history"), str(network.directory / "logs"))
         disks = network.disk_volumes([self.node])
-        return replace(container, volumes={path: path for path in shared}, directory=work, disks=disks)
+        settings = tuple(dict.fromkeys(settings_paths()))
+        return replace(
+            container,
+            environment={**passed_variables(), **spec.env},
+            volumes={path: path for path in shared},
+            read_only=settings,
+            directory=str(current_directory()) if settings else work,  # where relative paths start
+            disks=disks,
+        )
 
     def shell_command(self, spec: ProcessSpec) -> str:
         if spec.program is None:
@@ -161,11 +170,16 @@ class ContainerMachine(_InContainer):
         return self._container_spec(replace(spec, env=spec.redacted_env)).shell_command + NO_ZOOKEEPER
 
     def start_hint(self, spec: ProcessSpec) -> str:
-        if b"No module named" not in spec.log.read_bytes():
-            return ""
-        return (
-            f"add the plugin's dependencies to the node image with --kc-node-requirements or ${REQUIREMENTS_VARIABLE}"
-        )
+        log = spec.log.read_bytes()
+        setting = f"--node-requirements (pytest: --kc-node-requirements) or ${REQUIREMENTS_VARIABLE}"
+        if b"No module named" in log:
+            return f"add the plugin's dependencies to the node image with {setting}"
+        if spec.builtin and b"the plugin " in log:
+            return (
+                f"a container has only the files and variables that you name with {setting}, "
+                'as in "policy.json env:ZONE" (docs/guides/plugins.md, Settings)'
+            )
+        return ""
 
     @property
     def _filler(self) -> Path:

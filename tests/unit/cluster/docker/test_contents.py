@@ -50,6 +50,18 @@ def test_pth_file_alone_does_not_mark_an_editable_install(site: Path, monkeypatc
         wanted(monkeypatch, "kc-found")
 
 
+def test_editable_install_with_an_import_hook(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (site / "kc_flat.py").touch()
+    files = {"__editable__.kc_flat.pth": "import finder\n", "kc_flat-1.dist-info/top_level.txt": "kc_flat\n"}
+    install(site, "kc-flat", files, editable=True)
+    assert "kc_flat.py" in wanted(monkeypatch, "kc-flat")
+
+
+def test_variable_with_a_value_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
+    with pytest.raises(UsageError, match="env:ZONE takes no value"):
+        wanted(monkeypatch, "env:ZONE=a")
+
+
 def test_pytest_is_included_only_on_request(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "pytest/__init__.py" not in wanted(monkeypatch, "")
     assert "pytest/__init__.py" in wanted(monkeypatch, "pytest")
