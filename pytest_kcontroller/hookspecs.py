@@ -64,6 +64,9 @@ class LeaderSelector(Protocol):
 
     The class attribute `needs_log_ends = True` makes the controller fill `PartitionView.log_ends` in elections with two
     or more candidates. `needs_log_ends = "unclean"` limits that to unclean elections.
+
+    With the class attribute `defines_preferred_leader = True`, the choice of a `preferred` selector takes the place of
+    the first replica. It is then also called for new partitions, whose leader is -1, and while the first replica leads.
     """
 
     name: str

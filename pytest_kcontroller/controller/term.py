@@ -44,6 +44,8 @@ class Term:
     ) -> None:
         """`put` appends an event to the controller's queue. `config` uses Kafka's setting names."""
         self.runtime, self.store, self.channels, self.put, self.config = runtime, store, channels, put, config
+        self.selector_defines_preferred = elections.defines_preferred_leader
+        """Whether the `preferred` selector's choice takes the place of the first replica."""
         self._timer: asyncio.TimerHandle | None = None
         self.context = context = Context(elected.epoch, elected.epoch_version)
         self.requests = Requests(node, context, channels.send)

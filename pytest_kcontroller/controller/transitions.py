@@ -81,6 +81,7 @@ class FailureReason(StrEnum):
 
     ILLEGAL = "the transition is not valid from the current state"
     NO_LEADER = "no replica is eligible to lead"
+    NOT_NEEDED = "the selector keeps the leader and the ISR"
     LEADS = "the replica is the leader"
     NO_CONFIG = "the topic config is unreadable, so it is unknown whether an unclean election is allowed"
     NO_STATE = "the state znode is missing or unreadable"

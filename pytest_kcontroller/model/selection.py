@@ -66,6 +66,11 @@ def check_reason(selector: object, reason: ElectionReason, *, where: str = "") -
         )
 
 
+def defines_preferred_leader(selector: object) -> bool:
+    """Reads the class attribute `defines_preferred_leader` of a selector or selector class."""
+    return bool(getattr(selector if isinstance(selector, type) else type(selector), "defines_preferred_leader", False))
+
+
 class LogEndsNeed(Enum):
     """The elections in which a selector gets `PartitionView.log_ends`."""
 

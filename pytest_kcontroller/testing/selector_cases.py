@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random  # noqa: TID251 - seeded below
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations, product
 from typing import NamedTuple
@@ -128,6 +129,36 @@ def with_small_log_ends(cases: Iterator[Case], need: LogEndsNeed) -> Iterator[Ca
         if replicas := need.replicas(partition_view(**case)):
             for ends in _SMALL_LOG_ENDS:
                 yield {**case, "log_ends": {r: end for r, end in zip(replicas, ends, strict=False) if end}}
+
+
+def preference_cases(case: Case) -> list[Case]:
+    """Returns the variants of a case for a selector that defines preferred leaders.
+
+    The first replica may lead too. The leader counts include this partition, so that they add up after an election.
+    """
+    if case["reason"] != ElectionReason.PREFERRED:
+        return [case]
+    if case["leader"] != NO_LEADER:
+        return [{**case, "leaders": case.get("leaders", {case["leader"]: 1})}]
+    first = case["replicas"][0]
+    if first in case["isr"]:
+        return [case, after_election(case, first, case["isr"])]
+    return [case]
+
+
+def after_election(case: Case, leader: int, isr: Sequence[int]) -> Case:
+    """Returns the case once the controller has written this leader and ISR."""
+    counts = Counter[int](case.get("leaders", {}))
+    counts -= Counter([case["leader"]])
+    counts[leader] += 1
+    return {
+        **case,
+        "leader": leader,
+        "isr": list(isr),
+        "leaders": dict(counts),
+        "leader_epoch": case.get("leader_epoch", 0) + 1,
+        "partition_epoch": case.get("partition_epoch", 0) + 1,
+    }
 
 
 def _leaders(reason: ElectionReason, target: list[int], isr: list[int], states: Mapping[int, str]) -> list[int]:

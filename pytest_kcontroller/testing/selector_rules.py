@@ -6,13 +6,14 @@ import random  # noqa: TID251 - callers pass a seeded generator
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
+from itertools import chain
 from typing import Any
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView, default_recipients
-from pytest_kcontroller.model.selection import LogEndsNeed, check_reason, declared_reasons
+from pytest_kcontroller.model.selection import LogEndsNeed, check_reason, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.testing import selector_cases
@@ -21,6 +22,7 @@ from pytest_kcontroller.testing.names import NO_NAMES, Names
 from pytest_kcontroller.testing.rules import COMMON_RULES, EXCEPTIONS, Case, Outcome, keywords
 from pytest_kcontroller.testing.validation import choice_rejection
 
+STABLE = "stable-preference"
 RULES = {
     EXCEPTIONS: "the selector raises no exception",
     "safety": "the controller accepts the choice",
@@ -30,6 +32,7 @@ RULES = {
     "shutdown-election": "a controlled shutdown finds a leader whenever another replica is live and in sync",
     "isr": "the ISR keeps its live replicas, and loses the members that the built-in selector removes",
     "recipients": "the recipients are replicas, and include the registered default recipients",
+    STABLE: "a preferred election keeps the leader that the previous one chose",
     **COMMON_RULES,
 }
 POLICIES = {
@@ -51,6 +54,8 @@ class SelectorRules:
     batch: int = 1000
     log_ends: LogEndsNeed = LogEndsNeed.NEVER
     waived: Collection[str] = ()
+    defines_preferred: bool = False
+    """Whether the selector is checked for `preferred`, and sets `defines_preferred_leader`."""
 
     @classmethod
     def of(cls, selector: object, reasons: Sequence[str] | None, *, where: str) -> SelectorRules:
@@ -62,11 +67,18 @@ class SelectorRules:
         chosen = [election_reason(reason, where=where) for reason in reasons]
         for reason in chosen:
             check_reason(selector, reason, where=where)
-        return cls(tuple(reason for reason in ElectionReason if reason in chosen), log_ends=LogEndsNeed.of(selector))
+        return cls(
+            tuple(reason for reason in ElectionReason if reason in chosen),
+            log_ends=LogEndsNeed.of(selector),
+            defines_preferred=ElectionReason.PREFERRED in chosen and defines_preferred_leader(selector),
+        )
 
     @property
     def descriptions(self) -> Mapping[str, str]:
-        return {rule: text for rule, text in RULES.items() if rule not in POLICIES or POLICIES[rule] in self.reasons}
+        unused = [rule for rule, reason in POLICIES.items() if reason not in self.reasons]
+        if not self.defines_preferred:
+            unused.append(STABLE)
+        return {rule: text for rule, text in RULES.items() if rule not in unused}
 
     @property
     def policies(self) -> Collection[str]:
@@ -78,6 +90,8 @@ class SelectorRules:
 
     def small_cases(self, names: Names = NO_NAMES) -> Iterator[Case]:
         cases = selector_cases.small_cases(self.reasons, names)
+        if self.defines_preferred:
+            cases = chain.from_iterable(map(selector_cases.preference_cases, cases))
         return cases if self.log_ends is LogEndsNeed.NEVER else selector_cases.with_small_log_ends(cases, self.log_ends)
 
     @property
@@ -85,7 +99,8 @@ class SelectorRules:
         return SAMPLES * len(self.reasons)
 
     def random_case(self, rng: random.Random, names: Names = NO_NAMES) -> Case:
-        return selector_cases.random_case(rng, self.reasons, names, self.log_ends)
+        case = selector_cases.random_case(rng, self.reasons, names, self.log_ends)
+        return rng.choice(selector_cases.preference_cases(case)) if self.defines_preferred else case
 
     def build(self, case: Case) -> PartitionView:
         return partition_view(**case)
@@ -103,16 +118,35 @@ class SelectorRules:
         self, case: Case, argument: PartitionView, outcome: Outcome, call: Callable[[Case], Outcome]
     ) -> Iterator[tuple[str, str]]:
         yield EXCEPTIONS, "" if outcome.error is None else f"the selector raised {type(outcome.error).__name__}"
-        if outcome.error is None:
-            yield from evaluate_choice(outcome.value, argument, ElectionReason(case["reason"]))
+        if outcome.error is not None:
+            return
+        choice = outcome.value
+        reason = ElectionReason(case["reason"])
+        yield from evaluate_choice(choice, argument, reason, defines_preferred=self.defines_preferred)
+        is_preference = self.defines_preferred and reason is ElectionReason.PREFERRED and choice is not None
+        if is_preference and choice_rejection(choice, argument, reason) is None:
+            yield STABLE, _instability(case, choice, call)
 
 
-def evaluate_choice(choice: Any, view: PartitionView, reason: ElectionReason) -> Iterator[tuple[str, str]]:
+def _instability(case: Case, choice: LeaderChoice, call: Callable[[Case], Outcome]) -> str:
+    """Describes how the next balance check would undo `choice`. Empty if it would not."""
+    if choice.leader == case["leader"]:
+        return ""
+    following = call(selector_cases.after_election(case, choice.leader, choice.isr)).value
+    if isinstance(following, LeaderChoice) and following.leader != choice.leader:
+        return f"once broker {choice.leader} leads, the selector prefers broker {safe_repr(following.leader)}"
+    return ""
+
+
+def evaluate_choice(
+    choice: Any, view: PartitionView, reason: ElectionReason, *, defines_preferred: bool = False
+) -> Iterator[tuple[str, str]]:
     """Yields (rule, problem) for each rule that applies to a selector's result. The problem is empty if it holds."""
     builtin = _builtin_selectors()[reason].select(view, reason)
     clean = builtin if builtin is not None and builtin.leader in view.isr else None
     if choice is None:
-        needless = reason is ElectionReason.OFFLINE and view.brokers.live(view.leader)
+        may_keep = reason is ElectionReason.OFFLINE or (defines_preferred and reason is ElectionReason.PREFERRED)
+        needless = may_keep and view.brokers.live(view.leader)
         if clean is not None and not needless:
             yield _ELECTION_RULES[reason], f"no leader is elected, although broker {clean.leader} is live and in sync"
         return

@@ -9,6 +9,7 @@ from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.events.event import TermEvent
 from pytest_kcontroller.controller.events.replica_leader_election import elect
 from pytest_kcontroller.controller.term import Term
+from pytest_kcontroller.controller.transitions import PartitionState
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.model.kafka_config import (
@@ -32,6 +33,9 @@ class AutoPreferredReplicaLeaderElection(TermEvent):
 
     async def process(self, term: Term) -> None:
         try:
+            if term.selector_defines_preferred:
+                await elect(term, await _electable(term.context), ElectionType.PREFERRED)
+                return
             max_percent = LEADER_IMBALANCE_PER_BROKER_PERCENTAGE.of(term.config)
             for broker, preferred in (await _by_preferred(term.context)).items():
                 candidates = misplaced(term.context, broker, preferred, max_percent=max_percent)
@@ -61,6 +65,17 @@ def misplaced(
         return []
     online = [tp for tp in elsewhere if context.online(tp, broker) and broker in leadership[tp].isr]
     return context.excluding_deleted(online)
+
+
+async def _electable(context: Context) -> list[TopicPartition]:
+    """Returns the partitions that have an online replica in their ISR."""
+    electable: list[TopicPartition] = []
+    async for chunk in Chunks(context.partitions_in(PartitionState.ONLINE, PartitionState.OFFLINE)):
+        for tp in chunk:
+            state = context.leadership.get(tp)
+            if state is not None and any(context.online(tp, member) for member in state.isr):
+                electable.append(tp)
+    return electable
 
 
 async def _by_preferred(context: Context) -> Mapping[int, list[TopicPartition]]:

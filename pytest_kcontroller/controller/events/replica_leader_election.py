@@ -16,7 +16,7 @@ from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.events.event import RequestEvent, TermEvent
 from pytest_kcontroller.controller.fences import fence_of_notifications
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.controller.transitions import PartitionState, PartitionTransition
+from pytest_kcontroller.controller.transitions import FailureReason, PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason, ElectionType
 from pytest_kcontroller.model.text import format_item
@@ -97,7 +97,7 @@ class PreferredReplicaElection(TermEvent):
         if unknown := [str(tp) for tp in partitions if tp not in term.context.assignments]:
             why = f"ignored partitions that do not exist: {format_item(unknown)}"
             term.skipped.report(PREFERRED_ELECTION, why, version=znode.stat.mzxid)
-        results = await _validate(term.context, partitions, ElectionType.PREFERRED)
+        results = await _validate(term, partitions, ElectionType.PREFERRED)
         try:
             await _run_elections(term, results, ElectionType.PREFERRED)
         finally:
@@ -108,28 +108,29 @@ async def elect(
     term: Term, partitions: Iterable[TopicPartition], kind: ElectionType, *, unclean: bool = False
 ) -> dict[TopicPartition, ElectionResult]:
     """Returns each partition's result, in order. `unclean` overrides the topic config. Raises FencedError."""
-    results = await _validate(term.context, partitions, kind)
+    results = await _validate(term, partitions, kind)
     await _run_elections(term, results, kind, unclean=unclean)
     return results
 
 
 async def _validate(
-    context: Context, partitions: Iterable[TopicPartition], kind: ElectionType
+    term: Term, partitions: Iterable[TopicPartition], kind: ElectionType
 ) -> dict[TopicPartition, ElectionResult]:
     """Returns preliminary results. Partitions that need an election start as `_NOT_AVAILABLE[kind]`."""
     results: dict[TopicPartition, ElectionResult] = {}
     async for chunk in Chunks(partitions):
-        results |= {tp: _preliminary_result(context, tp, kind) for tp in chunk}
+        results |= {tp: _preliminary_result(term, tp, kind) for tp in chunk}
     return results
 
 
-def _preliminary_result(context: Context, tp: TopicPartition, kind: ElectionType) -> ElectionResult:
+def _preliminary_result(term: Term, tp: TopicPartition, kind: ElectionType) -> ElectionResult:
+    context = term.context
     if tp not in context.assignments:
         return ElectionResult(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
     if context.to_be_deleted(tp):
         return ElectionResult(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is being deleted")
-    if _has_valid_leader(context, tp, kind):
-        return ElectionResult(ErrorCode.ELECTION_NOT_NEEDED, "Leader election not needed for topic partition.")
+    if _has_valid_leader(term, tp, kind):
+        return _NOT_NEEDED
     if kind is ElectionType.PREFERRED and tp not in context.leadership:
         return ElectionResult(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, f"{tp}: the partition has never had a leader")
     return _NOT_AVAILABLE[kind]
@@ -144,6 +145,8 @@ async def _run_elections(
     for tp in electable:
         if (why := failures.get(tp)) is None:
             results[tp] = ElectionResult(ErrorCode.NONE, leader=term.context.leadership[tp].leader)
+        elif why is FailureReason.NOT_NEEDED:
+            results[tp] = _NOT_NEEDED
         else:
             results[tp] = ElectionResult(results[tp].error, f"{tp}: {why.value}")
 
@@ -152,16 +155,20 @@ _REASONS: Mapping[ElectionType, ElectionReason] = {
     ElectionType.PREFERRED: ElectionReason.PREFERRED,
     ElectionType.UNCLEAN: ElectionReason.OFFLINE,
 }
+_NOT_NEEDED = ElectionResult(ErrorCode.ELECTION_NOT_NEEDED, "Leader election not needed for topic partition.")
 _NOT_AVAILABLE: Mapping[ElectionType, ElectionResult] = {
     ElectionType.PREFERRED: ElectionResult(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE),
     ElectionType.UNCLEAN: ElectionResult(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE),
 }
 
 
-def _has_valid_leader(context: Context, tp: TopicPartition, kind: ElectionType) -> bool:
+def _has_valid_leader(term: Term, tp: TopicPartition, kind: ElectionType) -> bool:
     """Whether the partition already has the leader that the election asks for, so that none is needed."""
+    context = term.context
     leader = leader_before(context, tp)
     if kind is ElectionType.PREFERRED:
+        if term.selector_defines_preferred:
+            return False  # only the selector can tell
         return context.assignments[tp].replicas[:1] == (leader,)  # a tool may have written an empty replica list
     return context.live(leader)
 

@@ -3,25 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from pytest_kcontroller.controller.batch import Batch, Requests
 from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.decide.leader import Elections, LogEnds, first_leader
+from pytest_kcontroller.controller.decide.leader import Elected, Elections, LogEnds, first_leader
 from pytest_kcontroller.controller.log_ends import LogEndReader
 from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.states import Failures, States, StateZnodes
 from pytest_kcontroller.controller.probe import trace_transitions
 from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, FailureReason, PartitionState, PartitionTransition
-from pytest_kcontroller.model.cluster import Broker, TopicPartition, why_unavailable
+from pytest_kcontroller.model.cluster import NO_LEADER, Broker, LeaderAndIsr, TopicPartition, why_unavailable
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.history import LeaderElected, Record
+from pytest_kcontroller.model.history import LeaderElected, Record, SelectorPreferred
 from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.zookeeper.znodes import topic_path
 
 FIRST_LEADER = "new"
-"""The election reason recorded for a partition's first leader, which no selector chooses."""
+"""The election reason recorded for a partition's first leader."""
 
 
 class PartitionMachine:
@@ -120,7 +121,7 @@ class PartitionMachine:
         return failures
 
     async def _initialise(self, tps: Sequence[TopicPartition], batch: Batch) -> Failures:
-        """Creates the state of new partitions, without a selector. As in Kafka, one that already has a state stays New."""
+        """Creates the state of new partitions. As in Kafka, one that already has a state stays New."""
         first: States = {}
         unelected: Failures = {}
         async for chunk in Chunks(tps):
@@ -132,12 +133,32 @@ class PartitionMachine:
                     first[tp] = state
                     if len(replicas := self._context.assignments[tp].replicas) > len(frozenset(replicas)):
                         self._report(tp, f"lists a broker twice in its replicas {list(replicas)}")
+        if self._elections.defines_preferred_leader:
+            first |= await self._select_first_leaders(first)
         changed = await self._states.create(first)
         async for written in Chunks(changed.written.items()):
             self._on_elected(dict(written), FIRST_LEADER)
             for tp, state in written:
                 batch.leader_and_isr(state.isr, tp, state, is_new=True)
         return unelected | changed.failed
+
+    async def _select_first_leaders(self, first: States) -> States:
+        """Returns the new states for which the `preferred` selector chooses a leader. Their ISRs stay complete."""
+        selected: States = {}
+        counts = self._context.leader_counts()
+        async for chunk in Chunks(first.items()):
+            leaderless = {tp: replace(state, leader=NO_LEADER) for tp, state in chunk}
+            elections = self._elections.elect(self._context, leaderless, ElectionReason.PREFERRED, counts=counts)
+            self._record_preferred(elections)
+            for tp, election in elections:
+                if election is not None:
+                    selected[tp] = replace(first[tp], leader=election.state.leader)
+        return selected
+
+    def _record_preferred(self, elections: Iterable[tuple[TopicPartition, Elected | None]]) -> None:
+        leaders = {tp: NO_LEADER if election is None else election.state.leader for tp, election in elections}
+        if leaders:
+            self._record(SelectorPreferred.of_leaders(leaders, epoch=self._context.epoch))
 
     def _why_no_first_leader(self, tp: TopicPartition) -> str:
         replicas = self._context.assignments[tp].replicas
@@ -157,28 +178,39 @@ class PartitionMachine:
         election (doElectLeaderForPartitions).
         """
         assert to.election is not None
+        is_preferred = to.election is ElectionReason.PREFERRED
         recipients: dict[TopicPartition, tuple[int, ...]] = {}
         unelected: Failures = {}
         declined: States = {}
+        initial: States = {}
         rewrite = self._states.rewrite(tps)
         while states := await rewrite.states():
+            initial = initial or states
             unclean, unreadable = await self._unclean(states, to)
             ends = await self._read_log_ends(states, to.election, unclean)
             elected: States = {}
-            leaderless: States = {tp: states[tp] for tp in unreadable}
+            unwritten: States = {tp: states[tp] for tp in unreadable}
             counts = self._context.leader_counts()
             async for chunk in Chunks(states.items()):
                 elections = self._elections.elect(self._context, dict(chunk), to.election, unclean, counts, ends)
+                kept: dict[TopicPartition, Elected] = {}
                 for tp, election in elections:
                     unelected.pop(tp, None)
                     if election is None:
                         declined[tp] = states[tp]
-                        unelected[tp], leaderless[tp] = FailureReason.NO_LEADER, states[tp]
+                        unelected[tp] = FailureReason.NO_LEADER
+                        unwritten[tp] = states[tp]
+                    elif is_preferred and _changes_nothing(election.state, states[tp], initial[tp]):
+                        kept[tp] = election
+                        unelected[tp] = FailureReason.NOT_NEEDED
+                        unwritten[tp] = states[tp]
                     elif tp not in unreadable:
                         elected[tp], recipients[tp] = election.state, election.recipients
+                if is_preferred:
+                    self._record_preferred(elections if self._elections.defines_preferred_leader else kept.items())
             unelected |= dict.fromkeys(unreadable, FailureReason.NO_CONFIG)
             await rewrite.write(elected)
-            await rewrite.read_again(leaderless)
+            await rewrite.read_again(unwritten)
         changed = rewrite.changed
         async for written in Chunks(changed.written.items()):
             self._on_elected(dict(written), to.election.value)
@@ -232,3 +264,10 @@ class PartitionMachine:
             self._elected |= {tp: None for tp in states if self._context.is_reassigning(tp)}
         if states:
             self._record(LeaderElected.of_states(states, epoch=self._context.epoch, reason=reason))
+
+
+def _changes_nothing(chosen: LeaderAndIsr, current: LeaderAndIsr, initial: LeaderAndIsr) -> bool:
+    """`initial` is the state before any reread. If the leader epoch has changed since, the brokers may not know that."""
+    if (current.leader, current.leader_epoch) != (initial.leader, initial.leader_epoch):
+        return False
+    return chosen.leader == current.leader and sorted(chosen.isr) == sorted(current.isr)

@@ -13,6 +13,7 @@ from pytest_kcontroller.model.history import ControllerStateChangeFailed, Record
 MAX_RECORDED = 10
 """The maximum number of partitions or replicas named in one history event."""
 
+_NORMAL = (FailureReason.NO_LEADER, FailureReason.NOT_NEEDED)
 _log = logging.getLogger(__name__)
 
 
@@ -29,8 +30,8 @@ class StateChangeLog:
         cause: str,
         failures: Mapping[TopicPartition, FailureReason] | Mapping[tuple[TopicPartition, int], FailureReason],
     ) -> None:
-        """Reports the failures of the "partition" or "replica" `machine`, except NO_LEADER, which is normal."""
-        errors = {_name(key): why for key, why in failures.items() if why is not FailureReason.NO_LEADER}
+        """Reports the failures of the "partition" or "replica" `machine`, except those that are normal."""
+        errors = {_name(key): why for key, why in failures.items() if why not in _NORMAL}
         if not errors:
             return
         named = {name: errors[name].value for name in sorted(errors)[:MAX_RECORDED]}

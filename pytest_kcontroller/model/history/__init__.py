@@ -95,6 +95,7 @@ from pytest_kcontroller.model.history.node import (
     NodeStopping,
     ZkState,
 )
+from pytest_kcontroller.model.history.preference import SelectorDefinesPreferred, SelectorPreferred
 from pytest_kcontroller.model.history.program import ProgramEnded, ProgramSaid
 from pytest_kcontroller.model.history.timing import BrokerMetadata, RunTiming
 
@@ -175,7 +176,9 @@ __all__ = [
     "ScheduleDelayed",
     "SelectorBadAnswer",
     "SelectorCalled",
+    "SelectorDefinesPreferred",
     "SelectorNoLeader",
+    "SelectorPreferred",
     "SessionGranted",
     "StrategyBadAnswer",
     "StrategyCalled",

@@ -339,9 +339,8 @@ def broken(report: Report, rule: str = "") -> set[str]:
 
 
 def test_every_rule_has_a_faulty_plugin() -> None:
-    assert {*SELECTORS.values(), *selector_rules.POLICIES} == set(
-        selector_rules.RULES
-    )  # policies: test_contract_names.py
+    elsewhere = {*selector_rules.POLICIES, selector_rules.STABLE}  # test_contract_names.py, test_contract_preference.py
+    assert {*SELECTORS.values(), *elsewhere} == set(selector_rules.RULES)
     assert set(STRATEGIES.values()) == {*strategy_rules.RULES, *strategy_rules.BALANCE_RULES}
 
 

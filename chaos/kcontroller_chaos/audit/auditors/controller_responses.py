@@ -7,6 +7,7 @@
 - `broker-epoch`: a broker's request is rejected exactly if its broker epoch is not the one that the controller knows.
 - `controlled-shutdown`: the response lists every replicated partition that the broker still leads.
 - `elect-leaders`: success means that a leader was written, and "not needed" that the preferred replica leads.
+  That is the first replica, unless the selector has chosen another during the request.
 - `producer-id`: InitProducerId never returns an id twice.
 
 A controller's view may lag behind ZooKeeper. So a rule assumes only what the controller has written or sent itself, and
@@ -25,7 +26,8 @@ from kcontroller_chaos.audit.roles import writer_node
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH, TopicPartition
 from pytest_kcontroller.model.election import ElectionType
-from pytest_kcontroller.model.history import ControllerElected, ControllerResigned, NodeStarted
+from pytest_kcontroller.model.history import ControllerElected, ControllerResigned, NodeStarted, SelectorPreferred
+from pytest_kcontroller.model.history.event import rows
 from pytest_kcontroller.wire.api_names import api_name
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey
@@ -42,6 +44,15 @@ class _Term:
     """The latest broker epoch that it has sent each broker, and since when."""
     versions: dict[tuple[int | None, TopicPartition], int] = field(default_factory=dict)
     """The latest partition epoch that it has sent each replica."""
+    choices: dict[TopicPartition, Event] = field(default_factory=dict)
+    """Each partition's latest row of `selector.preferred`."""
+
+    def preferred_leader(self, tp: TopicPartition, first_replica: int, exchange: Exchange) -> int:
+        """Returns the selector's choice during this request, or else the first replica."""
+        choice = self.choices.get(tp)
+        if choice is None or choice["t_us"] < (exchange.handled_us or 0):
+            return first_replica
+        return int(choice["leader"])
 
     def known_epoch(self, broker: int, exchange: Exchange) -> int | None:
         """Returns a broker epoch that the controller knew before it read this request."""
@@ -55,7 +66,7 @@ class ControllerResponses(Auditor):
         *(ApiKey.LEADER_AND_ISR, ApiKey.STOP_REPLICA, ApiKey.UPDATE_METADATA),
         *(ApiKey.ALTER_PARTITION, ApiKey.CONTROLLED_SHUTDOWN, ApiKey.ELECT_LEADERS, ApiKey.INIT_PRODUCER_ID),
     )
-    kinds = (ControllerElected.kind, ControllerResigned.kind, NodeStarted.kind)
+    kinds = (ControllerElected.kind, ControllerResigned.kind, NodeStarted.kind, SelectorPreferred.kind)
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         super().__init__(observed, findings)
@@ -67,6 +78,10 @@ class ControllerResponses(Auditor):
         self._producer_ids: dict[int, int | None] = {}
 
     def event(self, event: Event) -> None:
+        if event["kind"] == SelectorPreferred.kind:
+            if (term := self._terms.get(writer_node(event))) is not None:
+                term.choices |= {TopicPartition(row["topic"], row["partition"]): row for row in rows(event)}
+            return
         self._terms.pop(node := writer_node(event), None)
         if event["kind"] == ControllerElected.kind:
             self._terms[node], self._elected[node, event["epoch"]] = _Term(event["epoch"]), None
@@ -223,9 +238,10 @@ class ControllerResponses(Auditor):
                 leader = self._unchanged_leader(term, exchange, tp)
                 if leader is None or not (replicas := self._replicas(tp)):
                     continue
+                preferred = term.preferred_leader(tp, replicas[0], exchange)
                 if error == ErrorCode.NONE:
                     self._add("elect-leaders", exchange, error, "it wrote no leader", tp)
                 elif is_preferred and error == (
-                    ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE if leader == replicas[0] else ErrorCode.ELECTION_NOT_NEEDED
+                    ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE if leader == preferred else ErrorCode.ELECTION_NOT_NEEDED
                 ):
                     self._add("elect-leaders", exchange, error, f"{leader} leads the replicas {list(replicas)}", tp)

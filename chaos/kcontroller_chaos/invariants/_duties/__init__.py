@@ -3,19 +3,20 @@
 Each function in `DUTIES` yields the work that became due. Any write to a partition counts as progress,
 so work on a partition is due for one `PartitionPeriod` at most.
 
-The duties and their extra times are under Due work in docs/invariants.md.
+The duties and their extra times are under Due work in docs/deadlines.md.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
-from kcontroller_chaos.invariants._duties import clients, elections, replicas, requests
+from kcontroller_chaos.invariants._duties import clients, elections, preference, replicas, requests
 from kcontroller_chaos.invariants._duties.facts import Due, Facts
 
 DUTIES: Sequence[Callable[[Facts], Iterator[Due]]] = (
     *(replicas.first_leaders, replicas.isr_expansions, replicas.failed_log_dirs, replicas.controlled_shutdowns),
     *(requests.request_znodes, requests.reassignments, requests.accepted_reassignments),
     *(elections.preferred_elections, elections.rebalances, elections.unclean_elections),
+    preference.selected_leaders,
     *(clients.client_operations, clients.isr_shrinks),
 )

@@ -13,9 +13,10 @@ from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, merged
 from kcontroller_chaos.checking import WRITES
 from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of, to_elect
+from kcontroller_chaos.invariants._duties.preference import PendingElection, pending_elections
 from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import INITIAL_DELAY_S
 from pytest_kcontroller.model import kafka_config as settings
-from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr
+from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
     ControllerFailover,
@@ -26,13 +27,11 @@ from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
 
 def preferred_elections(facts: Facts) -> Iterator[Due]:
     """A controller that deletes the request has elected each listed partition's preferred replica, if it is in sync."""
-    if not facts.has_default_selector(ElectionReason.PREFERRED):
-        return
     health = facts.health
-    for period, assignment, state in facts.lasting:
-        if (node := _displaced(assignment, state)) is not None:
-            what = f"the requested election of the preferred replica {node} of {period.tp}"
-            yield from _on_request(facts, "request_elect_preferred", period, node, what)
+    elections = list(pending_elections(facts))
+    for pending in elections:
+        what = f"the requested election of {pending.target}"
+        yield from _on_request(facts, "request_elect_preferred", pending, pending.node, what)
     for request in facts.requests:
         closed = request.closed
         if request.opened.path != PREFERRED_ELECTION or closed is None or closed.own is None or closed.type in WRITES:
@@ -42,13 +41,15 @@ def preferred_elections(facts: Facts) -> Iterator[Due]:
         if request.opened.type == "set" or not (undisturbed or closed.epoch > request.opened.epoch):
             continue
         listed = set(to_elect(request) or ())
-        for period, assignment, state in facts.covering(request.start_us, request.end_us):
-            if period.tp in listed and (node := _displaced(assignment, state)) is not None:
-                what = f"the requested election of the preferred replica {node} of {period.tp}"
-                yield Due(what, period.tp, (request.end_us, period.end_us), facts.health.electable(node))
+        for pending in elections:
+            if pending.tp in listed and pending.start_us < request.start_us and request.end_us <= pending.end_us:
+                what = f"the requested election of {pending.target}"
+                yield Due(what, pending.tp, (request.end_us, pending.end_us), health.electable(pending.node))
 
 
-def _on_request(facts: Facts, action: str, period: PartitionPeriod, node: int, what: str) -> Iterator[Due]:
+def _on_request(
+    facts: Facts, action: str, period: PartitionPeriod | PendingElection, node: int, what: str
+) -> Iterator[Due]:
     """Yields the election of `node` for each admin action that sends ElectLeaders. The request is sent only once."""
     health = facts.health
     for request in facts.admin_actions.get(action, ()):
@@ -60,34 +61,28 @@ def _on_request(facts: Facts, action: str, period: PartitionPeriod, node: int, w
                 yield Due(what, period.tp, span, facts.health.electable(node) & facts.health.serving(term.node), None)
 
 
-def _displaced(assignment: Assignment, state: LeaderAndIsr) -> int | None:
-    """Returns the preferred replica if it is in sync while another broker leads."""
-    node = assignment.replicas[0] if assignment.replicas else None
-    return node if node in state.isr and state.leader not in (node, NO_LEADER) else None
-
-
 def rebalances(facts: Facts) -> Iterator[Due]:
     """Every controller checks the balance INITIAL_DELAY_S after its failover, and then at each interval."""
     config, bound_us = facts.health.config, facts.health.bound_us
-    if not settings.AUTO_LEADER_REBALANCE.of(config) or not facts.has_default_selector(ElectionReason.PREFERRED):
+    if not settings.AUTO_LEADER_REBALANCE.of(config):
         return
     interval_us = settings.LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(config) * 1_000_000
     delay_us, failovers = INITIAL_DELAY_S * 1_000_000, [e["t_us"] for e in facts.history.of(ControllerFailover)]
     too_early = [(t_us - bound_us, t_us + delay_us - interval_us) for t_us in failovers if delay_us > interval_us]
     balanced = cache(partial(_balanced, facts))
     first_checks = [(t_us + delay_us - bound_us, t_us + delay_us + bound_us) for t_us in failovers]
-    for period, assignment, state in facts.lasting:
-        if (node := _displaced(assignment, state)) is None:
-            continue
-        needs = facts.health.electable(node)
-        if needs.overdue(*span_of(period), bound_us) is not None:  # otherwise the costly balance does not matter
-            needs = needs.without(balanced(node))
-        what = f"the automatic election of the preferred replica {node} of {period.tp}"
-        yield Due(what, period.tp, span_of(period), needs.without(too_early), interval_us)
+    tolerates_imbalance = facts.has_default_selector(ElectionReason.PREFERRED)
+    for pending in pending_elections(facts):
+        span = (pending.start_us, pending.end_us)
+        needs = facts.health.electable(pending.node)
+        if tolerates_imbalance and needs.overdue(*span, bound_us) is not None:  # the balance is costly to compute
+            needs = needs.without(balanced(pending.node))
+        what = f"the automatic election of {pending.target}"
+        yield Due(what, pending.tp, span, needs.without(too_early), interval_us)
         for t_us, check in zip(failovers, first_checks, strict=True):
             in_term = any(term.start_us <= t_us and check[1] <= term.end_us for term in facts.health.terms)
-            if in_term and period.start_us <= check[0] and check[1] <= period.end_us:
-                yield Due(what, period.tp, check, needs, None)
+            if in_term and pending.start_us <= check[0] and check[1] <= pending.end_us:
+                yield Due(what, pending.tp, check, needs, None)
 
 
 def _balanced(facts: Facts, node: int) -> list[Span]:
