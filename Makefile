@@ -18,7 +18,7 @@ TOX := $(VENV)/.kcontroller-tox
 .PHONY: help setup demo test test-slow test-jvm test-sessions test-installs test-all tox unit sim twin hunt lint docs bench generated sim-proof clean
 
 help:
-	@echo "make demo    set up, run chaos/campaigns/smoke.toml with seeds $(SEEDS), report"
+	@echo "make demo    set up, run the example selector under session expiry and a partition with seeds $(SEEDS), report"
 	@echo "make test    set up, lint, check types, run the fast tests on the built wheel"
 	@echo "make test-all   make test, then make test-slow"
 	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python"
@@ -66,7 +66,8 @@ $(TOX): | $(BIN)/python
 
 demo: $(INSTALLED)
 	rm -rf $(RUNS)/demo
-	$(BIN)/kcontroller campaign run chaos/campaigns/smoke.toml --seeds $(SEEDS) --out $(RUNS)/demo
+	PYTHONPATH=docs/examples/demote $(BIN)/kcontroller campaign run docs/examples/demote/demote.toml \
+		--plugin demote --seeds $(SEEDS) --out $(RUNS)/demo
 	$(BIN)/kcontroller report $(RUNS)/demo -o $(REPORT)
 	@echo "the report is $(abspath $(REPORT))/report.html"
 
