@@ -69,6 +69,7 @@ from pytest_kcontroller.fixtures.options import (
     rerun_options,
 )
 from pytest_kcontroller.fixtures.overrides import give_way, our_fixtures_of
+from pytest_kcontroller.fixtures.plugin_summary import STRICT_KEY, PluginSummary, findings_of
 from pytest_kcontroller.fixtures.scopes import Hooks as ScopeHooks
 from pytest_kcontroller.fixtures.stash import (
     failed_key,
@@ -82,6 +83,7 @@ from pytest_kcontroller.infra.progress import bypass_capture
 from pytest_kcontroller.infra.zookeeper import ZOOKEEPER_KINDS
 
 if TYPE_CHECKING:
+    from kcontroller_chaos.backends.run import Run
     from pytest_kcontroller.fixtures.cluster.base import ClusterHandle
     from pytest_kcontroller.fixtures.leaks import Snapshot
 
@@ -108,6 +110,7 @@ FIXTURES = (
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     add_options(parser)
+    parser.addini(STRICT_KEY, "fail a test in which a selector or strategy fails", "bool", default=False)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -117,6 +120,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("markers", line)
     config.pluginmanager.register(ScopeHooks())
     config.pluginmanager.register(NoteSummary(config))
+    config.pluginmanager.register(PluginSummary(config))
     settings = read_settings(config)
     if settings.kafka_release and not backend(settings.backend).releases:
         note = f"backend {settings.backend} runs no Kafka release, so its tests ignore --kc-kafka-release"
@@ -179,6 +183,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     # a test with `request` may ask for any cluster dynamically
     for name, each in _clusters(item, also_by="request"):
         _begin_test(item, name, each)
+    findings_of(item.config).begin_test(item, _unused_runs(item))
     for name, restore in item.session.stash.get(restorers_key, {}).items():
         if name in fixtures_of(item):
             try:
@@ -282,6 +287,17 @@ def _clusters(item: pytest.Item, also_by: str = "") -> list[tuple[str, OpenClust
     names = fixtures_of(item)
     known = [each for node in reversed(item.listchain()) for each in node.stash.get(clusters_key, {}).items()]
     return [(name, each) for name, each in known if also_by in names or not names.isdisjoint(each.fixtures)]
+
+
+def _unused_runs(item: pytest.Item) -> list[Run]:
+    """Returns the runs of the shared clusters that stay open during the test, although it cannot use them."""
+    used = [shared for _, shared in _clusters(item, also_by="request")]
+    runs = []
+    for node in item.listchain():
+        for shared in node.stash.get(clusters_key, {}).values():
+            if shared not in used:
+                runs.append(shared.cluster.backend.run)
+    return runs
 
 
 def _nearest(item: pytest.Item) -> list[tuple[str, OpenCluster]]:

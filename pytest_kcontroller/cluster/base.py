@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from abc import abstractmethod
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn, Protocol, TypeVar
@@ -41,7 +42,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, Usag
 from pytest_kcontroller.infra.timing import scale_timeout, scaled
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history import Record, StrategyBadAnswer
+from pytest_kcontroller.model.history import PluginChosen, Record, StrategyBadAnswer
 from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.model.topology import MAX_NODE_ID
@@ -50,6 +51,7 @@ from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
 from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS, assigner_for
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
+from pytest_kcontroller.plugin.options import encode_choice
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.runtime.rng import NamedRng
@@ -219,9 +221,22 @@ class BaseCluster(Cluster):
     def record_plugins(self, record: Record) -> None:
         """Records the chosen selectors and strategy now, and each later call of the strategy."""
         for chosen in self._plugins.chosen(self.settings.selectors, self.settings.strategy):
-            if chosen.reason is not None or not self.settings.rack_aware_default:
+            if not isinstance(chosen, PluginChosen):
                 record(chosen)
+            elif chosen.reason is not None or not self.settings.rack_aware_default:
+                record(self._with_arguments(chosen))
         self._assigner.record = record
+
+    def _with_arguments(self, chosen: PluginChosen) -> PluginChosen:
+        """Adds what a command needs to create the same plugin."""
+        if chosen.reason is None:
+            module = self._plugins.assignments.plugin_of(chosen.plugin)
+            choice = self.settings.strategy
+        else:
+            module = self._plugins.selectors.plugin_of(chosen.plugin)
+            choice = self.settings.selectors.get(chosen.reason, chosen.plugin)
+        text = json.dumps(encode_choice(choice))
+        return replace(chosen, module=module if module in self.settings.plugins else "", choice=text)
 
     @abstractmethod
     async def renew_admin(self) -> None:
@@ -386,9 +401,7 @@ class BaseCluster(Cluster):
         self, request: AssignmentRequest
     ) -> tuple[Mapping[int, Sequence[int]], StrategyBadAnswer | None]:
         assigned = self._assigner.assign(request)
-        if assigned.bad_answer is None:
-            return assigned.replicas, None
-        return assigned.replicas, StrategyBadAnswer(plugin=assigned.by, topic=request.topic, why=assigned.bad_answer)
+        return assigned.replicas, assigned.failure_event(request)
 
     # --- waiting
 

@@ -32,7 +32,6 @@ from pytest_kcontroller.model.history import (
     NodeRefusedRequest,
     NodeStarted,
     NodeStopping,
-    StrategyBadAnswer,
     ZkState,
 )
 from pytest_kcontroller.model.history.codes import Activity
@@ -128,8 +127,8 @@ class Node:
 
         def assign(topic: str, request: AssignmentRequest) -> Mapping[int, tuple[int, ...]]:
             assigned = assigner.assign(request)
-            if assigned.bad_answer is not None:
-                record(StrategyBadAnswer(plugin=assigned.by, topic=topic, why=assigned.bad_answer))
+            if (failure := assigned.failure_event(request)) is not None:
+                record(failure)
             return assigned.replicas
 
         return ClientContext(

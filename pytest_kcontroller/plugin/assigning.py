@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
-from pytest_kcontroller.model.history import Record, StrategyCalled
+from pytest_kcontroller.model.history import Record, StrategyBadAnswer, StrategyCalled
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
+from pytest_kcontroller.runtime.tracebacks import format_traceback
 
 DEFAULT_STRATEGY = "striped"
 """The default unless every broker has a rack, and the fallback when the chosen strategy fails."""
@@ -24,6 +26,24 @@ class Assigned:
     by: str
     """The name of the strategy that was chosen."""
     bad_answer: str | None = None
+    traceback: str = ""
+
+    def failure_event(self, request: AssignmentRequest) -> StrategyBadAnswer | None:
+        """Returns the event to record if the chosen strategy failed for `request`."""
+        if self.bad_answer is None:
+            return None
+        return StrategyBadAnswer(
+            plugin=self.by,
+            topic=request.topic,
+            why=self.bad_answer,
+            traceback=self.traceback,
+            input=encode_request(request),
+        )
+
+
+def encode_request(request: AssignmentRequest) -> str:
+    """Returns the request as JSON, for an error message."""
+    return json.dumps(asdict(copy_request(request)))
 
 
 def copy_request(request: AssignmentRequest) -> AssignmentRequest:
@@ -50,6 +70,7 @@ class Assigner:
         """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request."""
         check_request(request)
         strategy, replicas, problem = self._strategy, dict[int, tuple[int, ...]](), None
+        traceback = ""
         try:
             if type(strategy) is type(self._fallback):
                 replicas, problem = self._assign_and_validate(self._fallback, request)
@@ -63,11 +84,13 @@ class Assigner:
             raise
         except CallTimeoutError as timeout:
             problem, self._strategy = f"{timeout}; the strategy is disabled", self._fallback
+            traceback = timeout.stack
         except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
             problem = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
+            traceback = format_traceback(error)
         if problem is not None:
             replicas, _ = self._assign_and_validate(self._fallback, request)
-        return Assigned(replicas, strategy.name, problem)
+        return Assigned(replicas, strategy.name, problem, traceback)
 
     def _assign_and_validate(
         self, strategy: AssignmentStrategy, request: AssignmentRequest

@@ -13,9 +13,10 @@ from typing import TypeVar
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
-from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.plugin.assigning import copy_request
+from pytest_kcontroller.model.text import printable, safe_repr
+from pytest_kcontroller.plugin.assigning import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
+from pytest_kcontroller.runtime.tracebacks import format_traceback
 
 Topics = Mapping[str, Sequence[tuple[int, ...]]]
 """Topic -> the replicas of each partition, preferred leader first."""
@@ -27,6 +28,13 @@ T = TypeVar("T")
 
 class StrategyFailedError(Exception):
     """The strategy rejected a request, raised an exception, timed out or returned an invalid result."""
+
+    def __init__(self, message: str, frames: str = "", request: AssignmentRequest | None = None) -> None:
+        super().__init__(message)
+        self.details = frames.splitlines()
+        """The lines of the strategy's traceback and, if it got a single request, its input."""
+        if request is not None:
+            self.details.append(f"input: {printable(encode_request(request))}")
 
 
 class BrokerLoads:
@@ -82,8 +90,8 @@ def rebalance(
             numbers = range(request.first_partition, request.first_partition + request.partitions)
             loads.add({number: request.existing[number] for number in numbers}, request.sizes, sign=-1)
             loaded = replace(request, brokers=tuple(loads.broker(broker.id, broker.rack) for broker in brokers))
-            result = _call(f"topic {request.topic!r}: ", limit_s, partial(_assign, strategy, loaded, draw))
-            replicas = _validated(result, request)
+            result = _call(f"topic {request.topic!r}: ", limit_s, partial(_assign, strategy, loaded, draw), loaded)
+            replicas = _validated(result, loaded)
             loads.add(replicas, request.sizes)
             placed[request.topic].update(replicas)
     return {topic: tuple(partitions.values()) for topic, partitions in placed.items()}
@@ -121,20 +129,20 @@ def _copy(result: object) -> object:
 
 def _validated(result: object, request: AssignmentRequest) -> dict[int, tuple[int, ...]]:
     if (problem := rejection_reason(result, request)) is not None:
-        raise StrategyFailedError(f"topic {request.topic!r}: {problem}")
+        raise StrategyFailedError(f"topic {request.topic!r}: {problem}", request=request)
     assert isinstance(result, dict)
     return result
 
 
-def _call(prefix: str, limit_s: float, call: Callable[[], T]) -> T:
+def _call(prefix: str, limit_s: float, call: Callable[[], T], request: AssignmentRequest | None = None) -> T:
     try:
         return call_with_timeout(limit_s, call)
     except CallTimeoutError as timeout:
-        raise StrategyFailedError(f"{prefix}{timeout}") from timeout
+        raise StrategyFailedError(f"{prefix}{timeout}", timeout.stack, request) from timeout
     except AssignmentError as rejection:
         raise StrategyFailedError(f"{prefix}the strategy rejected the request: {rejection}") from rejection
     except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
         raised = error.__cause__ or error if isinstance(error, ContainedError) else error
         frame = traceback.extract_tb(raised.__traceback__)[-1]
         what = f"the strategy raised {safe_repr(raised)} at {frame.filename}:{frame.lineno}"
-        raise StrategyFailedError(prefix + what) from raised
+        raise StrategyFailedError(prefix + what, format_traceback(raised), request) from raised

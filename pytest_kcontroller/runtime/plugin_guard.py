@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ctypes
-import os
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Generator, Iterator
@@ -23,8 +22,10 @@ from pathlib import Path
 from typing import Any, Generic, NoReturn, TypeVar
 
 from pytest_kcontroller.per_thread import inheriting
+from pytest_kcontroller.runtime.debugger import is_stopped_in_debugger
 from pytest_kcontroller.runtime.starvation import MAX_STARVATION_FACTOR, cpu_time_s, starved_s
 from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.tracebacks import format_stack, is_framework_file
 
 T = TypeVar("T")
 
@@ -39,16 +40,16 @@ CANCEL_GRACE_S = 5.0
 ABORT_WAIT_S = 0.2
 """How long to wait for an aborted call, to report whether it has stopped."""
 
-_PACKAGE_DIR = f"{Path(__file__).parents[1]}{os.sep}"
-_STDLIB_DIR = f"{Path(os.__file__).parent}{os.sep}"
-
-
 TIMED_OUT = "the call did not return within"
 """Starts the message of a call that timed out. A run with this message may not be reproducible."""
 
 
 class CallTimeoutError(Exception):
     """A call did not return in time. The message names the line where it was stuck."""
+
+    def __init__(self, message: str, stack: str = "") -> None:
+        super().__init__(message)
+        self.stack = stack
 
 
 class CallAborted(BaseException):
@@ -88,6 +89,11 @@ class ThreadedCall(Generic[T]):
     def location(self) -> str:
         """The line that the call is executing (see `thread_location`); empty once it has finished."""
         return thread_location(self._thread.ident)
+
+    @property
+    def stack(self) -> str:
+        """The frames of plugin code that the call is executing."""
+        return format_stack(self._thread.ident)
 
     def starved_s(self) -> float:
         return starved_s(self._proc_dir)
@@ -216,16 +222,20 @@ def loop_watchdog(limit_s: float) -> Iterator[None]:
         finished.set()
 
 
-def wait_slices(limit_s: float, starved: Callable[[], float], cpu_time: Callable[[], float]) -> Iterator[float]:
+def wait_slices(
+    limit_s: float, starved: Callable[[], float] = lambda: 0.0, cpu_time: Callable[[], float] = lambda: 0.0
+) -> Iterator[float]:
     """Yields the durations of successive waits that add up to `limit_s`, extended for CPU starvation.
 
     `starved` and `cpu_time` return the thread's cumulative run-queue time and CPU time in seconds. Starved time extends
     the timeout, up to MAX_STARVATION_FACTOR times. The extension ends once the thread has had `limit_s` of CPU time,
-    because on a busy machine each wait overshoots.
+    because on a busy machine each wait overshoots. A wait that ends at a debugger's prompt does not count.
     """
     starved_before_s, cpu_before_s, waited_s, granted_s = starved(), cpu_time(), 0.0, limit_s
     while waited_s < granted_s:
         yield limit_s / SLICES
+        if is_stopped_in_debugger():
+            continue
         waited_s += limit_s / SLICES
         if waited_s >= limit_s and cpu_time() - cpu_before_s >= limit_s:
             return
@@ -236,14 +246,10 @@ def wait_slices(limit_s: float, starved: Callable[[], float], cpu_time: Callable
 def thread_location(thread: int | None) -> str:
     """Returns `file.py:12` of a thread's innermost frame outside this package and the standard library."""
     inner = frame = sys._current_frames().get(thread or 0)
-    while frame is not None and _is_framework_file(frame.f_code.co_filename):
+    while frame is not None and is_framework_file(frame.f_code.co_filename):
         frame = frame.f_back
     found = frame or inner
     return "" if found is None else f"{Path(found.f_code.co_filename).name}:{found.f_lineno}"
-
-
-def _is_framework_file(file: str) -> bool:
-    return file.startswith((_PACKAGE_DIR, "<")) or (file.startswith(_STDLIB_DIR) and "site-packages" not in file)
 
 
 class ContainedError(RuntimeError):
@@ -375,9 +381,11 @@ def call_with_timeout(limit_s: float, call: Callable[[], T]) -> T:
         running.abort()
         raise
     location = running.location
+    stack = running.stack
     running.abort()
     ended = any(running.wait(slice_s) for slice_s in wait_slices(ABORT_WAIT_S, running.starved_s, running.cpu_time_s))
     raise CallTimeoutError(
         f"{TIMED_OUT} {limit_s:g} s; it was stuck at {location or 'no Python line'}"
-        + ("" if ended else "; it cannot be interrupted and keeps running in a background thread")
+        + ("" if ended else "; it cannot be interrupted and keeps running in a background thread"),
+        stack,
     )

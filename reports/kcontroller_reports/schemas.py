@@ -95,6 +95,7 @@ VERDICTS_JSON: Final = _struct(
     failovers=ArrayType(_struct(**_strings("fault", "kind", "mode", "path", "outcome"), elapsed_us=_NUMBER)),
     respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
     plugin_figures=ArrayType(_struct(name=_TEXT, **_FIGURE)),
+    plugin_calls=ArrayType(_struct(**_strings("name", "reason"), calls=_NUMBER)),
 )
 
 #: One line of a shard summary (docs/formats.md).

@@ -10,7 +10,7 @@ from typing import Any, Self
 from kcontroller_chaos.analysis.health.timing import record_timing
 from kcontroller_chaos.backends.host_watch import watch_host
 from kcontroller_chaos.backends.run import ENGINE, RealRun, Run, perform, run_timeout_error
-from kcontroller_chaos.feed import Feed, Tail
+from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
@@ -163,7 +163,7 @@ class ProcessRun(RealRun):
         self._recorder(event)
 
     def feed(self) -> Feed:
-        return Feed(Tail(self.directory / "history", skip=(ZOOKEEPER,)), TxnEventSource(self._log))
+        return Feed(self.tail(), TxnEventSource(self._log))
 
     def history(self) -> History:
         self.cluster.host.export_txn_log(self.directory / ZOOKEEPER)

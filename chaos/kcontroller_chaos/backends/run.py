@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
-from kcontroller_chaos.feed import Feed
+from kcontroller_chaos.feed import EventSource, Feed, Tail
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.rundir import RunDirectory
 from pytest_kcontroller.cluster.base import ClusterSettings
@@ -30,6 +30,7 @@ from pytest_kcontroller.model.history import (
     Record,
     RunFailed,
 )
+from pytest_kcontroller.model.history.event import Writer
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -69,6 +70,10 @@ class Run(ABC):
     @abstractmethod
     def record(self, event: HistoryEvent, /) -> None:
         """Appends a harness event to the history. Call it only from the cluster's event loop."""
+
+    def tail(self) -> EventSource:
+        """Returns a new reader of the history without ZooKeeper's transactions."""
+        return Tail(self.directory / "history", skip=(Writer.ZOOKEEPER.value,))
 
     @abstractmethod
     def feed(self) -> Feed:

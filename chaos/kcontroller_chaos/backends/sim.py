@@ -6,6 +6,7 @@ import asyncio
 import json
 import logging
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -42,6 +43,7 @@ from pytest_kcontroller.runtime.plugin_guard import (
     run_in_thread,
     run_uninterrupted,
     threadsafe_setter,
+    wait_slices,
 )
 from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.runtime.scheduler import InterruptedRunError, Scheduler, SimLoop
@@ -120,8 +122,11 @@ class SimRun(Run):
         self._world.events.append(line_of(event, ENGINE, self._seq, self.clock.now_us()))
         self._seq += 1
 
+    def tail(self) -> EventCursor:
+        return EventCursor(lambda: self._world.events)
+
     def feed(self) -> Feed:
-        return Feed(EventCursor(lambda: self._world.events), EventCursor(self.txn_lines))
+        return Feed(self.tail(), EventCursor(self.txn_lines))
 
     @property
     def events(self) -> list[Event]:
@@ -227,7 +232,7 @@ def simulate_within(limit_s: float, simulation: Simulation) -> tuple[RunStats | 
     """Runs the simulation for at most `limit_s` of real time. Returns its statistics (None on failure) and its history."""
     running = ThreadedCall(simulation.execute)
     running.start()
-    if not running.wait(limit_s):
+    if not any(map(running.wait, wait_slices(limit_s))):
         return None, simulation.history(simulation.abort_on_timeout(running, limit_s))
     try:
         return running.result(), simulation.history()
@@ -307,12 +312,15 @@ async def _run_threaded(simulation: Simulation, limit_s: float) -> EnvironmentFa
     running = ThreadedCall(simulation.execute, on_done=threadsafe_setter(ended))
     running.start()
     try:
-        async with within(limit_s):
-            await ended.wait()
-    except TimeoutError:
-        return simulation.abort_on_timeout(running, limit_s)
+        for slice_s in wait_slices(limit_s):
+            with suppress(TimeoutError):
+                async with within(slice_s):
+                    await ended.wait()
+                break
     except BaseException:
         simulation.abort(running)
         raise
+    if not ended.is_set():
+        return simulation.abort_on_timeout(running, limit_s)
     running.result()
     return None

@@ -8,11 +8,12 @@ If you choose selectors, only their calls count as checks. If none was called, t
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.failed_calls import call_witness
 from kcontroller_chaos.checking import SAFETY, Verdict, is_state, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._plugins import selector_calls
-from pytest_kcontroller.model.history import SelectorBadAnswer
+from pytest_kcontroller.model.history import PluginChosen, SelectorBadAnswer
 from pytest_kcontroller.model.wording import pluralize
 
 
@@ -34,5 +35,6 @@ class SelectorResultsValid(Invariant):
         count = pluralize(len(invalid), "invalid result")
         where = f"{first['topic']}-{first['partition']}, on {first['writer']}"
         witness = {key: first[key] for key in ("plugin", "topic", "partition", "t_us")} | {"writer": first["writer"]}
+        witness |= call_witness(first, history.of(PluginChosen))
         seen = f"{first['plugin']} gave {count}, so the built-in rule decided; the first: {first['why']}"
         return Verdict.violated(checks, seen=seen, where=where, witness=witness)

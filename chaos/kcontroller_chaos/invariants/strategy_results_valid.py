@@ -8,6 +8,7 @@ exercised".
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.failed_calls import call_witness
 from kcontroller_chaos.checking import SAFETY, Verdict, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
@@ -36,4 +37,5 @@ class StrategyResultsValid(Invariant):
         count = pluralize(len(invalid), "invalid result")
         seen = f"{first['plugin']} gave {count}, so the striped strategy decided; the first: {first['why']}"
         witness = {key: first[key] for key in ("plugin", "topic", "t_us")}
+        witness |= call_witness(first, ())
         return Verdict.violated(checks, seen=seen, where=f"the topic {first['topic']}", witness=witness)

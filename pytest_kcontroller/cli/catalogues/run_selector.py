@@ -25,7 +25,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "name", metavar="NAME", help="a leader selector, or NAME:KEY=VALUE,...; kcontroller selectors lists them"
     )
     parser.add_argument(
-        "view", type=Path, metavar="VIEW.json", help="file that describes the partition and brokers (docs/cli.md)"
+        "view", metavar="VIEW.json", help="file or JSON text that describes the partition and brokers (docs/cli.md)"
     )
     parser.add_argument("--reason", default="offline", help="election reason (default: %(default)s)")
     arguments.add_plugin(parser)
@@ -54,7 +54,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.cli.catalogues.view_file import load_view
+    from pytest_kcontroller.cli.catalogues.view_file import load_view, parse_view
     from pytest_kcontroller.model.election import ElectionReason
     from pytest_kcontroller.model.selection import check_reason
     from pytest_kcontroller.model.suggestions import nearest
@@ -70,8 +70,11 @@ def run(args: argparse.Namespace) -> int:
     chosen = arguments.choice_with_options(args.name, args.option)
     selector = plugins.selectors.make(chosen)
     check_reason(selector, reason, where="--reason")
-    view = load_view(args.view, reason)
-    choice, rejection = _call(selector, view, reason, args.limit_s)
+    if args.view.startswith("{") and not os.path.lexists(args.view):
+        view = parse_view(args.view, Path("VIEW.json"), reason)
+    else:
+        view = load_view(Path(args.view), reason)
+    choice, rejection, frames = _call(selector, view, reason, args.limit_s)
     builtin = plugins.selectors_for({})[reason]
     fallback = None if rejection is None else builtin.select(view, reason)
     broken = _broken_rules(selector, choice, view, reason) if rejection is None else []
@@ -82,6 +85,7 @@ def run(args: argparse.Namespace) -> int:
         "partition": str(view),
         "answer": _result(choice),
         "rejected": rejection,
+        "traceback": frames,
         "instead": None if rejection is None else {"selector": builtin.name, "answer": _result(fallback)},
         "broken_rules": broken,
     }
@@ -96,37 +100,42 @@ def _broken_rules(
     selector: object, choice: object, view: PartitionView, reason: ElectionReason
 ) -> list[dict[str, Any]]:
     """Applies the contract to a result that the controller accepts. A contract covers only the selector's reasons."""
-    from pytest_kcontroller.model.selection import declared_reasons
+    from pytest_kcontroller.model.selection import declared_reasons, defines_preferred_leader
     from pytest_kcontroller.testing.selector_rules import POLICIES, evaluate_choice
 
     if reason not in (declared_reasons(selector) or (reason,)):
         return []
-    problems = evaluate_choice(choice, view, reason)
+    problems = evaluate_choice(choice, view, reason, defines_preferred=defines_preferred_leader(selector))
     return [{"rule": rule, "policy": rule in POLICIES, "problem": problem} for rule, problem in problems if problem]
 
 
 def _call(
     selector: LeaderSelector, view: PartitionView, reason: ElectionReason, limit_s: float | None
-) -> tuple[object, str | None]:
-    """Calls the selector as the controller does. Returns its result, and the reason for rejecting it or None."""
+) -> tuple[object, str | None, str]:
+    """Calls the selector as the controller does. Returns its result, why it is rejected or None, and a traceback."""
     from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
     from pytest_kcontroller.model.selection import rejection_reason
     from pytest_kcontroller.model.text import safe_repr
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
     from pytest_kcontroller.runtime.scale import scale_timeout
+    from pytest_kcontroller.runtime.tracebacks import format_traceback
 
     limit_s = scale_timeout(limit_s or LIMIT_S)
     try:
         choice = call_with_timeout(limit_s, lambda: IsolatedSelector(selector).select(view, reason))
     except CallTimeoutError as timeout:
-        return None, str(timeout)
+        return None, str(timeout), timeout.stack
     except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin may raise anything
         raised = error.__cause__ or error if isinstance(error, ContainedError) else error
         if os.environ.get("KCONTROLLER_DEBUG") == "1":
             traceback.print_exception(raised)
         frame = traceback.extract_tb(raised.__traceback__)[-1]
-        return None, f"the selector raised {safe_repr(raised)} at {frame.filename}:{frame.lineno}"
-    return choice, None if choice is None else rejection_reason(choice, view, reason)
+        return (
+            None,
+            f"the selector raised {safe_repr(raised)} at {frame.filename}:{frame.lineno}",
+            format_traceback(raised),
+        )
+    return choice, None if choice is None else rejection_reason(choice, view, reason), ""
 
 
 def _result(choice: LeaderChoice | object | None) -> Any:
@@ -151,6 +160,7 @@ def _text(record: dict[str, Any]) -> list[str]:
     fallback = record["instead"]
     rows = [] if record["answer"] is None else _rows(record["answer"])
     lines = [head, *labelled([*rows, ("rejected", record["rejected"])], indent="  ")]
+    lines += [f"  {line}" for line in record["traceback"].splitlines()]
     lines += [
         f"The controller records selector.bad-answer and falls back to the built-in selector {fallback['selector']}:"
     ]

@@ -18,6 +18,7 @@
 - `brokers[].leaders` (default: 0): number of partitions it leads.
 - `brokers[].end_offset` (default: unknown): log end offset of its replica, for `log_ends`.
 - `brokers[].last_epoch` (default: 0, or -1 if the log is empty): leader epoch of its replica's last record.
+- `existing` (default: only this partition): the replicas of all partitions of the topic, by partition number.
 
 The selector gets the same view as in a controller. For `reassigned`, its assignment has only the target replicas.
 `unclean_allowed` applies only to `offline`, when no ISR member is live.
@@ -72,19 +73,22 @@ class _ViewFile:
     controller_epoch: _Count = 1
     unclean_allowed: bool = False
     brokers: tuple[_Broker, ...]
+    existing: dict[str, list[int]] | None = None
 
 
 def load_view(path: Path, reason: ElectionReason = ElectionReason.OFFLINE) -> PartitionView:
     """Returns the view that a selector gets for a view file (docs/cli.md). Raises UsageError naming the invalid key."""
     with file_kinds.expecting(path, "a view file (JSON)"):
-        return _load_view(path, reason)
+        return parse_view(read_text(path), path, reason)
 
 
-def _load_view(path: Path, reason: ElectionReason) -> PartitionView:
+def parse_view(text: str, path: Path, reason: ElectionReason) -> PartitionView:
+    """Like `load_view`, for the file's text. Errors name `path`."""
     shape = shape_of(_ViewFile, closed=True)
-    file: _ViewFile = shape.read(parse_json(read_text(path), path), where=str(path), hint=_HINT)
+    file: _ViewFile = shape.read(parse_json(text, path), where=str(path), hint=_HINT)
     for key, what, hint in _conflicts(file):
         raise UsageError(what, where=f"{path}: `{key}`", hint=hint)
+    existing = {int(number): tuple(replicas) for number, replicas in (file.existing or {}).items()}
     view = partition_view(
         TopicPartition(file.topic, file.partition),
         file.assignment,
@@ -100,6 +104,7 @@ def _load_view(path: Path, reason: ElectionReason) -> PartitionView:
         controller_epoch=file.controller_epoch,
         unclean_allowed=file.unclean_allowed,
         previous_leader=file.previous_leader,
+        existing=MappingProxyType(existing) if existing else None,
     )
     return with_log_ends(view, {one.id: end for one in file.brokers if (end := _log_end(one)) is not None})
 
@@ -114,6 +119,9 @@ def _conflicts(file: _ViewFile) -> Iterator[tuple[str, str, str]]:
             yield f"{at}.dead", "a dead broker cannot be shutting down", "set only one of the two"
         if broker.end_offset is None and broker.last_epoch is not None:
             yield f"{at}.last_epoch", "it is set without `end_offset`", "add `end_offset`, or omit both"
+    for key in file.existing or ():
+        if not key.isdecimal():
+            yield "existing", f"{key!r} is not a partition number", 'write it as {"0": [1, 2]}'
     if file.leader != NO_LEADER and file.previous_leader not in (NO_LEADER, file.leader):
         what = f"{file.previous_leader} is not the leader, {file.leader}"
         yield "previous_leader", what, "omit it unless `leader` is -1"

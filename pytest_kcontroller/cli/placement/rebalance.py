@@ -82,7 +82,7 @@ def run(args: argparse.Namespace) -> int:
                 args, layout.topics, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
             )
     except StrategyFailedError as error:
-        _report_failure(args, error)
+        _report_failure(args, error, error.details)
         return ExitCode.VIOLATED
     plan = plan_of(layout.topics, placed)
     figures = figures_of(layout.topics, placed, brokers, racks, sizes, fixed_bytes)
@@ -127,7 +127,7 @@ def _header(status: int) -> dict[str, object]:
     return {"schema": 1, "command": "rebalance", "status": int(status)}
 
 
-def _report_failure(args: argparse.Namespace, error: Exception) -> None:
+def _report_failure(args: argparse.Namespace, error: Exception, details: Sequence[str]) -> None:
     from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 
     if os.environ.get("KCONTROLLER_DEBUG") == "1":
@@ -136,6 +136,8 @@ def _report_failure(args: argparse.Namespace, error: Exception) -> None:
         "\n  -> if the strategy is only slow, raise --limit-s" if isinstance(error.__cause__, CallTimeoutError) else ""
     )
     print(f"{args.assignment} failed, so no plan was written: {error}{hint}", file=sys.stderr)
+    for line in details:
+        print(f"  {line}", file=sys.stderr)
     if args.json:
         print_json({**_header(ExitCode.VIOLATED), "error": str(error), "plan": None})
 

@@ -9,13 +9,14 @@ Source: kafka.controller.Election and ZkPartitionStateMachine.initializeLeaderAn
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from types import MappingProxyType
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide import preflight
 from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
+from pytest_kcontroller.controller.decide.selector_failure import SelectorFailure, encode_view
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import (
     INITIAL_LEADER_EPOCH,
@@ -36,14 +37,16 @@ from pytest_kcontroller.model.election import (
 from pytest_kcontroller.model.history import Record, SelectorBadAnswer, SelectorCalled, SelectorNoLeader
 from pytest_kcontroller.model.selection import (
     LogEndsNeed,
+    defines_preferred_leader,
     dropped_members,
     partition_view,
     rejection_reason,
     with_log_ends,
 )
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.text import safe_repr, without_numbers
 from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallAborted, CallTimeoutError, call_with_timeout
+from pytest_kcontroller.runtime.tracebacks import format_traceback
 
 __all__ = ["Elected", "Elections", "Selectors", "first_leader", "rejection_reason"]
 
@@ -69,10 +72,10 @@ def first_leader(context: Context, tp: TopicPartition) -> LeaderAndIsr | None:
 
 @value(frozen=True, slots=True)
 class _Selection:
-    """The choice for one partition. If the default selector had to decide, `why` gives the reason."""
+    """The choice for one partition. If the default selector had to decide, `failure` gives the reason."""
 
     choice: LeaderChoice | None
-    why: str | None = None
+    failure: SelectorFailure | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +89,25 @@ class _ElectionBatch:
     counts: Mapping[int, int]
     """Broker -> the number of partitions that it leads before these elections."""
     log_ends: LogEnds
+
+    def view(
+        self, tp: TopicPartition, table: BrokerTable, existing: Mapping[int, tuple[int, ...]] | None
+    ) -> PartitionView:
+        """Returns the selector's input for one partition."""
+        context = self.context
+        view = partition_view(
+            tp,
+            context.assignments[tp],
+            self.states[tp],
+            context.table_of(tp, table),
+            self.reason,
+            controller_epoch=context.epoch,
+            unclean_allowed=tp in self.unclean,
+            previous_leader=context.previous_leaders.get(tp, NO_LEADER),
+            existing=existing,
+        )
+        ends = self.log_ends.get(tp)
+        return with_log_ends(view, ends) if ends else view
 
 
 class Elections:
@@ -104,11 +126,12 @@ class Elections:
     ) -> None:
         self._chosen, self._defaults, self._record = chosen, defaults, record
         self._limit_s = limit_s
+        self.defines_preferred_leader = defines_preferred_leader(chosen.get(ElectionReason.PREFERRED))
         self._needs = {reason: LogEndsNeed.of(selector) for reason, selector in chosen.items()}
         self._trusted = tuple(type(selector) for selector in defaults.values())
         self._timed_out: dict[str, int] = {}
         """Selector name -> the controller epoch in which it timed out. It is skipped for the rest of that epoch."""
-        self._disabled: dict[str, str] = {}
+        self._disabled: dict[str, SelectorFailure] = {}
         """Selector name -> the reason why it is disabled for the life of the node."""
 
     def run_preflight(self, selectors: Selectors) -> None:
@@ -211,60 +234,68 @@ class Elections:
     def _select_with_timeout(self, batch: _ElectionBatch, selector: LeaderSelector) -> list[_Selection]:
         """Runs a plugin's selector with a timeout. Returns its results up to the partition on which it timed out."""
         selections: list[_Selection] = []
-        timeout_reason = self._disabled.get(selector.name)
-        if timeout_reason is None:
+        hang = self._disabled.get(selector.name)
+        if hang is None:
             try:
                 call_with_timeout(
                     self._limit_s, partial(self._select_remaining, batch, IsolatedSelector(selector), selections)
                 )
             except CallTimeoutError as timeout:
                 selections = selections[:]  # the abandoned call may still append to the original list
-                timeout_reason = f"{timeout}; the selector is disabled for this term"
+                hang = SelectorFailure(
+                    f"{timeout}; the selector is disabled for this term", batch.reason, timeout.stack
+                )
             calls = min(len(selections) + 1, len(batch.states))  # includes the call that timed out, if one did
             self._record_calls(selector, batch.reason, calls)
-        if timeout_reason is not None:
+        if hang is not None:
             self._timed_out[selector.name] = batch.context.epoch
-        for tp, why in zip(batch.states, [*(selection.why for selection in selections), timeout_reason], strict=False):
-            if why is not None:
-                self._record(SelectorBadAnswer(plugin=selector.name, topic=tp.topic, partition=tp.partition, why=why))
+        self._record_failures(batch, selector.name, [*selections, _Selection(None, hang)])
         return selections
+
+    def _record_failures(self, batch: _ElectionBatch, name: str, selections: list[_Selection]) -> None:
+        """Records each failure. Only the first of its kind has the traceback and the input, which are long."""
+        counts = dict(batch.counts)
+        seen: set[str] = set()
+        for (tp, state), selection in zip(batch.states.items(), selections, strict=False):
+            if (failure := selection.failure) is not None:
+                event = SelectorBadAnswer(
+                    plugin=name, topic=tp.topic, partition=tp.partition, why=failure.why, reason=failure.reason.value
+                )
+                kind = without_numbers(failure.why)
+                if kind not in seen:
+                    seen.add(kind)
+                    table = batch.context.table(counts)
+                    view = failure.trial_view or batch.view(tp, table, batch.context.placement(tp.topic))
+                    event = replace(event, traceback=failure.traceback, input=encode_view(view))
+                self._record(event)
+            _count(counts, state, selection)
 
     def _select_remaining(self, batch: _ElectionBatch, selector: LeaderSelector, selections: list[_Selection]) -> None:
         """Appends the missing results in partition order. No other side effects: it may run in an abandoned thread."""
         counts = dict(batch.counts)
-        context, reason, unclean = batch.context, batch.reason, batch.unclean
-        table, assignments = context.table(counts), context.assignments
+        context = batch.context
+        table = context.table(counts)
         topic, existing = None, None
         for index, (tp, state) in enumerate(batch.states.items()):
             if index == len(selections):
                 if tp.topic != topic:
                     topic, existing = tp.topic, context.placement(tp.topic)
-                view = partition_view(
-                    tp,
-                    assignments[tp],
-                    state,
-                    context.table_of(tp, table),
-                    reason,
-                    controller_epoch=context.epoch,
-                    unclean_allowed=tp in unclean,
-                    previous_leader=context.previous_leaders.get(tp, NO_LEADER),
-                    existing=existing,
-                )
-                if ends := batch.log_ends.get(tp):
-                    view = with_log_ends(view, ends)
-                selections.append(self._select(view, reason, selector))
+                selections.append(self._select(batch.view(tp, table, existing), batch.reason, selector))
             _count(counts, state, selections[index])
 
     def _select(self, view: PartitionView, reason: ElectionReason, selector: LeaderSelector) -> _Selection:
         try:
             choice = selector.select(view, reason)
             why = None if choice is None else rejection_reason(choice, view, reason)
+            if why is None:
+                return _Selection(choice)
+            failure = SelectorFailure(why, reason)
         except BaseException as error:  # a plugin may raise anything; the election must still complete
             propagate = isinstance(error, CallAborted) or type(selector) in self._trusted
             if propagate and not isinstance(error, Exception):
                 raise
-            choice, why = None, f"the selector raised {safe_repr(error)}"
-        return _Selection(choice) if why is None else _Selection(self._defaults[reason].select(view, reason), why)
+            failure = SelectorFailure(f"the selector raised {safe_repr(error)}", reason, format_traceback(error))
+        return _Selection(self._defaults[reason].select(view, reason), failure)
 
 
 def _count(counts: dict[int, int], state: LeaderAndIsr, selection: _Selection) -> None:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from functools import partial
 
+from pytest_kcontroller.controller.decide.selector_failure import SelectorFailure
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView
+from pytest_kcontroller.runtime.debugger import ignoring_breakpoints
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
 
 TOPIC = "__trial"
@@ -16,16 +18,18 @@ TOPIC = "__trial"
 
 def find_hanging(
     selectors: Mapping[ElectionReason, LeaderSelector], trusted: Iterable[type], *, limit_s: float
-) -> dict[str, str]:
-    """Returns name -> message for each selector that exceeds `limit_s` of real time. Ignores results and exceptions."""
-    hanging: dict[str, str] = {}
+) -> dict[str, SelectorFailure]:
+    """Returns, by name, the selectors that exceed `limit_s` of real time. Ignores results and exceptions."""
+    hanging: dict[str, SelectorFailure] = {}
     for reason, selector in selectors.items():
         if type(selector) in trusted or selector.name in hanging:
             continue
         try:
-            call_with_timeout(limit_s, partial(_call, selector, reason))
+            with ignoring_breakpoints():  # the author wants to see a real election
+                call_with_timeout(limit_s, partial(_call, selector, reason))
         except CallTimeoutError as timeout:
-            hanging[selector.name] = f"{timeout}, in the check at node start; the selector is disabled for all terms"
+            why = f"{timeout}, in the check at node start; the selector is disabled for all terms"
+            hanging[selector.name] = SelectorFailure(why, reason, timeout.stack, _view(reason))
     return hanging
 
 

@@ -14,6 +14,8 @@ from pytest_kcontroller.model.history.fields import (
     Epoch,
     Error,
     Partition,
+    PluginInput,
+    PluginTraceback,
     Session,
     Topic,
     Why,
@@ -229,6 +231,9 @@ class SelectorBadAnswer(HistoryEvent):
     topic: Topic
     partition: Partition
     why: Why
+    reason: Annotated[str, About("the election reason")] = ""
+    traceback: PluginTraceback = ""
+    input: PluginInput = ""
 
 
 @event

@@ -13,6 +13,8 @@ from pytest_kcontroller.model.history.fields import (
     MaybeSession,
     Node,
     Op,
+    PluginInput,
+    PluginTraceback,
     Session,
     Topic,
     Why,
@@ -212,6 +214,8 @@ class PluginChosen(EngineEvent):
     text = "the cluster uses the plugin {plugin}"
     plugin: Annotated[str, About("the name of the selector or strategy")]
     reason: Annotated[str | None, About("the election reason of a selector; null for a strategy")]
+    module: Annotated[str, About("the module to load with `--plugin`; empty if none is needed")] = ""
+    choice: Annotated[str, About("the name, or a table with the name and the options, as JSON text")] = ""
 
 
 @event
@@ -234,6 +238,8 @@ class StrategyBadAnswer(EngineEvent):
     plugin: Annotated[str, About("the name of the strategy")]
     topic: Topic
     why: Why
+    traceback: PluginTraceback = ""
+    input: PluginInput = ""
 
 
 @event

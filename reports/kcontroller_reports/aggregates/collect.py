@@ -20,6 +20,7 @@ from kcontroller_reports.aggregates.history import build_history
 from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
+from kcontroller_reports.aggregates.plugin_calls import sum_plugin_calls
 from kcontroller_reports.aggregates.records import sum_records
 from kcontroller_reports.aggregates.service import Service, summarize_service
 from kcontroller_reports.aggregates.summary import (
@@ -56,6 +57,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         raise UsageError("there is nothing to report: the input has no run", hint="pass directories that hold runs")
     history = threads.submit(_history, runs, stored, summary)
     records = threads.submit(sum_records, runs) if summary.runs_with_records else None
+    plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
     found = failure_rows(runs, f"struct({', '.join(RUN_FIELDS)})").collect() if summary.failing else []
     summary = replace(summary, setups=_newest_first(summary.setups, history.result()))
@@ -75,6 +77,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         history=history.result(),
         coverage=coverage.result(),
         records=records.result() if records else (),
+        plugin_calls=plugin_calls.result() if plugin_calls else (),
         service=service.result() if service else Service(),
     )
     return summary, [run_of(row["example"]) for _, row in shown]

@@ -14,6 +14,7 @@ from kcontroller_reports.aggregates.coverage import Coverage
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.limits import LimitResult
+from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Service
 
@@ -262,6 +263,8 @@ class Summary:
     history: History = field(default_factory=History)
     coverage: Coverage = field(default_factory=Coverage)
     store: StoreCounts | None = None
+    runs_with_plugins: int = 0
+    plugin_calls: tuple[PluginCalls, ...] = ()
     runs_with_records: int = 0
     records: tuple[Records, ...] = ()
     runs_with_service: int = 0

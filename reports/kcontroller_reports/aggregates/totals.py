@@ -36,6 +36,7 @@ class Tally:
     last_started: str | None
     counts: dict[str, int | None]
     with_records: int = 0
+    with_plugins: int = 0
     with_service: int = 0
 
 
@@ -55,6 +56,7 @@ def count_runs(rows: DataFrame) -> Summary:
         "first_started": f"min({_START})",
         "last_started": f"max({_START})",
         "counts": f"struct({', '.join(f'sum({name}) AS {name}' for name in COUNTS)})",
+        "with_plugins": "count_if(size(result.plugin_calls) > 0)",
         "with_records": "count(result.records.acknowledged)",
         "with_service": f"count_if({HAS_SERVICE_FIGURES})",
     }
@@ -95,6 +97,7 @@ def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Sum
         overloaded=sum(one.overloaded for one in tallies),
         noted_count=sum(one.noted for one in tallies),
         remark_count=remark_count,
+        runs_with_plugins=sum(tally.with_plugins for tally in tallies),
         runs_with_records=sum(one.with_records for one in tallies),
         runs_with_service=sum(one.with_service for one in tallies),
     )

@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
+from textwrap import indent
 from urllib.parse import quote
 
 from kcontroller_reports.aggregates.summary import Summary
@@ -40,6 +41,7 @@ def report_md(
     parts = {
         "headings": [_head(summary, overview)],
         "limit tables": [table_md(overview.limits)] if overview.limits.rows else [],
+        "plugin tables": [table_md(overview.plugin_calls)] if overview.plugin_calls.rows else [],
         "failures": [("## Failures\n\n" if number == 0 else "") + one for number, one in enumerate(current)],
         "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "comparison sections": [comparisons] if comparisons else [],
@@ -77,9 +79,14 @@ def _append(file_path: Path, text_within: Callable[[int], str]) -> None:
 
 
 def code_block(text: str) -> str:
+    """Returns a code block with one shell command."""
+    return _fenced(printable(text), "sh")
+
+
+def _fenced(text: str, language: str) -> str:
     """Returns a code block whose fence is longer than any in the text."""
     fence = "`" * max(3, 1 + max((len(run) for run in re.findall("`+", text)), default=0))
-    return f"{fence}sh\n{printable(text)}\n{fence}\n"
+    return f"{fence}{language}\n{text}\n{fence}\n"
 
 
 def table_md(table: Table) -> str:
@@ -139,7 +146,8 @@ def _failure(failure: FailureLines) -> str:
     links = " · ".join(f"[{label}]({quote(url, safe=':/?=&#%+@')})" for label, url in failure.links)
     details = [*map(escape, failure.details), *[links] * bool(links)]
     command = "".join(f"   {line}\n" for line in code_block(failure.command).splitlines()) if failure.command else ""
-    return title + "".join(f"   - {detail}\n" for detail in details) + f"\n{command}\n"
+    call = indent(_fenced("\n".join(failure.failed_call), "text"), "   ") if failure.failed_call else ""
+    return title + "".join(f"   - {detail}\n" for detail in details) + f"\n{call}{command}\n"
 
 
 def _section(section: Section) -> str:

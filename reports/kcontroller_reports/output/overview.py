@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from kcontroller_chaos.analysis.failed_calls import call_lines
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Seeds, Summary
@@ -29,6 +30,7 @@ from kcontroller_reports.output.status import (
 )
 from kcontroller_reports.output.summary_tables import NO_END_NOTE, RECOVERY_ENDS, Tables
 from kcontroller_reports.output.table import Table
+from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.model.wording import inflect, pluralize
 
 #: With the five lines that list the report's files, the summary fills a screen of 30 lines.
@@ -64,6 +66,11 @@ class FailureLines:
         return not self.past and self.outcome != "known"
 
     @property
+    def failed_call(self) -> list[str]:
+        """The traceback and the input, if a plugin failed."""
+        return call_lines(json_or_none(self.failure.witness or ""), local=False)
+
+    @property
     def command(self) -> str | None:
         return self.reproduction.command
 
@@ -75,6 +82,7 @@ class Overview:
     verdicts: Verdicts
     status: Status
     limits: Table  # the worst ones of the current setups
+    plugin_calls: Table  # of the current setups
     setups: Table
     coverage: tuple[tuple[str, str], ...]  # (setup, how much was tested), for the first current setups
     failures: tuple[FailureLines, ...]  # a failure that occurs at several commits is listed once
@@ -93,7 +101,8 @@ def build_overview(summary: Summary) -> Overview:
         header=_header(summary),
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found),
-        limits=_current_limits(summary, tables.limits()),
+        limits=_of_current_setups(summary, tables.limits()),
+        plugin_calls=_of_current_setups(summary, tables.plugin_calls()),
         setups=tables.setups(),
         coverage=tuple((setup.label, ", ".join(setup.coverage)) for setup in current if setup.coverage),
         failures=tuple(
@@ -105,11 +114,11 @@ def build_overview(summary: Summary) -> Overview:
     )
 
 
-def _current_limits(summary: Summary, limits: Table) -> Table:
+def _of_current_setups(summary: Summary, whole: Table) -> Table:
     current = {setup.name for setup in current_setups(summary)}
-    rows = [row for row in limits.rows if row.setup in current]
-    columns = [one for one in limits.columns if one.key != "setup" or len(current) > 1]
-    return replace(limits, columns=columns, rows=rows[:SHOWN_LIMITS], omitted=len(rows[SHOWN_LIMITS:]))
+    rows = [row for row in whole.rows if row.setup in current]
+    columns = [one for one in whole.columns if one.key != "setup" or len(current) > 1]
+    return replace(whole, columns=columns, rows=rows[:SHOWN_LIMITS], omitted=len(rows[SHOWN_LIMITS:]))
 
 
 def overview_text(overview: Overview, *, width: int = 118) -> str:
@@ -143,6 +152,8 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         titles, worst, *others = table(overview.limits)
         yield Block(3, "limits", [titles, worst])
         yield from (Block(6, "limits", [line]) for line in others)
+    if overview.plugin_calls.rows:
+        yield Block(4, "plugin calls", table(overview.plugin_calls))
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
     for number, (setup, coverage) in enumerate(overview.coverage):

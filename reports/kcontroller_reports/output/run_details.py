@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
+from kcontroller_chaos.analysis.failed_calls import without_call
 from kcontroller_chaos.checking import Outcome, plain_name
 from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.listing import example_rank
@@ -189,4 +190,4 @@ def _pairs(witness: str | None) -> tuple[tuple[str, str], ...]:
         value = None
     if not isinstance(value, dict):
         return (("witness", witness),)
-    return tuple((str(key), format_item(item)) for key, item in value.items())
+    return tuple((str(key), format_item(item)) for key, item in without_call(value).items())

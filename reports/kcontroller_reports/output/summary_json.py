@@ -17,7 +17,7 @@ from kcontroller_reports.output.table import Column, Table, stored
 
 SCHEMA_VERSION = 1
 #: These tables are left out if they have no row.
-OPTIONAL = ("limits", "records", "failovers", "writes", "respawns")
+OPTIONAL = ("limits", "records", "failovers", "writes", "respawns", "plugin_calls")
 _ENCODER = json.JSONEncoder(indent=1, ensure_ascii=True, allow_nan=False, default=asdict)
 
 
@@ -101,7 +101,7 @@ def tables(summary: Summary) -> list[Table]:
     """Returns the tables of the file. The last one, `results`, is streamed."""
     of = Tables(summary)
     lists = of.setups(), _failures(summary), of.invariants(), of.recovery(), of.faults(), of.figures(), of.records()
-    return [table for table in (*lists, of.limits(), *of.service(), of.runs()) if table.key]
+    return [table for table in (*lists, of.limits(), of.plugin_calls(), *of.service(), of.runs()) if table.key]
 
 
 def _failures(summary: Summary) -> Table:

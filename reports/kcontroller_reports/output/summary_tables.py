@@ -14,6 +14,7 @@ from kcontroller_chaos.comparison import wording
 from kcontroller_reports.aggregates import summary as model
 from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
 from kcontroller_reports.aggregates.limits import LimitResult, Result
+from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Setup, Summary
@@ -201,6 +202,19 @@ class Tables:
         rows = self._summary.figures
         headline = f"{pluralize(len({row.figure for row in rows}), 'figure')}, by campaign"
         return self._table("Figures", model.FigureRange, rows, columns, note=note, headline=headline)
+
+    def plugin_calls(self) -> Table:
+        def calls(total: int) -> Cell:
+            return Cell(f"{total:,}") if total else Cell("0: NEVER CALLED", "unknown")
+
+        columns = [
+            shown("plugin", attrgetter("label"), "first name"),
+            *stored("name", "reason"),
+            number("calls", "calls", calls),
+            number("runs", "runs"),
+            number("runs without a call", "runs_without_calls"),
+        ]
+        return self._table("Plugin calls", PluginCalls, self._summary.plugin_calls, columns, key="plugin_calls")
 
     def records(self) -> Table:
         def causes(lost: Mapping[str, int]) -> str:

@@ -361,6 +361,10 @@ def test_a_released_store_takes_the_figure_of_an_absent_plugin(
         for seed, value in enumerate((-1, 2.5, 9, None, float("nan"))):
             figures = {"leader_moves": value, "records_skipped": 4, "of_a_later_release": 1, "recovery_ms": None}
             verdicts = VERDICTS | {"figures": figures, "plugin_figures": described}
+            verdicts["plugin_calls"] = [
+                {"kind": "selector", "name": "zones", "reason": "offline", "calls": seed},
+                {"kind": "assignment", "name": "idle", "reason": None, "calls": 0},
+            ]
             writer.add(f"seed-{seed}", run_json(seed, "new"), verdicts)
     out = tmp_path / "report"
     write_report(spark, find_sources(spark, [Location.of(writer.path)]), out, store=sample, everything=True)
@@ -372,5 +376,10 @@ def test_a_released_store_takes_the_figure_of_an_absent_plugin(
     ]
     assert "leader moves" in {row["label"] for row in rows if row["campaign"] != "new"}
     assert r"| new | \<b\>mine\</b\> | a\|b | higher | 3 | -1 | 2.5 | 9 |" in (out / "report.md").read_text()
+    calls = json.loads((out / "summary.json").read_text())["plugin_calls"]
+    assert [(row["name"], row["calls"], row["runs_without_calls"]) for row in calls] == [
+        ("idle", 0, 5),
+        ("zones", 10, 1),
+    ]
     assert "&lt;b&gt;mine&lt;/b&gt;" in (out / "report.html").read_text()
     assert spark.read.parquet(str(out / "tables/figures.parquet")).where("campaign = 'new'").count() == 13

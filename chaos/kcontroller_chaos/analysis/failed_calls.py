@@ -1,0 +1,67 @@
+"""What a plugin's author needs to know about a failed call: its traceback, its input and how to repeat it."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from pytest_kcontroller.model.text import json_or_none, printable_lines
+from pytest_kcontroller.plugin.manager import shell_command
+
+WITNESS_KEY = "failed_call"
+
+
+def call_witness(failure: Mapping[str, Any], choices: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
+    """Returns the part of a witness for a `bad-answer` event, given the `plugin.chosen` events.
+
+    It is empty if the event has no input, as before schema 9.
+    """
+    if not failure.get("input"):
+        return {}
+    call = {"traceback": failure.get("traceback", ""), "input": failure["input"]}
+    for choice in choices:
+        if choice["reason"] is not None and choice["reason"] == failure.get("reason"):
+            call["command"] = _run_selector_command(choice, failure["input"])
+            call["module"] = choice.get("module", "")
+    return {WITNESS_KEY: call}
+
+
+def _run_selector_command(choice: Mapping[str, Any], view: str) -> str:
+    command = ["kcontroller", "run-selector", choice["plugin"], view, "--reason", choice["reason"]]
+    if choice.get("module"):
+        command += ["--plugin", choice["module"]]
+    table = json_or_none(choice.get("choice", ""))
+    if isinstance(table, dict):
+        for key, value in table.items():
+            if key != "name":
+                command += ["--option", f"{key}={json.dumps(value)}"]
+    return shlex.join(command)
+
+
+def without_call(witness: Any) -> Any:
+    """Returns the witness without the part that `call_lines` shows."""
+    if not _call_of(witness):
+        return witness
+    return {key: value for key, value in witness.items() if key != WITNESS_KEY}
+
+
+def call_lines(witness: Any, *, local: bool = True) -> list[str]:
+    """Formats the failed call of a witness, if any. With `local`, the command sets this process's import path."""
+    call = _call_of(witness)
+    if not call:
+        return []
+    lines = str(call.get("traceback", "")).splitlines()
+    if "command" in call:
+        variables = shell_command([], [call["module"]]) if local and call.get("module") else ""
+        lines.append(f"to repeat the call with its input: {variables}{call['command']}")
+    else:
+        lines.append(f"input: {call['input']}")
+    return [printable_lines(line) for line in lines]
+
+
+def _call_of(witness: Any) -> Mapping[str, Any]:
+    """A user's invariant may have a witness of any shape."""
+    call = witness.get(WITNESS_KEY) if isinstance(witness, Mapping) else None
+    return call if isinstance(call, Mapping) and "input" in call else {}
