@@ -5,7 +5,7 @@ from __future__ import annotations
 import random  # noqa: TID251 - seeded below
 from collections.abc import Iterator, Sequence
 from heapq import merge
-from itertools import cycle, groupby, product
+from itertools import combinations, cycle, groupby, product
 
 from pytest_kcontroller.testing.names import OTHER_TOPICS, Names
 from pytest_kcontroller.testing.rules import Case, compact
@@ -39,6 +39,8 @@ def _plain_cases(*, thinned: bool) -> Iterator[Case]:
             for count in (1, 2 * size):
                 yield _replaced(cluster, count, factor, [*brokers, size])
                 yield _replaced(cluster, count, factor, brokers[:-1] if factor < size else brokers)
+            if factor > 1:
+                yield _drained_twice(cluster, factor, [size, size + 1])
 
 
 def _named_cases(names: Names) -> Iterator[Case]:
@@ -59,6 +61,8 @@ def _named_cases(names: Names) -> Iterator[Case]:
             ]
             if size <= _GENERATED_BROKERS and factor <= 4:  # a larger request could exceed the time limit
                 cases.append(_request(cluster, MANY * size, factor))
+            if size <= _GENERATED_BROKERS and factor == 3:
+                cases.append(_drained_twice(cluster, factor, unused[:2]))
             yield from (case | compact(topic=names.pick_topic(rng)) for case in cases)
 
 
@@ -98,6 +102,13 @@ def _replaced(cluster: _Cluster, count: int, factor: int, hosts: Sequence[int]) 
     """Returns a request to place an existing topic again. Brokers not in `hosts` are new, and other hosts are drained."""
     sizes = {number: _SIZES[number % len(_SIZES)] for number in range(count - 1)}  # the last size is unknown
     return _request(cluster, count, factor) | compact(existing=_striped(hosts[::-1], count, factor), sizes=sizes)
+
+
+def _drained_twice(cluster: _Cluster, factor: int, drained: list[int]) -> Case:
+    """Returns a request in which each partition loses its two `drained` replicas, for every choice of the others."""
+    staying = combinations(cluster[0], factor - len(drained))
+    existing = {number: [*kept, *drained] for number, kept in enumerate(staying)}
+    return _request(cluster, len(existing), factor) | {"existing": existing}
 
 
 def _striped(hosts: Sequence[int], count: int, factor: int) -> dict[int, list[int]]:
