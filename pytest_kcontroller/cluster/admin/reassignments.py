@@ -43,7 +43,7 @@ def partitions_of(tree: Tree, topic: str, partition: int | None) -> list[TopicPa
         return partitions
     if (wanted := TopicPartition(topic, partition)) not in partitions:
         raise UsageError(
-            f"the topic {topic!r} has no partition {partition}", hint=f"it has {len(partitions)}, numbered from 0"
+            f"the topic {topic!r} has no partition {partition!r}", hint=f"it has {len(partitions)}, numbered from 0"
         )
     return [wanted]
 
@@ -55,7 +55,7 @@ def replica_list_error(replicas: Sequence[int], nodes: Sequence[int]) -> str | N
     if len(dict.fromkeys(replicas)) < len(replicas):
         return f"{list(replicas)} names a node twice"
     unknown_ids = [node for node in replicas if node not in nodes]
-    return f"there is no node {unknown_ids[0]}" if unknown_ids else None
+    return f"there is no node {unknown_ids[0]!r}" if unknown_ids else None
 
 
 def original_replicas(tree: Tree, tps: Sequence[TopicPartition]) -> dict[TopicPartition, tuple[int, ...]]:

@@ -113,7 +113,7 @@ class Ensemble:
         """Returns the server with this number. Raises UsageError if there is none."""
         if number not in self.servers:
             known = ", ".join(map(str, self.servers))
-            raise UsageError(f"there is no ZooKeeper server {number}", hint=f"available servers: {known}")
+            raise UsageError(f"there is no ZooKeeper server {number!r}", hint=f"available servers: {known}")
         return self.servers[number]
 
     async def modes(self, timeout_s: float = RESPONSE_TIMEOUT_S) -> dict[int, str | None]:
