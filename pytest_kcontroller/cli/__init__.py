@@ -17,7 +17,7 @@ from types import ModuleType
 
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cli import server_options
-from pytest_kcontroller.cli.output.failures import exit_status_of, print_error
+from pytest_kcontroller.cli.output.failures import exit_status_of, print_error, print_note
 from pytest_kcontroller.cli.output.json_output import only_json
 from pytest_kcontroller.cli.output.streams import prepare_streams
 from pytest_kcontroller.cli.parser import Parser
@@ -84,9 +84,18 @@ def _run(argv: Sequence[str] | None) -> int:
     try:
         with _interrupt_on_termination(), output, server_options.exported(args):
             status: int = commands[args.command].run(args)
+            if "plugin" in args:
+                _note_other_copies(args.plugin or ())
             return status
     except SystemExit as exited:  # a plugin's exit status must not be mistaken for a verdict
         raise UsageError(f"a plugin called sys.exit({exited.code!r})", hint="fix or remove the plugin") from None
+
+
+def _note_other_copies(modules: Sequence[str]) -> None:
+    from pytest_kcontroller.plugin.manager import other_copy_notes
+
+    for note in other_copy_notes(modules):
+        print_note(note)
 
 
 def _command_hint(word: str, commands: Iterable[str]) -> str:

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+from kcontroller_chaos.analysis.failed_calls import call_lines, without_call
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome, plain_name, plain_text
 from kcontroller_chaos.evaluation.documents import FailureWindow, FaultEntry, Findings, Verdicts, Window, WindowEvent
 from kcontroller_chaos.evaluation.recovery import fault_failed
@@ -119,10 +120,10 @@ class _Failure(NamedTuple):
 def _invariant_failure(entry: InvariantEntry, heading: str = "") -> _Failure:
     title = f"{entry['verdict']}: {plain_name(entry['name'])} ({entry['kind']})"
     keys = ("known", "expected", "seen", "where", "witness")
-    values = {key: _line(value) for key in keys if (value := entry.get(key))}
+    values = {key: _line(without_call(value)) for key in keys if (value := entry.get(key))}
     fields = [f"{key}: {value}" for key, value in values.items()]
     unstated = [field for field in fields if field not in heading]
-    block = "\n  ".join([title, *unstated])
+    block = "\n  ".join([title, *unstated, *call_lines(entry.get("witness"))])
     remarks = "".join(f"; {key}: {values[key]}" for key in ("where", "known") if key in values)
     return _Failure(("invariant", entry["name"]), block, f"{title}: {values.get('seen', '')}{remarks}")
 

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.analysis.failed_calls import call_lines, without_call
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.checking import Outcome, plain_name, plain_text
 from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
@@ -20,6 +21,7 @@ from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
 from pytest_kcontroller.model.wording import inflect, pluralize
 from pytest_kcontroller.plugin.manager import shell_command
+from pytest_kcontroller.plugin.options import encode_choice
 
 GENERATED_ID_PREFIX = "drawn-"
 ALL_RUNS = " in all runs"
@@ -131,7 +133,8 @@ def _invariant_lines(run: RunSummary) -> Iterator[str]:
             known = f" (known: {reason})" if (reason := entry.get("known")) else ""
             yield f"{entry['name']}{known}: {entry['seen']} ({entry['where']}); expected: {entry['expected']}"
             if entry["witness"]:
-                yield f"witness: {format_value(entry['witness'])}"
+                yield f"witness: {format_value(without_call(entry['witness']))}"
+                yield from call_lines(entry["witness"])
         elif entry["verdict"] == Outcome.UNKNOWN:
             yield f"{entry['name']}: unknown: {entry['seen']}"
 
@@ -304,7 +307,7 @@ def run_command(spec: RunSpec, seeds: Sequence[int] = ()) -> str:
 
 def _choice(choice: str | Mapping[str, object] | None) -> str | None:
     """Formats a plugin choice as the command line accepts it."""
-    return json.dumps(dict(choice), separators=(",", ":")) if isinstance(choice, Mapping) else choice
+    return json.dumps(encode_choice(choice), separators=(",", ":")) if isinstance(choice, Mapping) else choice
 
 
 def flags(spec: RunSpec) -> list[str]:
