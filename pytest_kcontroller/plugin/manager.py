@@ -60,8 +60,6 @@ from pytest_kcontroller.seams import Mutant
 BUILTIN_PACKAGE = "kcontroller_plugins"
 HOOKS = tuple(sorted(name for name in vars(hookspecs) if name.startswith(f"{PROJECT}_")))
 
-MISSING_PLUGIN = "if it is your own: is a --plugin missing? (pytest: --kc-plugin)"
-
 T = TypeVar("T")
 
 
@@ -103,7 +101,7 @@ class Offers(Generic[T]):
     def get(self, name: str, *, where: str = "") -> Any:
         """Returns the registered class or instance. Raises UsageError with a spelling suggestion."""
         if name not in self._offers:
-            hint = f"{nearest(name, self.names)}\n  -> {MISSING_PLUGIN}"
+            hint = _unknown_name_hint(name, self.names, where)
             raise UsageError(f"unknown {self.kind} {name!r}", where=where, hint=hint)
         return self._offers[name]
 
@@ -127,6 +125,12 @@ class Offers(Generic[T]):
         except BaseException as error:
             raise _creation_error(subject, options, error, where) from error
         return instance
+
+
+def _unknown_name_hint(name: str, known: Iterable[str], where: str) -> str:
+    if "run.json" in where:  # a stored run takes no --plugin
+        return nearest(name, known)
+    return f"{nearest(name, known)}\n  -> or is a --plugin missing? (pytest: --kc-plugin)"
 
 
 def _creation_error(subject: str, options: Mapping[str, Any], error: BaseException, where: str) -> UsageError:
@@ -206,7 +210,7 @@ class Plugins:
                 raise UsageError(
                     f"{name!r} is not a Kafka 3.9 behaviour that kafka_compat can enable",
                     where=where,
-                    hint=f"{nearest(name, available)}\n  -> {MISSING_PLUGIN}",
+                    hint=_unknown_name_hint(name, available, where),
                 )
         return tuple(available[name] for name in dict.fromkeys(names))
 

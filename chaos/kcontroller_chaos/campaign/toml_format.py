@@ -28,7 +28,8 @@ def document_lines(document: Mapping[str, Any]) -> Iterator[str]:
                     yield f"{_key(key)} = {format_value(item)}"
 
 
-def _key(name: str) -> str:
+def _key(key: str | int) -> str:
+    name = str(key)
     return name if _BARE.fullmatch(name) else json.dumps(name)
 
 
