@@ -180,7 +180,9 @@ def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
     command = [f"     -> {failure.command}"] if failure.command and len(failure.command) < 3 * width else []
     yield Block(rank, "failures", [*title, *lines(failure.details[: failure.brief], 2), *command])
     if not failure.past:
-        yield Block(2 if first else 10, "details", lines(failure.details[failure.brief :], 1), continues=True)
+        frames = [line.strip() for line in failure.failed_call if line.startswith("  File ")]
+        details = [*failure.details[failure.brief :], *frames[-1:]]
+        yield Block(2 if first else 10, "details", lines(details, 1), continues=True)
 
 
 def _header(summary: Summary) -> tuple[str, ...]:
