@@ -7,8 +7,8 @@ from typing import Annotated
 
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history.engine import EngineEvent
-from pytest_kcontroller.model.history.event import About, Batch, Columns, Rank, by_topic, event
-from pytest_kcontroller.model.history.fields import Epoch
+from pytest_kcontroller.model.history.event import About, Batch, Rank, by_topic, event
+from pytest_kcontroller.model.history.fields import Columns, Epoch
 
 
 @event
