@@ -34,6 +34,7 @@ from pytest_kcontroller.cluster.capabilities import DATA_LINKS
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins, versions
+from pytest_kcontroller.plugin.options import encode_choice, encode_selectors
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 from pytest_kcontroller.runtime.real import RealClock, RunStart
@@ -224,8 +225,8 @@ def run_facts(
         | ({"notes": notes} if notes else {}),
         seed=settings.seed,
         start=start,
-        selectors=dict(settings.selectors),
-        assignment=settings.strategy,
+        selectors=encode_selectors(settings.selectors),
+        assignment=encode_choice(settings.strategy),
         kafka_compat=list(settings.kafka_compat),
         system=None if settings.program is None else settings.program.description,
         mutant=options.mutant,

@@ -26,6 +26,7 @@ from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model.text_files import decode, parse_toml
+from pytest_kcontroller.plugin.options import decode_choice, encode_choice, encode_selectors
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 
@@ -107,6 +108,8 @@ class RunSpec(Options):
     def from_json(cls, text: str) -> Self:
         """Parses a spec that `to_json` serialised."""
         values = json.loads(text)
+        values["selectors"] = {reason: decode_choice(choice) for reason, choice in values["selectors"].items()}
+        values["assignment"] = decode_choice(values["assignment"])
         if values["schedule"] is not None:
             values["schedule"] = StoredSchedule(**values["schedule"])
         if values["invariants"] is not None:
@@ -122,7 +125,8 @@ class RunSpec(Options):
             "no_room": stored.no_fault_reason,
             "concurrent_topics": stored.concurrent_topics,
         }
-        return json.dumps(_values(self) | {"out": str(self.out), "schedule": schedule})
+        choices = {"selectors": encode_selectors(self.selectors), "assignment": encode_choice(self.assignment)}
+        return json.dumps(_values(self) | choices | {"out": str(self.out), "schedule": schedule})
 
     @property
     def campaign_name(self) -> str:
