@@ -69,7 +69,7 @@ from pytest_kcontroller.fixtures.options import (
     rerun_options,
 )
 from pytest_kcontroller.fixtures.overrides import give_way, our_fixtures_of
-from pytest_kcontroller.fixtures.plugin_summary import STRICT_KEY, PluginSummary, findings_of
+from pytest_kcontroller.fixtures.plugin_summary import PluginSummary, findings_of
 from pytest_kcontroller.fixtures.scopes import Hooks as ScopeHooks
 from pytest_kcontroller.fixtures.stash import (
     failed_key,
@@ -110,7 +110,6 @@ FIXTURES = (
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     add_options(parser)
-    parser.addini(STRICT_KEY, "fail a test in which a selector or strategy fails", "bool", default=False)
 
 
 @pytest.hookimpl(tryfirst=True)
