@@ -80,7 +80,7 @@ class ControllerResponses(Auditor):
     def event(self, event: Event) -> None:
         if event["kind"] == SelectorPreferred.kind:
             if (term := self._terms.get(writer_node(event))) is not None:
-                term.choices |= {TopicPartition(row["topic"], row["partition"]): row for row in rows(event)}
+                term.choices |= {TopicPartition(row["topic"], row["partition"]): dict(row) for row in rows(event)}
             return
         self._terms.pop(node := writer_node(event), None)
         if event["kind"] == ControllerElected.kind:
