@@ -74,34 +74,34 @@ nav:
   - Getting started: index.md
   - Install: install.md
   - Guides:
+      - Write a plugin: guides/plugins.md
+      - Run campaigns in CI: guides/campaigns.md
+      - Hunt for bugs: guides/hunting.md
+      - Compare plugins and settings: guides/comparing.md
+      - Drain a broker: guides/draining.md
       - Test ZooKeeper code: guides/zookeeper.md
       - Test a Kafka application: guides/kafka.md
       - Test against a cluster: guides/cluster.md
-      - Write a plugin: guides/plugins.md
-      - Run campaigns in CI: guides/campaigns.md
       - Test your own service: guides/service.md
       - Test your own controller: guides/controller.md
-      - Hunt for bugs: guides/hunting.md
-      - Compare plugins and settings: guides/comparing.md
       - Troubleshooting: troubleshooting.md
   - Reference:
       - Fixtures: fixtures.md
       - ZooKeeper fixtures: zookeeper.md
+      - Kafka records and releases: kafka.md
       - Toxiproxy: toxiproxy.md
+      - Plugins: plugins.md
       - Campaign files: campaigns.md
       - Faults: faults.md
       - Verdicts: verdicts.md
       - Invariants: invariants.md
-      - Built-in invariants: invariant-details.md
-      - Figures: figures.md
       - Services: services.md
-      - Plugins: plugins.md
       - Reports: reports.md
       - Command line: cli.md
-      - File formats: formats.md
       - Built-in nodes and Kafka: nodes.md
-      - Protocols: protocols.md
       - Performance: performance.md
+      - Compatibility: compatibility.md
+      - Changelog: changelog.md
   - Python API:
       - Fixtures: api/fixtures.md
       - Selectors and strategies: api/plugins.md
@@ -111,10 +111,13 @@ nav:
       - Invariants and mutants: api/invariants.md
       - Running campaigns: api/search.md
       - ZooKeeper: api/zookeeper.md
+  - Internals:
+      - Built-in invariants: invariant-details.md
+      - Deadlines: deadlines.md
+      - Figures: figures.md
+      - File formats: formats.md
       - History events: api/history.md
+      - Protocols: protocols.md
       - Seams: api/internals.md
-  - Project:
-      - Compatibility: compatibility.md
-      - Changelog: changelog.md
       - Architecture: architecture.md
       - Contributing: contributing.md

@@ -6,16 +6,13 @@ name: chaos
 env:
   WHEEL: ./vendor/pytest_kcontroller-0.6.0.dev0-py3-none-any.whl
   # `kcontroller campaign plan FILE` prints the backend that a campaign needs.
-  PROCESS_CAMPAIGNS: >-
-    builtin:smoke builtin:zombie
-    builtin:links builtin:ensemble
-  SIM_CAMPAIGNS: >-
-    builtin:explore builtin:everything
-    builtin:records builtin:replication builtin:all-replicas-dead builtin:fencing
+  PROCESS_CAMPAIGNS: demote.toml
+  SIM_CAMPAIGNS: builtin:explore
+  # A built-in campaign calls your plugin only if you choose it. For a strategy, write --assignment NAME.
+  SIM_PLUGINS: --selector offline=demote:brokers=[0] --selector preferred=demote:brokers=[0]
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies real-time limits, but no sleep or session timeout
-  PYTHONPATH: ${{ github.workspace }}/plugins # your own selectors, if you have any
 
 on:
   schedule:
@@ -39,6 +36,12 @@ jobs:
         with:
           python-version: "3.12"
       - run: pip install "${WHEEL}[process]"
+      - run: pip install . # your plugin, which its entry point loads
+      - uses: actions/cache@v5 # the downloaded jars of ZooKeeper and Kafka
+        with:
+          path: ~/.cache/pytest-kcontroller/kafka
+          key: jars-${{ github.job }}-${{ hashFiles('vendor/*.whl', '**/*.toml') }}
+          restore-keys: jars-${{ github.job }}-
       - name: real processes
         run: >-
           kcontroller campaign run $PROCESS_CAMPAIGNS
@@ -47,7 +50,7 @@ jobs:
       - name: simulation
         if: ${{ !cancelled() }} # also after a violation on real processes
         run: >-
-          kcontroller campaign run $SIM_CAMPAIGNS --backend sim
+          kcontroller campaign run $SIM_CAMPAIGNS $SIM_PLUGINS --backend sim
           --seeds $SEEDS --shard ${{ matrix.shard }}/4
           --max-seconds $MAX_SECONDS --out runs
       - run: kcontroller pack runs -o packed # one file for the runs that held
@@ -72,7 +75,13 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - run: pip install "${WHEEL}[process]" # add what your tests need, such as `-e .`
+      - run: pip install "${WHEEL}[process,testing]"
+      - run: pip install . # your plugin, which its entry point loads
+      - uses: actions/cache@v5 # the downloaded jars of ZooKeeper and Kafka
+        with:
+          path: ~/.cache/pytest-kcontroller/kafka
+          key: jars-${{ github.job }}-${{ hashFiles('vendor/*.whl', '**/*.toml') }}
+          restore-keys: jars-${{ github.job }}-
       - name: test
         run: >-
           pytest --junitxml=tests.xml
@@ -96,7 +105,7 @@ jobs:
     timeout-minutes: 15
     concurrency: # two jobs at once would each save a store without the other's runs
       group: chaos-store-${{ github.ref }}
-      queue: max # by default, a third job cancels the one that waits
+      queue: max # by default, a third job cancels the one that waits; now up to 100 wait
     steps:
       - uses: actions/checkout@v6 # for the wheel
       - uses: actions/setup-python@v6

@@ -51,7 +51,8 @@ class DocsProject:
         self._environment = outside | {"PYTHONPATH": str(path)}
 
     def pytest(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        ini = () if (self.path / "pytest.ini").exists() else ("-c", os.devnull)
+        configured = any((self.path / name).exists() for name in ("pytest.ini", "pyproject.toml"))
+        ini = () if configured else ("-c", os.devnull)
         # kafka-python warns when it is imported.
         rest = (
             "--rootdir",

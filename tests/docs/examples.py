@@ -8,17 +8,26 @@ import subprocess
 from pages import ROOT, Block, blocks
 
 PLUGINS = ROOT / "docs/plugins.md"
-WALK_THROUGHS = [ROOT / f"docs/guides/{name}.md" for name in ("cluster", "plugins", "campaigns", "service")]
+GETTING_STARTED = ROOT / "docs/index.md"
+WALK_THROUGHS = [
+    GETTING_STARTED,
+    *(ROOT / f"docs/guides/{name}.md" for name in ("cluster", "plugins", "campaigns", "draining", "service")),
+]
 """The guides whose later blocks change the files of earlier ones. Each has its own test."""
 OF_TESTS = [block for block in blocks(ROOT / "docs/fixtures.md") if block.language == "toml" and block.title]
 """Campaign files that the fixture examples use."""
 
 
 def of(language: str, *, plugins: bool = False) -> list[Block]:
-    """The blocks in this language. Python blocks of walk-throughs and named test files have their own tests."""
+    """The blocks in this language, except those of walk-throughs and named test files, which have their own tests."""
     found = [b for b in blocks() if b.language == language and (b.page == PLUGINS) is plugins]
     own_test = [b for b in found if b.page in WALK_THROUGHS or (b.title or "").startswith("test_")]
-    return [b for b in found if not (language == "python" and b in own_test)]
+    return [b for b in found if b not in own_test]
+
+
+def starter_files(*names: str) -> list[Block]:
+    """These files of Getting started."""
+    return [block for block in blocks(GETTING_STARTED) if block.title in names]
 
 
 def passed(ran: subprocess.CompletedProcess[str], tests: int) -> None:

@@ -13,7 +13,6 @@ PAGES = (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
 
 _FENCE = re.compile(r'^```(?P<language>\w*)(?:.*?title="(?P<title>[^"]+)")?')
 _NOT_EXECUTED = re.compile(r"^<!-- not executed: (?P<reason>\S.*\S) -->$")
-_INCLUDE = '--8<-- "'
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +89,7 @@ def _parsed(page: Path) -> Iterator[tuple[Block | None, tuple[int, str] | None]]
                 number += 1
             text = "\n".join(lines[start:number]) + "\n"
             number += 1
-            if not _NOT_EXECUTED.match(before) and not text.startswith(_INCLUDE):
+            if not _NOT_EXECUTED.match(before):
                 yield Block(page, start + 1, fence["language"], fence["title"], text), None
         elif line.startswith("    "):
             yield None, (number, line)

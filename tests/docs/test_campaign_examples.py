@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,8 +11,6 @@ from examples import of, without_times
 from pages import ROOT, Block, blocks, commands, section
 
 from kcontroller_chaos.history.read import read_history
-
-GUIDE = ROOT / "docs/guides/campaigns.md"
 
 
 @pytest.mark.slow
@@ -56,35 +52,6 @@ def test_requests_held_across_a_controller_change_are_rejected(docs_project: Cal
         held = {event["writer"] for event in history.of("hold.reached")}
         assert len(held) == 2
         assert {(node, epoch) for node, epoch in taken if node in held} == {(node, 2) for node in held}
-
-
-def expanded(word: str, directory: Path) -> str:
-    return str(min(directory.glob(word)).relative_to(directory)) if "*" in word else word
-
-
-def comparable(output: str) -> str:
-    """Without durations, timestamps and the padding that depends on the terminal's width."""
-    return re.sub(r" +\[100%\]|(?<=passed) in .*", "", without_times(output))
-
-
-@pytest.mark.slow
-def test_the_guide_fails_and_then_passes_as_shown(docs_project: Callable[..., Any]) -> None:
-    """Follows the page from top to bottom: a titled block writes its file, and a console block shows the whole output."""
-    project = docs_project([])
-    statuses = []
-    for block in blocks(GUIDE):
-        if block.title:
-            (project.path / block.title).write_text(block.text)
-            continue
-        command, _, shown = block.text.removeprefix("$ ").partition("\n")
-        program, *arguments = shlex.split(re.sub(r"\d{8}T\d{6}", "*", command))
-        if program == "rm":
-            project.path.joinpath(*arguments).unlink()
-            continue
-        ran = getattr(project, program)(*(expanded(word, project.path) for word in arguments))
-        assert comparable(ran.stdout) == comparable(shown), f"{block.where}\n{ran.stderr}"
-        statuses.append(ran.returncode)
-    assert statuses == [1, 0, 0, 0]
 
 
 def test_every_example_campaign_is_listed() -> None:

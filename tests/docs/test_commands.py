@@ -32,10 +32,9 @@ ONLY_PARSED = {
     r"^conform --jars ": "it needs the reader's jars",
     r"^compare builtin:all-replicas-dead --b ": "the guide's next command runs the same campaign and setting",
     r"^compare builtin:smoke --a selectors": "the comparison guide's commands run the same campaign, and a selector",
-    r"^compare campaign\.toml ": "it needs the guide's plugin to be installed",
 }
 """Maps a pattern of arguments to the reason why no test runs them as written. tests/integration tests these commands."""
-FILES = ("last_in_sync.py", "my-first.toml", "my-hunt.toml")
+FILES = ("demote.py", "my-hunt.toml")
 """Files that a page shows, and a command uses."""
 TOPICS = """\
 Topic: orders  PartitionCount: 2  ReplicationFactor: 2  Configs:

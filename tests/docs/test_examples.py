@@ -24,8 +24,6 @@ from tests.tools.programs import run_pytest
 
 PARSER = cli._parser(cli._commands())
 
-_INCLUDED = "--8<--"
-
 
 def named(found: Block | Command) -> str:
     return found.where
@@ -37,19 +35,11 @@ def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     examples = [block for block in of("python") if block.page != ROOT / "README.md"]
     assert len({block.page for block in examples}) > 3
     written = sum(len(re.findall(r"(?m)^ *def test_", block.text)) for block in examples)
-    passed(docs_project([*examples, *OF_TESTS]).pytest(), written + 1)  # one test runs on two backends
+    passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 
 
-def test_every_included_file_exists() -> None:
-    """A Python formatter would mangle the include marker `--8<--` as a comparison."""
-    lines = [(page, line) for page in PAGES for line in page.read_text().splitlines() if re.match(r"-*\s*8\s*<", line)]
-    included = [(page, re.fullmatch(r'--8<-- "(.+)"', line)) for page, line in lines]
-    assert included and all(found and (ROOT / found[1].partition(":")[0]).is_file() for _, found in included), lines
-
-
-@pytest.mark.parametrize("block", [block for block in of("toml") if block.title != "drain.toml"], ids=named)
+@pytest.mark.parametrize("block", of("toml"), ids=named)
 def test_a_campaign_is_valid(block: Block, tmp_path: Path) -> None:
-    """drain.toml needs the files of its guide, whose own test runs it."""
     assert "campaign" in tomllib.loads(block.text), "a part of a campaign cannot be checked: show a whole one"
     file = tmp_path / "campaign.toml"
     file.write_text(block.text)
@@ -57,11 +47,12 @@ def test_a_campaign_is_valid(block: Block, tmp_path: Path) -> None:
     assert campaign.faults or campaign.generator
 
 
-@pytest.mark.parametrize("block", [*of("ini"), *of("ini", plugins=True)], ids=named)
+@pytest.mark.parametrize("block", [block for block in blocks() if block.language == "ini"], ids=named)
 def test_an_ini_file_has_keys_and_values_that_exist(block: Block) -> None:
     parsed = configparser.ConfigParser()
     parsed.read_string(block.text)
-    parsers = {option.ini: option.parse for option in OPTIONS} | {"kc_plugins": str, "kc_campaigns": str}
+    parsers = {option.ini: option.parse for option in OPTIONS}
+    parsers |= {"kc_plugins": str, "kc_campaigns": str, "kc_strict_plugins": str}
     for key, value in parsed["pytest"].items():
         if key.startswith("kc_"):
             assert key in parsers
@@ -97,7 +88,7 @@ def test_make_targets_in_the_readme_exist(tmp_path: Path) -> None:
         ["make", "-n", *targets, f"VENV={tmp_path}/venv"], cwd=ROOT, capture_output=True, text=True, check=False
     )
     assert ran.returncode == 0, ran.stderr
-    assert "kcontroller campaign run chaos/campaigns/smoke.toml" in ran.stdout
+    assert re.search(r"kcontroller campaign run \S*demote\.toml", ran.stdout)
     assert "tox run" in ran.stdout
 
 
@@ -116,13 +107,8 @@ def test_the_store_query_counts_the_stored_runs(tmp_path: Path, monkeypatch: pyt
 
 def test_json_blocks_parse() -> None:
     for block in blocks():
-        if block.language == "json" and _INCLUDED not in block.text:
+        if block.language == "json":
             json.loads(block.text)
-
-
-def test_no_include_marker_was_reformatted() -> None:
-    """`<!-- fmt: off -->` before the block protects it."""
-    assert [page.name for page in PAGES if re.search(r"^--8 ?< ", page.read_text(), re.MULTILINE)] == []
 
 
 def test_the_controller_guides_contract_passes(docs_project: Callable[..., Any]) -> None:

@@ -1,48 +1,76 @@
-"""Executes the examples of the README, Getting started, the cluster and Kafka guides, and the fixture reference."""
+"""Executes the examples of the README, Getting started, three guides, and the fixture reference."""
 
 from __future__ import annotations
 
 import re
 import shlex
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
-from examples import OF_TESTS, of, passed, without_numbers, without_times
+from examples import GETTING_STARTED, OF_TESTS, of, passed, starter_files, without_numbers, without_times
 from pages import ROOT, blocks
+
+from tests.integration.cli.test_cli_plugins_new import install
 
 
 @pytest.mark.slow
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     """Except those that use a real server."""
-    pages = (ROOT / "docs/fixtures.md", ROOT / "docs/nodes.md")
+    pages = (ROOT / "docs/fixtures.md", ROOT / "docs/kafka.md", ROOT / "docs/nodes.md")
     examples = [block for block in of("python") if block.page in pages and "(zookeeper)" not in block.text]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
-    passed(ran, tests=14)
+    passed(ran, tests=12)
 
 
 @pytest.mark.parametrize(
     ("page", "statuses"),
-    [("README.md", [0]), ("docs/index.md", [0, 0, 1]), ("docs/guides/cluster.md", [1, 0])],
-    ids=["readme", "getting-started", "guide"],
+    [("README.md", [0]), ("docs/guides/cluster.md", [1, 0])],
+    ids=["readme", "guide"],
 )
 def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], page: str, statuses: list[int]) -> None:
-    """Saves the files and runs the commands in page order, so a later block can fix an earlier file."""
+    assert walk_through(docs_project([]), ROOT / page) == statuses
+
+
+@pytest.mark.slow
+@pytest.mark.simulated
+def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_project: Callable[..., Any]) -> None:
     project = docs_project([])
+    project.path /= "project"  # only its parent is on PYTHONPATH
+    project.path.mkdir()
+    assert walk_through(project, GETTING_STARTED) == [0, 0, 0]
+    assert walk_through(project, ROOT / "docs/guides/campaigns.md") == [1, 0, 0]
+
+
+@pytest.mark.parametrize("name", ["demote.py", "demote.toml"])
+def test_getting_started_shows_the_files_of_the_demo(name: str) -> None:
+    (block,) = starter_files(name)
+    assert block.text == (ROOT / "docs/examples/demote" / name).read_text()
+
+
+def expanded(word: str, directory: Path) -> str:
+    return str(min(directory.glob(word)).relative_to(directory)) if "*" in word else word
+
+
+def walk_through(project: Any, page: Path) -> list[int]:
+    """Saves the files and runs the commands in page order, and returns the exit statuses."""
     seen = []
-    for block in blocks(ROOT / page):
+    for block in blocks(page):
         if block.language != "console":
             (project.path / (block.title or "test_failover.py")).write_text(block.text)
+            if block.title == "pyproject.toml":
+                install(project.path, project.path.parent)
             continue
         command, *shown = block.text.splitlines()
-        program, *arguments = shlex.split(command.removeprefix("$ "))
-        ran = getattr(project, program)(*arguments)
+        _, program, *arguments = shlex.split(re.sub(r"\d{8}T\d{6}", "*", command))
+        ran = getattr(project, program)(*(expanded(word, project.path) for word in arguments))
         seen.append(ran.returncode)
         assert shown, block.where
         printed = map(_stable, ran.stdout.splitlines())  # an iterator, so the order is checked too
         for line in shown:
             assert line == "..." or _stable(line) in printed, f"{block.where}: {line}\n{ran.stdout}{ran.stderr}"
-    assert seen == statuses
+    return seen
 
 
 @pytest.mark.slow

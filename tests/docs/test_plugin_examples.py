@@ -8,11 +8,11 @@ from itertools import groupby
 from typing import Any
 
 import pytest
-from examples import PLUGINS, passed, without_times
+from examples import PLUGINS, passed, starter_files, without_times
 from pages import ROOT, Block, blocks, commands
 
 from kcontroller_chaos.history import read_history
-from pytest_kcontroller.testing.selector_rules import POLICIES, RULES
+from pytest_kcontroller.testing.selector_rules import POLICIES, RULES, STABLE
 from tests.integration.cli.test_cli_plugins_new import install
 
 GUIDE = ROOT / "docs/guides/plugins.md"
@@ -20,9 +20,9 @@ GUIDE = ROOT / "docs/guides/plugins.md"
 
 @pytest.mark.slow
 def test_the_reference_adds_every_kind_of_plugin(docs_project: Callable[..., Any]) -> None:
-    """The project has only the page's files, and no checkout."""
-    project = docs_project([block for block in blocks() if block.page == PLUGINS])
-    passed(project.pytest(), tests=6 + len(RULES) - len(POLICIES))
+    """The project has only the page's files and the example selector, and no checkout."""
+    project = docs_project([*blocks(PLUGINS), *starter_files("demote.py")])
+    passed(project.pytest(), tests=4 + len(RULES.keys() - {*POLICIES, STABLE}))
     for command in commands("kcontroller", PLUGINS):
         ran = project.kcontroller(*command.words[1:])
         status = 1 if "--mutant" in command.words else 0
@@ -65,7 +65,7 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     new, generated, failing, fixed, campaign, comparison, *_ = [
         block for block in blocks(GUIDE) if block.language == "console"
     ]
-    bug, fix = [block for block in blocks(GUIDE) if block.language == "python"]
+    bug, fix = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
     project = docs_project([])
     site = project.path  # on PYTHONPATH
     run_as_shown(project, new)
@@ -82,7 +82,8 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     command, *shown = comparison.text.splitlines()
     ran = project.kcontroller(*command.split()[2:])
     assert ran.returncode == 0, ran.stdout + ran.stderr
-    assert without_figures("\n".join(shown)) in without_figures(ran.stdout)
+    printed = without_figures(ran.stdout)
+    assert [line for line in shown if line != "..." and without_figures(line) not in printed] == [], ran.stdout
     (hunt,) = [command for command in commands("kcontroller", GUIDE) if command.words[1] == "hunt"]
     ran = project.kcontroller(*hunt.words[1:], "--max-runs", "2")
     assert ran.returncode == 0, ran.stdout + ran.stderr
@@ -90,9 +91,17 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
 
 @pytest.mark.slow
 @pytest.mark.simulated
-def test_the_guide_drains_a_broker_and_compares_two_plans(docs_project: Callable[..., Any]) -> None:
+def test_the_guides_strategy_passes_its_test(docs_project: Callable[..., Any]) -> None:
     project = docs_project([block for block in blocks(GUIDE) if block.title])
-    *_, fewest, striped, comparison = [block for block in blocks(GUIDE) if block.language == "console"]
+    passed(project.pytest(), tests=1)
+
+
+@pytest.mark.slow
+@pytest.mark.simulated
+def test_the_guide_drains_a_broker_and_compares_two_plans(docs_project: Callable[..., Any]) -> None:
+    page = blocks(ROOT / "docs/guides/draining.md")
+    project = docs_project(page)
+    fewest, striped, comparison = [block for block in page if block.language == "console"]
     run_as_shown(project, fewest)
     run_as_shown(project, striped)
     command, *shown = comparison.text.splitlines()

@@ -19,6 +19,7 @@ from kcontroller_chaos.campaign.keys import sections as campaign_sections
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.checking import plain_name
 from kcontroller_chaos.history.upgrade import SCHEMA
+from pytest_kcontroller import hookspecs
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster import capabilities
 from pytest_kcontroller.cluster.base import ClusterSettings
@@ -146,9 +147,9 @@ def _is_for_a_program(name: str, file: Path) -> bool:
     return True
 
 
-def test_every_invariant_has_its_row_and_its_rules() -> None:
+def test_every_invariant_has_its_link_and_its_rules() -> None:
     names = sorted(plain_name(one.name) for one in CATALOGUE.invariants)
-    assert sorted(re.findall(r'<a id="(.+?)">', section(INVARIANTS, "Built-in invariants"))) == names
+    assert sorted(re.findall(r"invariant-details.md#([\w-]+)", section(INVARIANTS, "Built-in invariants"))) == names
     assert titled(ROOT / "docs/invariant-details.md") == names
 
 
@@ -170,7 +171,8 @@ def test_the_formats_page_has_the_current_schema() -> None:
 def test_no_heading_or_table_row_is_too_long_to_read() -> None:
     """Link targets do not count. The API pages may list the many events that share a field."""
     pages = [page for page in PAGES if page.parent.name != "api"]
-    lines = [re.sub(r"\]\(.*?\)", "]", line) for page in pages for line in page.read_text().splitlines()]
+    prose = [re.sub(r"(?s)```.*?```", "", page.read_text()) for page in pages]
+    lines = [re.sub(r"\]\(.*?\)", "]", line) for text in prose for line in text.splitlines()]
     assert [line for line in lines if re.match(r"#+ .{80}|\| .{400}", line)] == []
 
 
@@ -178,6 +180,24 @@ def test_the_manual_can_be_read_without_building_the_site() -> None:
     """Only the Python API uses `:::` directives, and only for signatures: one without members would show only prose."""
     with_directives = [page for page in PAGES if re.search(r"(?m)^::: ", page.read_text())]
     assert [page for page in with_directives if page.parent.name != "api" or "members: false" in page.read_text()] == []
+
+
+def test_the_readme_reaches_every_page_except_those_that_need_the_site() -> None:
+    reached = [ROOT / "README.md"]
+    for page in reached:
+        for link in re.findall(r"\]\(([\w./-]+\.md)[#)]", page.read_text()):
+            target = (page.parent / link).resolve()
+            if target not in reached:
+                reached.append(target)
+    manual = [page for page in PAGES if page.name != "README.md"]  # an example's README belongs to its folder
+    for page in {*manual, *reached}:
+        needs_site = re.search(r"(?m)--8<--|^::: ", page.read_text())
+        assert (page in reached) == (needs_site is None), page
+
+
+def test_the_plugin_guide_lists_every_hook() -> None:
+    listed = re.findall(r"`(kcontroller_\w+)\(", section(ROOT / "docs/guides/plugins.md", "Hooks"))
+    assert sorted(listed) == [name for name in dir(hookspecs) if name.startswith("kcontroller_")]
 
 
 def test_pages_that_the_code_names_exist() -> None:
@@ -241,7 +261,7 @@ def test_stub_brokers_section_lists_every_member() -> None:
 
 @pytest.mark.parametrize("kind", [KafkaRelease, ReleaseBroker])
 def test_releases_section_lists_every_member(kind: type) -> None:
-    text = section(FIXTURES, "`kafka_release`")
+    text = section(ROOT / "docs/kafka.md", "`kafka_release`")
     for name, _ in inspect.getmembers(kind):
         if not name.startswith("_"):
             assert f"`{name}`" in text or f"`{name}(" in text, name
@@ -249,12 +269,11 @@ def test_releases_section_lists_every_member(kind: type) -> None:
 
 def test_the_markers_arguments_and_the_expiry_modes_are_documented() -> None:
     text = FIXTURES.read_text()
-    from_options = {"plugins", "mutant", "seed", "zookeeper_image", "program", "ids"}  # not marker arguments
     for field in dataclasses.fields(ClusterSettings):
-        if field.name not in from_options:
+        if field.name != "ids":  # not a marker argument
             assert f"`{field.name}`" in text, field.name
     for mode in EXPIRE_MODES:
-        assert f"- `{mode}`:" in (ROOT / "docs/guides/zookeeper.md").read_text()
+        assert f"| `{mode}`" in ZOOKEEPER.read_text()
 
 
 @pytest.mark.parametrize(

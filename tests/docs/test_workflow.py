@@ -12,12 +12,12 @@ from xml.etree import ElementTree
 
 import pytest
 import yaml
+from examples import starter_files
 from pages import ROOT
 
-from kcontroller_chaos.backends import supporting
-from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller import __version__
 from pytest_kcontroller.infra.timing import scaled
+from tests.integration.cli.test_cli_plugins_new import install
 
 WORKFLOW = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
 JOBS, ENV = WORKFLOW["jobs"], WORKFLOW["env"]
@@ -29,7 +29,9 @@ def step_using(job, action):
 
 
 def check_out(workspace):
-    """An empty repository, apart from a wheel with this project's extras."""
+    """The plugin and campaign of Getting started, and a wheel with this project's extras."""
+    for block in starter_files("demote.py", "demote.toml", "pyproject.toml"):
+        (workspace / block.title).write_text(block.text)
     (workspace / "vendor").mkdir()
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
     metadata = ["Metadata-Version: 2.1", "Name: pytest-kcontroller", f"Version: {__version__}"]
@@ -41,10 +43,10 @@ def check_out(workspace):
 
 
 def run_job(job, workspace, artifacts):
-    """Runs the steps as GitHub does, for shard 1, with one seed. pip resolves offline and installs nothing."""
+    """Runs the steps as GitHub does, for shard 1, with one seed. pip works offline, and installs only the plugin."""
     workspace.mkdir(exist_ok=True)
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
-    env |= {name: value.replace("${{ github.workspace }}", str(workspace)) for name, value in ENV.items()}
+    env |= ENV | {"PYTHONPATH": str(workspace / "site")}
     env |= {"SEEDS": "1", "PIP_DRY_RUN": "1", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
     env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
@@ -60,6 +62,8 @@ def run_job(job, workspace, artifacts):
         elif action == "actions/cache":  # the first night, so there is nothing to restore
             assert inputs["key"].startswith(inputs["restore-keys"])
             artifacts["cache"] = workspace / inputs["path"]
+        elif step.get("run") == "pip install .":
+            install(workspace, workspace / "site")
         elif action != "actions/setup-python":
             command = ["bash", "-ec", step["run"].replace("${{ matrix.shard }}", "1")]
             done = subprocess.run(
@@ -76,13 +80,16 @@ def test_every_shell_step_runs_as_written(tmp_path):
         pytest.importorskip(module, reason=f"the workflow needs {module}")
     artifacts = {}
     (tmp_path / "tests").mkdir()
-    (tmp_path / "tests/test_service.py").write_text("def test_it(): pass\n")
+    (test,) = starter_files("test_demote.py")
+    (tmp_path / "tests" / test.title).write_text(test.text)
     for job in JOBS:
         run_job(job, tmp_path / job, artifacts)
     assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testsuite").get("tests") == "1"
     cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
     missing = ["missing runs"] * 2  # only shard 1 of each of the two batches ran
-    assert sorted(case.get("classname") for case in cases) == ["all-replicas-dead", "explore", *missing, "smoke"]
+    assert sorted(case.get("classname") for case in cases) == ["demote", "explore", *missing]
+    runs = (tmp_path / "campaigns").glob("runs/*/*/verdicts.json")
+    assert ['"name": "demote"' in run.read_text() for run in runs] == [True, True]
     assert list(artifacts["runs-1"].glob("*.runs.jsonl.gz"))
     assert list(artifacts["cache"].rglob("*.parquet"))
     assert "held" in (tmp_path / "report/summary.md").read_text()
@@ -107,14 +114,6 @@ def test_a_job_that_checks_nothing_fails(tmp_path):
         run_job("tests", tmp_path, {})
     with pytest.raises(AssertionError, match="contains no runs"):
         run_job("report", tmp_path / "report", {})
-
-
-def test_every_shipped_campaign_is_listed_for_a_backend_that_can_run_it():
-    listed = {file: name for name in ("process", "sim") for file in ENV[f"{name.upper()}_CAMPAIGNS"].split()}
-    files = {f"builtin:{file.stem}": file for file in ROOT.glob("chaos/campaigns/*.toml")}
-    assert listed.keys() == files.keys()
-    for campaign, name in listed.items():
-        assert name in [backend.name for backend in supporting(load_campaign(files[campaign]))]
 
 
 @pytest.mark.parametrize("job", JOBS)
@@ -142,7 +141,3 @@ def test_no_report_is_lost_to_another_night_or_a_rerun():
 @pytest.mark.parametrize("job", ["campaigns", "tests"])
 def test_jobs_that_run_campaigns_fetch_the_history(job):
     assert step_using(job, "checkout")["with"]["fetch-depth"] == 0
-
-
-def test_the_page_shows_this_very_file():
-    assert '--8<-- "docs/examples/chaos.yml"' in (ROOT / "docs/guides/campaigns.md").read_text()

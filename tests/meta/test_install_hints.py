@@ -7,6 +7,7 @@ ROOT = Path(__file__).parents[2]
 FOLDERS = ("pytest_kcontroller", "chaos", "plugins", "reports", "docs", "benchmarks")
 BY_NAME = re.compile(
     r"""(pip3? install|pipx \w+|uv add|poetry add)( +[-.][^ ]*)* +\\?["']?pytest[-_]kcontroller(?![-\w/])"""
+    r"(?!\S* @ )"  # NAME @ URL does not look the name up
 )
 
 

@@ -24,7 +24,6 @@ from kcontroller_chaos.conformance import deliberate
 from kcontroller_chaos.history import formats
 from pytest_kcontroller.broker.clients import CONTROLLER_ONLY_APIS
 from pytest_kcontroller.broker.handlers import MIN_VERSIONS
-from pytest_kcontroller.compat import aliases
 from pytest_kcontroller.infra.kafka import broker, releases
 from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.wire.generate.modules import modules
@@ -69,22 +68,6 @@ def with_part(page: str, part: str, text: str, *, where: str) -> str:
     return written
 
 
-def _former_names() -> str:
-    rows = [
-        (
-            former.replace(":", "."),
-            current.rpartition(":")[2]
-            if former.partition(":")[0] == current.partition(":")[0]
-            else current.replace(":", "."),
-        )
-        for former, current in sorted(aliases.NAMES.items())
-    ]
-    rows += sorted(aliases.ATTRIBUTES.items())
-    return "\n".join(
-        ["| Former | Current |", "|---|---|", *(f"| `{former}` | `{current}` |" for former, current in rows)]
-    )
-
-
 def _json(value: Mapping[str, object]) -> str:
     return json.dumps(value, indent=2) + "\n"
 
@@ -123,15 +106,14 @@ FILES = (
     Generated("docs/campaigns.md", reference.actions_table, part="admin-actions"),
     Generated("docs/invariants.md", reference.invariants_table, part="znode-invariants"),
     Generated("docs/services.md", reference.placeholders_table, part="placeholders"),
-    Generated("docs/compatibility.md", _former_names, part="former-names"),
-    Generated("docs/install.md", broker.defaults_table, part="kafka-defaults"),
+    Generated("docs/kafka.md", broker.defaults_table, part="kafka-defaults"),
     Generated("docs/nodes.md", kafka_config.docs_table, part="kafka-settings"),
     Generated("docs/nodes.md", controller_tables.selectors_table, part="stock-selectors"),
     *(Generated(f"docs/{page}.md", text, part) for page, part, text in reference_tables.parts()),
     Generated("docs/api/history.md", formats.docs_tables, part="history-kinds"),
     Generated("docs/protocols.md", _served_versions, part="versions"),
     Generated("docs/protocols.md", deliberate.docs_table, part="controller-differences"),
-    Generated("docs/install.md", releases.docs_table, part="releases"),
+    Generated("docs/kafka.md", releases.docs_table, part="releases"),
     Generated("docs/protocols.md", controller_tables.events_table, part="controller-events"),
     Generated("docs/protocols.md", controller_tables.partition_machine, part="partition-machine"),
     Generated("docs/protocols.md", controller_tables.replica_machine, part="replica-machine"),

@@ -52,7 +52,7 @@ FAULT_GROUPS = {
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("fixtures", "inspect"): [
         (KCluster, "", "controller controller_epoch nodes racks"),
-        (KCluster, "", "describe bootstrap_servers zk zookeeper session_timeout_ms"),
+        (KCluster, "", "leader describe bootstrap_servers zk zookeeper session_timeout_ms"),
         (KCluster, "", "metrics history directory"),
         (Net, "net.", "cut_off is_whole is_cut is_slow"),
     ],
@@ -155,9 +155,7 @@ def _members(groups: Iterable[tuple[type, str, str]]) -> str:
 
 def _member(owner: type, prefix: str, name: str) -> tuple[str, str]:
     member = getattr(owner, name)
-    module = owner.__module__ if owner in (Net, InjectedFault) else "pytest_kcontroller"
-    link = f"[`{prefix}{name}{_parameters(member)}`](api/fixtures.md#{module}.{owner.__name__}.{name})"
-    return link, _first_sentence(inspect.getdoc(member))
+    return f"`{prefix}{name}{_parameters(member)}`", _first_sentence(inspect.getdoc(member))
 
 
 def _parameters(member: object) -> str:
@@ -279,19 +277,15 @@ def _format(page: str, module: str) -> str:
 
 
 def _invariant_index(invariants: Iterable[Invariant]) -> str:
-    """Lists the safety invariants, then the liveness ones. Each row is a link target."""
-    rows = [
-        (
-            f'<a id="{name}"></a>[`{name}`](invariant-details.md#{name})',
-            one.kind + ", timed" * one.timed + ", records" * one.needs_records + ", requests" * one.needs_audit,
-            one.expected,
-        )
-        for one in sorted(
-            invariants, key=lambda one: (one.kind != "safety", one.timed, one.needs_records, plain_name(one.name))
-        )
-        for name in [plain_name(one.name)]
-    ]
-    return _table(("Invariant", "Kind", "Expected"), rows)
+    """Lists the invariants by kind, with safety first."""
+    links: dict[str, list[str]] = {}
+    for invariant in invariants:
+        marks = {"timed": invariant.timed, "records": invariant.needs_records, "requests": invariant.needs_audit}
+        kind = ", ".join([invariant.kind, *filter(marks.get, marks)])
+        name = plain_name(invariant.name)
+        links.setdefault(kind, []).append(f"[`{name}`](invariant-details.md#{name})")
+    kinds = sorted(links, key=lambda kind: (not kind.startswith("safety"), kind))
+    return "\n".join(f"- **{kind.capitalize()}:** {', '.join(sorted(links[kind]))}" for kind in kinds)
 
 
 def _invariant_rules(invariants: Iterable[Invariant]) -> str:

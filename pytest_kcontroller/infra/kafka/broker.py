@@ -87,7 +87,7 @@ def internal_topic_settings(brokers: int, config: Mapping[str, str]) -> dict[str
 
 
 def defaults_table() -> str:
-    """Returns the Markdown table of docs/install.md."""
+    """Returns the Markdown table of docs/kafka.md."""
     fitted = [
         (name, f"{one} with one broker, {two} with two", str(more), "Fits a small cluster")
         for name, (one, two, more) in _FITTED

@@ -1,4 +1,4 @@
-"""Apache Kafka's own controller among stub brokers. The page on releases shows this file."""
+"""Apache Kafka's own controller among stub brokers. docs/kafka.md names this file."""
 
 import pytest
 

@@ -92,11 +92,11 @@ def test_json_output_has_former_and_current_keys():
     assert "mode" in [key["name"] for key in kill["keys"]]
 
 
-def test_the_docs_list_every_alias():
-    names = [*FAULTS, *aliases.MODULES, *aliases.NAMES, *aliases.ATTRIBUTES]
+def test_the_docs_list_former_faults_and_keys_and_name_the_file_of_python_aliases():
+    names = [*FAULTS, "pytest_kcontroller/compat/aliases.py"]
     names += [former for keys in aliases.JSON_KEYS.values() for former in keys]
     text = "".join(page.read_text() for page in PAGES)
-    assert [name for name in names if f"`{name.replace(':', '.') if '.' in name else name}`" not in text] == []
+    assert [name for name in names if f"`{name}`" not in text] == []
 
 
 def test_the_sections_of_a_campaign_keep_their_former_names():

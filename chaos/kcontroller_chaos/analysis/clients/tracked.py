@@ -1,4 +1,4 @@
-"""Finds and explains what is wrong with the messages of a topic that a test tracks (docs/fixtures.md, Check records)."""
+"""Finds and explains what is wrong with the messages of a topic that a test tracks (docs/kafka.md, Check records)."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 Nothing here depends on what a controller reports about its own progress, so a stuck controller cannot excuse itself.
 
-docs/invariants.md defines *connected*, *healthy* and *reachable*, and what each fault excuses.
+docs/deadlines.md defines *connected*, *healthy* and *reachable*, and what each fault excuses.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The switch of the timed invariants, and the bound that a run records for them (docs/invariants.md, The bound)."""
+"""The switch of the timed invariants, and the bound that a run records for them (docs/deadlines.md, The bound)."""
 
 from __future__ import annotations
 
