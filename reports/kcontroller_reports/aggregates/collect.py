@@ -149,7 +149,7 @@ def _failure(row: Row) -> Failure:
     )
     given = {
         **{name: row[name] for name in ("cause", "cause_key", "runs", "known")},
-        **{name: first.get(name) for name in (*_CONSEQUENCE, "expected", "witness")},
+        **{name: first.get(name) for name in (*_CONSEQUENCE, "expected")},
         "parts": row["example"]["parts"].asDict(),
         "faults": tuple(name for _, _, name in applied),
         "consequences": tuple(consequences),
@@ -157,7 +157,7 @@ def _failure(row: Row) -> Failure:
     return Failure(**_values(Failure, row["example"], **given))
 
 
-_CONSEQUENCE = ("kind", "seen", "where", "began_us")
+_CONSEQUENCE = ("kind", "seen", "where", "began_us", "witness")
 _FAULT = ("target", "node", "status", "why", "asked_us", "applied_us", "observed_us", "healed_us")
 
 

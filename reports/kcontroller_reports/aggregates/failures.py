@@ -7,9 +7,11 @@ from dataclasses import dataclass
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
+from kcontroller_chaos.analysis.failed_calls import call_lines
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
 from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
+from pytest_kcontroller.model.text import json_or_none
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,6 +24,12 @@ class Consequence:
     seen: str | None
     where: str | None
     began_us: int | None
+    witness: str | None = None
+
+    @property
+    def failed_call(self) -> list[str]:
+        """The traceback and the input, if a plugin failed."""
+        return call_lines(json_or_none(self.witness or ""), local=False)
 
 
 @dataclass(frozen=True, slots=True)

@@ -399,6 +399,17 @@ def test_later_violations_are_listed_under_the_first() -> None:
     )
 
 
+def test_later_plugin_failure_shows_its_traceback_and_command():
+    call = {"traceback": "KeyError: <b>", "input": "{}", "command": "kcontroller run-selector zones"}
+    witness = json.dumps({"failed_call": call})
+    later = Consequence("selectors-answer", "safety", 1, "zones raised", "orders-0", 1, witness)
+    failure = replace(FAILURE, consequences=(later,))
+    content = summary((replace(RUN, verdict="violated"),), (failure,))
+    page = page_html(content, build_overview(content))
+    assert "KeyError: &lt;b&gt;" in page
+    assert "kcontroller run-selector zones" in page
+
+
 def test_skipped_faults_are_summarised_in_one_line() -> None:
     skipped = Fault("runs/smoke/r", "drawn-1", "kill", "any", None, "skipped", "skipped: no node", 1, None, None, None)
     applied = replace(
