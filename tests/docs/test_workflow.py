@@ -43,11 +43,11 @@ def check_out(workspace):
 
 
 def run_job(job, workspace, artifacts):
-    """Runs the steps as GitHub does, for shard 1, with one seed. pip works offline, and installs only the plugin."""
+    """Runs the steps as GitHub does, for shard 1, which gets one seed. Only the plugin is really installed."""
     workspace.mkdir(exist_ok=True)
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     env |= ENV | {"PYTHONPATH": str(workspace / "site")}
-    env |= {"SEEDS": "1", "PIP_DRY_RUN": "1", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
+    env |= {"SEEDS": "1..2", "PIP_DRY_RUN": "1", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
     env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
     for step in JOBS[job]["steps"]:

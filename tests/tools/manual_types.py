@@ -72,7 +72,7 @@ def main() -> int:
     if not files:
         sys.exit("the manual has no Python examples")
     files |= {f"typings/{name}/__init__.pyi": "def __getattr__(name: str): ...\n" for name in UNPINNED}
-    files["pyrightconfig.json"] = json.dumps(SETTINGS)
+    files["pyrightconfig.json"] = json.dumps(SETTINGS | {"extraPaths": [str(ROOT / "docs/examples/demote")]})
     with tempfile.TemporaryDirectory() as project:
         for name, text in files.items():
             Path(project, name).parent.mkdir(parents=True, exist_ok=True)
