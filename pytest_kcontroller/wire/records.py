@@ -36,6 +36,9 @@ _CODEC_MASK, _LOG_APPEND_TIME, _TRANSACTIONAL, _CONTROL = 0x07, 0x08, 0x10, 0x20
 _SEQUENCES = 2**31
 _VARLONG_BITS = 70
 
+Headers = tuple[tuple[str, bytes | None], ...]
+"""The names and values of a record's headers, in order. A name can occur more than once."""
+
 
 class InvalidBatchError(ValueError):
     """The bytes are not an acceptable record batch. `error` is the code for the response.
@@ -209,6 +212,7 @@ def build_batch(
     timestamp_ms: int = 0,
     delays_ms: Sequence[int] = (),
     headers: Sequence[tuple[bytes, bytes | None]] = (),
+    record_headers: Sequence[Headers] = (),
     producer_id: int = NO_PRODUCER_ID,
     producer_epoch: int = -1,
     base_sequence: int = -1,
@@ -218,7 +222,7 @@ def build_batch(
     """Returns an uncompressed batch with one record per value. Raises ValueError if there is no value.
 
     `delays_ms` has the non-negative distance of each record's timestamp from `timestamp_ms`; the default is 0. Every
-    record gets the `headers`.
+    record gets the `headers`, unless `record_headers` has those of each record.
     """
     if not (count := len(values)):
         raise ValueError("a batch needs at least one record")
@@ -226,8 +230,10 @@ def build_batch(
     parts = [
         _CHECKED_HEADER.pack(0, count - 1, timestamp_ms, newest_ms, producer_id, producer_epoch, base_sequence, count)
     ]
-    tail = varint(len(headers) << 1) + b"".join(_sized(name) + _sized(value) for name, value in headers)
+    tail = _encode_headers(headers)
     for delta, (key, value) in enumerate(zip([None] * count if keys is None else keys, values, strict=True)):
+        if record_headers:
+            tail = _encode_headers([(name.encode(), data) for name, data in record_headers[delta]])
         delay = varint(delays_ms[delta] << 1) if delays_ms else b"\0"
         record = b"".join((b"\0", delay, varint(delta << 1), _sized(key), _sized(value), tail))  # 0: the attributes
         parts.append(_sized(record))
@@ -236,13 +242,22 @@ def build_batch(
     return b"".join((start, _MAGIC_AND_CRC.pack(MAGIC, google_crc32c.value(checked)), checked))
 
 
+def _encode_headers(headers: Sequence[tuple[bytes, bytes | None]]) -> bytes:
+    return varint(len(headers) << 1) + b"".join(_sized(name) + _sized(value) for name, value in headers)
+
+
 def _sized(value: bytes | None) -> bytes:
     """Prefixes a value with its length as a zigzag varint. Null has the length -1."""
     return b"\x01" if value is None else varint(len(value) << 1) + value
 
 
 def decode_records(batch: bytes) -> list[Record]:
-    """Returns the records of one batch; a control batch has none. Raises InvalidBatchError.
+    """Like `decode_with_headers`, but returns only the records."""
+    return [record for record, _ in decode_with_headers(batch)]
+
+
+def decode_with_headers(batch: bytes) -> list[tuple[Record, Headers]]:
+    """Returns each record of one batch with its headers; a control batch has none. Raises InvalidBatchError.
 
     The error is UNSUPPORTED_COMPRESSION_TYPE if the batch may be valid, but cannot be decompressed here.
     """
@@ -257,7 +272,7 @@ def decode_records(batch: bytes) -> list[Record]:
         raise InvalidBatchError(f"malformed records in the batch at offset {header.base_offset}: {error}") from error
 
 
-def _records(header: BatchHeader, data: bytes) -> Iterator[Record]:
+def _records(header: BatchHeader, data: bytes) -> Iterator[tuple[Record, Headers]]:
     at = 0
     for _ in range(header.record_count):
         record, at = _read_sized(data, at)
@@ -268,7 +283,20 @@ def _records(header: BatchHeader, data: bytes) -> Iterator[Record]:
         key, inner = _read_sized(record, inner)
         value, inner = _read_sized(record, inner)
         timestamp = header.max_timestamp if header.has_log_append_time else header.base_timestamp + timestamp_delta
-        yield Record(header.base_offset + offset_delta, header.leader_epoch, timestamp, key, value)
+        decoded = Record(header.base_offset + offset_delta, header.leader_epoch, timestamp, key, value)
+        yield decoded, _read_headers(record, inner)
+
+
+def _read_headers(record: bytes, at: int) -> Headers:
+    count, at = _read_zigzag(record, at)
+    headers = []
+    for _ in range(count):
+        name, at = _read_sized(record, at)
+        if name is None:
+            raise IndexError("a header has no name")
+        value, at = _read_sized(record, at)
+        headers.append((name.decode(errors="replace"), value))
+    return tuple(headers)
 
 
 def _read_sized(data: bytes, at: int) -> tuple[bytes | None, int]:

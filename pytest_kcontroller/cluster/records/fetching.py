@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import InitVar, dataclass
+from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cluster.records.client import NO_EPOCH
 from pytest_kcontroller.cluster.records.connections import Connection
@@ -24,7 +25,7 @@ from pytest_kcontroller.wire.messages import (
     OffsetForLeaderPartition,
     OffsetForLeaderTopic,
 )
-from pytest_kcontroller.wire.records import BatchHeader, InvalidBatchError, decode_records, split_batches
+from pytest_kcontroller.wire.records import BatchHeader, Headers, InvalidBatchError, decode_with_headers, split_batches
 
 CONSUMER_ID, DEBUGGING_ID = -1, -2
 """Replica ids. Only a leader serves a consumer, but every replica serves the debugging id."""
@@ -33,8 +34,21 @@ LATEST, EARLIEST = -1, -2
 MAX_BYTES = 2**20
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ConsumedRecord:
+@dataclass(frozen=True, kw_only=True)
+class WithHeaders:
+    """Gives a record `headers`. For compatibility they are not a field, so `==`, `hash` and `astuple` ignore them."""
+
+    if TYPE_CHECKING:
+        headers: Headers = ()
+    else:
+        headers: InitVar[Headers] = ()
+
+        def __post_init__(self, headers: Headers) -> None:
+            object.__setattr__(self, "headers", headers)
+
+
+@dataclass(frozen=True, kw_only=True)
+class ConsumedRecord(WithHeaders):
     """A record that was read from a partition. `leader_epoch` is the epoch in which it was appended."""
 
     topic: str
@@ -152,8 +166,9 @@ class Source:
                         value=record.value,
                         leader_epoch=record.leader_epoch,
                         timestamp_ms=record.timestamp_ms,
+                        headers=headers,
                     )
-                    for record in (() if is_aborted else decode_records(batch))
+                    for record, headers in (() if is_aborted else decode_with_headers(batch))
                     if record.offset >= offset
                 )
                 next_offset = max(next_offset, header.next_offset)

@@ -19,7 +19,7 @@ from pytest_kcontroller.wire.messages import (
     ProduceRequest,
     TopicProduceData,
 )
-from pytest_kcontroller.wire.records import NO_PRODUCER_ID, build_batch
+from pytest_kcontroller.wire.records import NO_PRODUCER_ID, Headers, build_batch
 
 ACKS_ALL = -1
 NO_TIMESTAMP = -1
@@ -91,6 +91,7 @@ class _Batch:
     partition: TopicPartition
     values: Sequence[bytes | None]
     keys: Sequence[bytes | None] | None
+    headers: Sequence[Headers]
     timestamp_ms: int
     sequence: _Sequence | None
     """None: the next attempt needs a new producer id."""
@@ -120,13 +121,14 @@ class Producer:
         values: Sequence[bytes | None],
         keys: Sequence[bytes | None] | None = None,
         *,
+        headers: Sequence[Headers] = (),
         timestamp_ms: int = NO_TIMESTAMP,
         timeout_s: float = 10.0,
     ) -> Sent:
         """Sends `values` as one batch. Retries for `timeout_s`, but only while a retry cannot cause a duplicate."""
         # Removed for the duration of the call, so that a cancellation counts as an unknown outcome.
         sequence = self._sequences.pop(partition, None) if self._idempotent else _NO_SEQUENCE
-        batch = _Batch(partition, values, keys, timestamp_ms, sequence)
+        batch = _Batch(partition, values, keys, headers, timestamp_ms, sequence)
         try:
             sent = await retrying(lambda: self._attempt(batch), timeout_s)
         except ClientError as error:
@@ -172,6 +174,7 @@ class Producer:
         records = build_batch(
             batch.values,
             keys=batch.keys,
+            record_headers=batch.headers,
             timestamp_ms=batch.timestamp_ms,
             producer_id=sequence.producer_id,
             producer_epoch=sequence.epoch,

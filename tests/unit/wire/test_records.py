@@ -16,6 +16,7 @@ from pytest_kcontroller.wire.records import (
     Record,
     build_batch,
     decode_records,
+    decode_with_headers,
     read_header,
     split_batches,
     validate_produced,
@@ -54,6 +55,13 @@ def test_decodes_a_batch_of_kafka_python(codec: int, name: str) -> None:
     assert decode_records(with_offset_and_epoch(batch, 50, 3)) == [
         Record(50 + n, 3, 10**12 - n * 10**9, KEYS[n], VALUES[n]) for n in range(len(VALUES))
     ]
+
+
+def test_headers_match_those_of_kafka_python():
+    headers = [(("id", b"1"), ("id", b""), ("größe", None)), ()]
+    built = build_batch([b"a", b"b"], record_headers=headers)
+    assert [tuple(record.headers) for record in DefaultRecordBatch(built)] == headers
+    assert [decoded for _, decoded in decode_with_headers(built)] == headers
 
 
 def test_split_ignores_an_incomplete_last_batch() -> None:
