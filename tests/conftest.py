@@ -33,9 +33,6 @@ if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
 for variable in (COMMIT_VARIABLE, *MARKERS):
     os.environ.pop(variable, None)
 
-# Options such as `-k` are meant for this session, not for those that its tests start.
-os.environ.pop("PYTEST_ADDOPTS", None)
-
 CACHE_DIRECTORY = str(cache_directory() or "")
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 SLOW_FIXTURES = frozenset({"browser", "in_containers", "kafka_release", "shared_kafka_release", "zookeeper_image"})
