@@ -28,7 +28,7 @@ from pytest_kcontroller.infra.kafka import broker, releases
 from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.wire.generate.modules import modules
 from pytest_kcontroller.wire.generate.schema import load_schemas
-from pytest_kcontroller.wire.messages import APIS
+from pytest_kcontroller.wire.messages import APIS, ApiKey
 from tests.tools import controller_tables, fault_table, fidelity_tables, reference_tables
 
 ROOT = Path(__file__).parents[2]
@@ -91,6 +91,8 @@ def _served_versions() -> str:
     """What a node serves, as ApiVersions says it."""
     lines = ["| Request | Key | Versions | Served by |", "|---|---|---|---|"]
     for key, api in sorted(APIS.items()):
+        if key == ApiKey.OFFSET_FETCH:  # only sent, to Kafka's brokers
+            continue
         oldest = max(api.min_version, MIN_VERSIONS.get(key, 0))
         versions = str(oldest) if oldest == api.max_version else f"{oldest} to {api.max_version}"
         by = "controller" if key in CONTROLLER_ONLY_APIS else "every node"

@@ -60,7 +60,7 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
         (KCluster, "", "create_topic add_partitions delete_topic reassign cancel_reassignment elect_preferred"),
         (KCluster, "", "elect_unclean set_config"),
     ],
-    ("fixtures", "records"): [(KCluster, "", "produce consume track")],
+    ("fixtures", "records"): [(KCluster, "", "produce consume wait_for_group track")],
     ("fixtures", "break"): [
         (KCluster, "", "kill stop restart pause resume add_node expire_session"),
         (Net, "net.", "cut slow reset heal"),

@@ -13,7 +13,13 @@ from pytest_kcontroller.cluster.records.connections import Connection, check_sup
 from pytest_kcontroller.cluster.records.errors import ClientError, retrying
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.wire.errors import ErrorCode
-from pytest_kcontroller.wire.messages import ApiKey, MetadataRequest, MetadataRequestTopic, MetadataResponseTopic
+from pytest_kcontroller.wire.messages import (
+    ApiKey,
+    FindCoordinatorRequest,
+    MetadataRequest,
+    MetadataRequestTopic,
+    MetadataResponseTopic,
+)
 
 NO_EPOCH = -1
 REQUEST_TIMEOUT_S = 5.0
@@ -92,6 +98,19 @@ class Client:
                 self._avoid(info.leader)
             raise
         self._outdated.discard(partition)
+
+    async def coordinator(self, group: str) -> Connection:
+        """Looks up the group's current coordinator. Raises ClientError."""
+        connection = self.connection(self._next_node())
+        try:
+            response = await connection.request(FindCoordinatorRequest(key=group), self.request_timeout_s)
+        except ClientError:
+            self._avoid(connection.node)
+            raise
+        if response.error_code or response.node_id not in self.cluster.nodes:
+            code = response.error_code or ErrorCode.COORDINATOR_NOT_AVAILABLE
+            raise ClientError(code, f"node {connection.node} found no coordinator for the group {group!r}")
+        return self.connection(response.node_id)
 
     async def flush(self) -> None:
         """Waits until the connected nodes have handled the requests that have no response, or have failed to."""

@@ -144,6 +144,12 @@ from pytest_kcontroller.wire.messages.metadata_response import (
     MetadataResponsePartition,
     MetadataResponseTopic,
 )
+from pytest_kcontroller.wire.messages.offset_fetch_request import OffsetFetchRequest, OffsetFetchRequestTopic
+from pytest_kcontroller.wire.messages.offset_fetch_response import (
+    OffsetFetchResponse,
+    OffsetFetchResponsePartition,
+    OffsetFetchResponseTopic,
+)
 from pytest_kcontroller.wire.messages.offset_for_leader_epoch_request import (
     OffsetForLeaderEpochRequest,
     OffsetForLeaderPartition,
@@ -275,6 +281,11 @@ __all__ = [
     "MetadataResponseBroker",
     "MetadataResponsePartition",
     "MetadataResponseTopic",
+    "OffsetFetchRequest",
+    "OffsetFetchRequestTopic",
+    "OffsetFetchResponse",
+    "OffsetFetchResponsePartition",
+    "OffsetFetchResponseTopic",
     "OffsetForLeaderEpochRequest",
     "OffsetForLeaderEpochResponse",
     "OffsetForLeaderPartition",
@@ -320,6 +331,7 @@ class ApiKey(IntEnum):
     STOP_REPLICA = 5
     UPDATE_METADATA = 6
     CONTROLLED_SHUTDOWN = 7
+    OFFSET_FETCH = 9
     FIND_COORDINATOR = 10
     API_VERSIONS = 18
     CREATE_TOPICS = 19
@@ -410,6 +422,15 @@ APIS: Mapping[int, Api] = {
         min_version=0,
         max_version=3,
         flexible_from=3,
+    ),
+    9: Api(
+        key=ApiKey.OFFSET_FETCH,
+        name="OFFSET_FETCH",
+        request=OffsetFetchRequest,
+        response=OffsetFetchResponse,
+        min_version=2,
+        max_version=3,
+        flexible_from=6,
     ),
     10: Api(
         key=ApiKey.FIND_COORDINATOR,

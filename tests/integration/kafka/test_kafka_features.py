@@ -19,7 +19,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
 
-from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.errors import UsageError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.group_consumers import coordinator_of
 from tests.tools.waiting import wait_until
@@ -35,7 +35,7 @@ def test_features(kcluster):
     reading = {**servers, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
     kcluster.create_topic("orders", replication_factor=3, config={"cleanup.policy": "delete"})
     kcluster.create_topic("prices", replication_factor=3, config={"segment.ms": 1, "min.cleanable.dirty.ratio": 0})
-    kcluster.produce("orders", ["first"])
+    kcluster.produce("orders", ["first"], headers=[{"id": "1"}])
 
     def next_order():
         consumer = Consumer(reading)
@@ -47,19 +47,40 @@ def test_features(kcluster):
         finally:
             consumer.close()
 
+    def assert_behind(group, reason):
+        def times_out_with_reason():
+            with pytest.raises(WaitTimeoutError) as raised:
+                kcluster.wait_for_group(group, "orders", timeout_s=0)
+            return reason in str(raised.value)
+
+        wait_until(times_out_with_reason, timeout_s=TIMEOUT_S)
+
     assert next_order() == b"first"
+    assert_behind("biling", "the group has no offsets at all")
+    with pytest.raises(UsageError, match="odrers"):
+        kcluster.wait_for_group("billing", "odrers")
     kcluster.wait_until_converged()
     kcluster.kill(coordinator_of(kcluster, "billing"))
+    kcluster.wait_for_group("billing", ["orders", "prices"], timeout_s=60)  # the coordinator moves; "prices" is empty
     kcluster.wait_until_converged()
 
     producer = Producer({**servers, "transactional.id": "shop"})  # the first transaction comes while a broker is down
     producer.init_transactions(TIMEOUT_S)
     for value, end in ((b"aborted", producer.abort_transaction), (b"second", producer.commit_transaction)):
         producer.begin_transaction()
-        producer.produce("orders", value)
+        producer.produce("orders", value, headers={"id": "2"})
         assert producer.flush(TIMEOUT_S) == 0
         end(TIMEOUT_S)
+    assert_behind("billing", "offset 1 of orders-0, which ends at 5")
     assert next_order() == b"second"
+    assert [dict(record.headers)["id"] for record in kcluster.consume("orders")] == [b"1", b"2", b"2"]
+
+    producer.begin_transaction()
+    producer.produce("orders", b"undecided")
+    assert producer.flush(TIMEOUT_S) == 0
+    assert_behind("billing", "at offset 5, a transaction is open")
+    producer.abort_transaction(TIMEOUT_S)
+    kcluster.wait_for_group("billing", "orders")  # two markers and an aborted record follow its offset
 
     prices, reader = Producer(servers), Consumer(reading)
 

@@ -1,0 +1,52 @@
+"""Reads a consumer group's committed offsets, and compares them with the logs. Each function raises ClientError."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pytest_kcontroller.cluster.records.client import Client
+from pytest_kcontroller.cluster.records.errors import ClientError
+from pytest_kcontroller.cluster.records.fetching import DEBUGGING_ID, EARLIEST, LATEST, Source
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.wire.messages import OffsetFetchRequest
+
+
+async def committed_offsets(client: Client, group: str) -> dict[TopicPartition, int]:
+    """Returns the group's offsets in all topics. An offset in a transaction appears once that is committed."""
+    coordinator = await client.coordinator(group)
+    response = await coordinator.request(OffsetFetchRequest(group_id=group, topics=None), client.request_timeout_s)
+    if response.error_code:
+        raise ClientError(response.error_code, f"node {coordinator.node} did not return the offsets of {group!r}")
+    offsets = {}
+    for topic in response.topics:
+        for partition in topic.partitions:
+            if partition.committed_offset >= 0:
+                offsets[TopicPartition(topic.name, partition.partition_index)] = partition.committed_offset
+    return offsets
+
+
+async def lag_reason(client: Client, partition: TopicPartition, committed: int | None) -> str | None:
+    """Says why a group with this offset has not finished the partition, or returns None.
+
+    Many clients commit only up to their last record, so transaction markers and aborted records may follow the offset.
+    """
+    async with client.leader(partition) as (leader, epoch):
+        source = Source(leader, partition, client.request_timeout_s, epoch)
+        start = await source.list_offset(EARLIEST)
+        # The log end, because a record with acks=1 may lie above the high watermark.
+        end = await replace(source, replica_id=DEBUGGING_ID).list_offset(LATEST)
+        if start == end:
+            return None
+        progress = "no offset" if committed is None else f"offset {committed}"
+        lag = f"it has committed {progress} of {partition}, which ends at {end}"
+        position = max(start, committed or 0)
+        if position > end:  # after a truncation, the consumer may read the log again
+            return lag
+        while position < end:
+            fetched = await replace(source, read_committed=True).fetch(position, max_wait_s=0)
+            if fetched.records:
+                return lag
+            if fetched.next_offset == position:
+                return f"{lag}; at offset {position}, a transaction is open or too few replicas have the records"
+            position = fetched.next_offset
+        return None
