@@ -88,6 +88,9 @@ class Tree:
     corrupt: tuple[str, ...] = ()
     """An error for each broker, topic or state znode that cannot be parsed. The other fields omit those znodes."""
 
+    created_zxids: Mapping[str, int] = field(default_factory=dict, compare=False, repr=False)
+    """The zxid that created each topic."""
+
     def unelected(self) -> str | None:
         """Describes the pending preferred election, or returns None if there is none."""
         if not self.electing:
@@ -223,6 +226,7 @@ async def read_tree(session: ZkSession) -> Tree:
     found = await _nodes(session, [broker_path(b) for b in ids])
     brokers = decoder.decode(ids, found, lambda broker, node: _broker(broker, node.data, node.stat.czxid))
     found = await _nodes(session, [topic_path(t) for t in topics])
+    created_zxids = decoder.decode(topics, found, lambda _, node: node.stat.czxid)
     assigned = {
         TopicPartition(name, number): assignment
         for name, topic in decoder.decode(topics, found, lambda name, node: _topic(name, node.data)).items()
@@ -241,6 +245,7 @@ async def read_tree(session: ZkSession) -> Tree:
         electing=() if electing is None else _electing(electing.data),
         requested={} if request is None else _requested(request.data),
         corrupt=tuple(decoder.errors),
+        created_zxids=created_zxids,
     )
 
 

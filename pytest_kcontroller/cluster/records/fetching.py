@@ -70,6 +70,8 @@ class Fetched:
     leader_epoch: int
     """The epoch in which the client found `node` to be the leader, or -1."""
     records: tuple[ConsumedRecord, ...] = ()
+    markers: tuple[int, ...] = ()
+    """The offsets of the markers that end transactions. Only a `read_committed` fetch has them."""
     high_watermark: int = -1
     reset_to: int | None = None
     """The new position, if the log no longer had `offset`. There are then no records and no high watermark."""
@@ -117,6 +119,7 @@ class Source:
             node=self.connection.node,
             leader_epoch=self.leader_epoch,
             records=records,
+            markers=_marker_offsets(result.records or b"") if self.read_committed else (),
             high_watermark=result.high_watermark,
         )
 
@@ -178,6 +181,10 @@ class Source:
                 raise UsageError(str(error), where=where) from None
             raise ClientError(error.error, f"{where}: {error}") from None
         return tuple(records), next_offset
+
+
+def _marker_offsets(data: bytes) -> tuple[int, ...]:
+    return tuple(header.base_offset for header, _ in split_batches(data) if header.is_control)
 
 
 def _mark_aborted(data: bytes, aborted: Sequence[AbortedTransaction]) -> Iterator[tuple[BatchHeader, bytes, bool]]:

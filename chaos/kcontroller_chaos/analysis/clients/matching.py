@@ -31,6 +31,8 @@ class Mention:
     value: Data
     t_us: int = -FOREVER
     """For a report, its time. For a record that reports refer to, a time before which it did not exist."""
+    headers: tuple[tuple[str, bytes | None], ...] | None = None
+    """None if they were not reported."""
 
     def can_mean(self, record: Mention) -> bool:
         """Whether this report can refer to the record at its offset."""

@@ -6,11 +6,15 @@ Records with the same identity are one message. Without an identity, each send i
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from functools import cached_property
+from types import SimpleNamespace
+from typing import NamedTuple, cast
 
+from kcontroller_chaos.analysis.clients.logs import Baseline
+from kcontroller_chaos.analysis.clients.logs import Log as Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
 from kcontroller_chaos.analysis.intervals import FOREVER
 from pytest_kcontroller.cluster.records import ConsumedRecord
@@ -33,15 +37,15 @@ class Sent(Mention):
     timestamp_ms: int | None = None
 
 
-@dataclass(slots=True)
-class Log:
-    """A partition as its leader serves it. With `doubt`, which is the reason, it may have further records."""
+@dataclass(slots=True, kw_only=True)
+class Past:
+    """What happened on a topic between the setup of the wider fixtures that use it and the running test."""
 
-    start: int = 0
-    end: int = 0
-    records: list[ConsumedRecord] = field(default_factory=list)
-    aborted: list[ConsumedRecord] = field(default_factory=list)
-    doubt: str = ""
+    baseline: Baseline = field(default_factory=Baseline)
+    """From before the oldest of those fixtures, or else that of the test."""
+    fixture_expected: set[Hashable] | None = None
+    tests_expected: set[Hashable] = field(default_factory=set)
+    tests_sent: list[Sent] = field(default_factory=list)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -53,15 +57,14 @@ class Topic:
     consumers: Mapping[str, Sequence[Mention]]
     identity: Identity | None = None
     allow_duplicates: bool = False
+    order_without_keys: bool = False
     expected: Sequence[Hashable] | None = None
     expected_by: Mapping[str, Sequence[Hashable]] = field(default_factory=dict)
     """The messages of each consumer that does not process all of them."""
-    earlier: Sequence[Sent] = ()
-    """The reports of earlier tests, which only account for their records."""
-    checked: Mapping[int, Iterable[Log]] = field(default_factory=dict)
-    """The logs that earlier tests checked, by the time of the check."""
-    earlier_ms: range = range(0)
-    """The timestamps of records that earlier tests wrote."""
+    final: Mapping[bytes, Hashable] = field(default_factory=dict)
+    """The value or identity on which each of these keys must end."""
+    baseline: Baseline = field(default_factory=Baseline)
+    past: Past = field(default_factory=Past)
     began_us: int = -FOREVER
     """When the test got a cluster that earlier tests had used."""
     logs: Mapping[int, Log] = field(default_factory=dict)
@@ -98,9 +101,21 @@ class Processing(NamedTuple):
 
 
 def as_identity(value: object) -> Hashable:
-    """A string stands for its bytes. Raises TypeError if the value is not hashable."""
+    """A string stands for its bytes, at any depth. Raises TypeError if the value is not hashable."""
+    if isinstance(value, str):
+        return value.encode(errors="surrogatepass")
+    if isinstance(value, bytearray | memoryview):
+        return bytes(value)
+    if isinstance(value, tuple):
+        return tuple(map(as_identity, value))
+    if isinstance(value, frozenset):
+        return frozenset(map(as_identity, value))
     hash(value)
-    return value.encode(errors="surrogatepass") if isinstance(value, str) else value
+    return value
+
+
+def _matched(reports: Sequence[Mention], records: Sequence[Mention], reserved: Collection[int] = ()) -> set[int]:
+    return {index for index in match(reports, records, reserved) if index is not None}
 
 
 class Messages:
@@ -121,7 +136,11 @@ class Messages:
         self._topic, self._epochs_us = topic, epochs_us or {}
         self._stored = [record for log in topic.logs.values() for record in log.records]
         self._records = self.mentions(self._stored)
-        self._foreign = self._find_foreign(deleted_us)
+        self._foreign = self._find_foreign(self._stored)
+        aborted = [record for log in topic.logs.values() for record in log.aborted]
+        foreign_aborted = self._find_foreign(aborted)
+        self.aborted = [record for index, record in enumerate(aborted) if index not in foreign_aborted]
+        """The aborted records, except for those of earlier tests."""
         self._owners: dict[int, Sent] = {}
         """The report of each tracked record in the log, by its index."""
         self._absent = self._find_records(deleted_us, may_be_replaced)
@@ -149,7 +168,7 @@ class Messages:
         absent = [Mention(partition=a.partition, offset=a.offset, key=a.key, value=a.value) for a in self._absent]
         reports, result = self._topic.consumers[consumer], list[Processing]()
         for report, at in zip(reports, match(reports, [*(self._records[at] for at in order), *absent]), strict=True):
-            if at is None:
+            if at is None or (at < len(order) and self._contradicts(report, self._stored[order[at]])):
                 identity = self._reported_identity(report)
                 result.append(Processing(report.t_us, None if identity is None else self._named(identity), None))
             elif at < len(order):
@@ -158,16 +177,47 @@ class Messages:
                 result.append(Processing(report.t_us, self._of_absent[at - len(order)], None))
         return result
 
+    def _contradicts(self, report: Mention, record: ConsumedRecord) -> bool:
+        """Whether a report without an offset is of another message, which differs only in its headers."""
+        if report.offset is not None or not report.headers:
+            return False
+        return self._reported_identity(report) not in (None, self._optional_identity(record))
+
     def unexpected(self) -> list[ConsumedRecord]:
         """Returns the first record of each message that is not expected. An empty topic has no record of any kind."""
         if not self._topic.expected:
             return [one for index, one in enumerate(self._stored) if index not in self._foreign]
         return [one.copies[0] for one in self.all if one.copies and one.identity is not None and not one.expected]
 
+    @cached_property
+    def last_records(self) -> dict[bytes, dict[int, ConsumedRecord]]:
+        """The last record of each key in each partition, except for those of earlier tests."""
+        last: dict[bytes, dict[int, ConsumedRecord]] = {}
+        for index, record in enumerate(self._stored):
+            if record.key is None:
+                continue
+            must_be_deleted = self._topic.final.get(record.key, UNKNOWN) is None  # whoever wrote it
+            if index not in self._foreign or must_be_deleted:
+                last.setdefault(record.key, {})[record.partition] = record
+        return last
+
+    def wrong_final_values(self) -> Iterator[tuple[bytes, ConsumedRecord | None]]:
+        """Yields each key that does not end as `Topic.final` declares, with its last record if it has one."""
+        for key, wanted in self._topic.final.items():
+            if key not in self.last_records and wanted is not None:
+                yield key, None
+            for record in self.last_records.get(key, {}).values():
+                if record.value == wanted:
+                    continue
+                if wanted is None or self.identity_of(record) != wanted:
+                    yield key, record
+
     @property
     def awaited(self) -> bool:
         """Whether a running application can still write an expected message, or process one."""
         missing = (one for name in self._topic.consumers for one in self.missing(name))
+        if any(self.wrong_final_values()):
+            return True
         return any(one.expected and not one.copies for one in self.all) or any(
             one.copies or not one.must_arrive for one in missing
         )
@@ -192,42 +242,89 @@ class Messages:
             hint = "return a string, a number or a tuple, or None for a record that is not such a message"
             raise UsageError(f"`identity` failed on the record at {where}: {safe_repr(error)}", hint=hint) from None
 
-    def _reported_identity(self, report: Mention) -> Hashable:
-        """Returns None if the report lacks what the identity needs."""
-        key, value = (None if one is UNKNOWN else one for one in (report.key, report.value))
-        record = ConsumedRecord(
-            topic=self._topic.name, partition=-1, offset=-1, key=key, value=value, leader_epoch=-1, timestamp_ms=-1
-        )
+    def _optional_identity(self, record: ConsumedRecord) -> Hashable:
         with suppress(UsageError):
             return self.identity_of(record)
         return None
 
+    def _reported_identity(self, report: Mention) -> Hashable:
+        """If the report lacks a field that the identity reads, the records that fit it decide. They must agree."""
+        if self._topic.identity is None:
+            return None
+        headers = UNKNOWN if report.headers is None else report.headers
+        fields = {"key": report.key, "value": report.value, "headers": headers}
+        known = {name: value for name, value in fields.items() if value is not UNKNOWN}
+        partial = SimpleNamespace(
+            topic=self._topic.name, partition=-1, offset=-1, leader_epoch=-1, timestamp_ms=-1, **known
+        )
+        with suppress(UsageError):
+            return self.identity_of(cast("ConsumedRecord", partial))
+        place = report.partition, report.offset
+        candidates = self._candidates.get(place) or self._candidates.get(report.value, [])
+        fitting = [record for record in candidates if report.key in (UNKNOWN, record.key)]
+        identities = set(map(self._optional_identity, fitting))
+        return identities.pop() if len(identities) == 1 else None
+
+    @cached_property
+    def _candidates(self) -> dict[object, list[ConsumedRecord]]:
+        """The records by value, and the aborted ones by partition and offset too."""
+        candidates = defaultdict[object, list[ConsumedRecord]](list)
+        for index, record in enumerate(self._stored):
+            if index not in self._foreign:
+                candidates[record.value].append(record)
+        for record in self.aborted:
+            candidates[record.value].append(record)
+            candidates[record.partition, record.offset].append(record)
+        return candidates
+
     def _named(self, identity: Hashable) -> Message:
         return self._identified.setdefault(identity, Message(identity))
 
-    def _find_foreign(self, deleted_us: int) -> set[int]:
-        """Returns the indexes of the records of earlier tests.
+    def _find_foreign(self, records: Sequence[ConsumedRecord]) -> set[int]:
+        """Returns the indexes of the records that were appended before the test, except for a wider fixture's."""
+        topic = self._topic
+        older = set()
+        since_fixture = {}
+        for index, record in enumerate(records):
+            log = topic.logs[record.partition]
+            if topic.baseline.includes(record, log):
+                older.add(index)
+                if not topic.past.baseline.includes(record, log):
+                    since_fixture[index] = record
+        if not since_fixture:
+            return older
+        of_fixtures = self._of_fixtures(list(since_fixture.values()))
+        return older - {index for index, record in since_fixture.items() if record in of_fixtures}
 
-        A producer may set an old timestamp, such as an event's time. So a timestamp counts only below the first offset
-        that this test reported in the partition, and not if a reported record has it too.
-        """
-        topic, stored = self._topic, self._stored
-        placed = [one for one in topic.sent if one.offset is not None]
-        own = [stored[index] for index in match(placed, self._records) if index is not None]
-        timestamps = {one.timestamp_ms for one in own}
-        first = {one.partition: one.offset for one in sorted(own, key=lambda one: -one.offset)}
-        logs = (log for t_us, logs in topic.checked.items() if t_us > deleted_us for log in logs)
-        checked = {record for log in logs for record in log.records}
-        return {index for index in match(topic.earlier, self._records) if index is not None} | {
-            index
-            for index, one in enumerate(stored)
-            if one in checked
-            or (
-                one.timestamp_ms in topic.earlier_ms
-                and one.timestamp_ms not in timestamps
-                and one.offset <= first.get(one.partition, one.offset)
-            )
-        }
+    def _of_fixtures(self, records: Sequence[ConsumedRecord]) -> set[ConsumedRecord]:
+        """A fixture has the copies of its messages. If it expects messages, it also has what no test has claimed."""
+        past = self._topic.past
+        mentions = self.mentions(records)
+        contents = [self._content(record) for record in records]
+        early_reports = [sent for sent in self._topic.sent if sent.t_us <= self._topic.baseline.t_us]
+        reserved = _matched(early_reports, mentions)
+        of_tests = _matched(past.tests_sent, mentions, reserved)
+        reported = _matched(self._fixture_reports(), mentions, of_tests)
+        messages = {contents[at] for at in reported} | (past.fixture_expected or set())
+        result = set()
+        for at, content in enumerate(contents):
+            is_unclaimed = past.fixture_expected is not None and content not in past.tests_expected
+            if at not in of_tests and (content in messages or is_unclaimed):
+                result.add(records[at])
+        return result
+
+    def _fixture_reports(self) -> list[Sent]:
+        """A wider fixture's producer may report a record only during the next test, which then appends no such record."""
+        topic = self._topic
+        began_us = topic.baseline.t_us
+        reports = [sent for sent in topic.sent if sent.sent_us <= began_us]
+        new = [record for record in self._stored if not topic.baseline.includes(record, topic.logs[record.partition])]
+        found = match(reports, self.mentions(new))
+        return [sent for sent, at in zip(reports, found, strict=True) if at is None or sent.t_us <= began_us]
+
+    def _content(self, record: ConsumedRecord) -> Hashable:
+        identity = self._optional_identity(record)
+        return (record.key, record.value) if identity is None else identity
 
     def _find_records(self, deleted_us: int, may_be_replaced: Callable[[Sent], bool]) -> list[Sent]:
         """Finds the record of each report. Returns the acknowledged ones that have none, unless they were aborted."""

@@ -77,6 +77,10 @@ class Settings:
         """Whether the topic may have had another retention than Kafka's default of a week."""
         return next(self._ever(topic, "retention."), None) is not None
 
+    def limits_tombstones(self, topic: str) -> bool:
+        """Whether the topic may have kept tombstones for another time than Kafka's default of a day."""
+        return any(self._ever(topic, "delete.retention.")) or any(self._ever(topic, "cleaner.delete.retention."))
+
     def _ever(self, topic: str, prefix: str) -> Iterator[str]:
         """Yields each value that the topic or a broker was ever given for the topic configs with this prefix."""
         for values in (self._static, *(one.values or {} for one in self._facts.configs_for(topic))):

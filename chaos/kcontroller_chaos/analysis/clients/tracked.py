@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import pairwise
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.ledger import ACKS_ALL, PartitionLedger, Produced
+from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
-from kcontroller_chaos.analysis.clients.messages import Log, Message, Messages, Processing, Sent, Topic
+from kcontroller_chaos.analysis.clients.messages import Message, Messages, Processing, Sent, Topic
 from kcontroller_chaos.analysis.clients.progress import Progress
 from kcontroller_chaos.analysis.clients.terms import (
     ACKS_BELOW_ALL,
@@ -31,6 +32,8 @@ from pytest_kcontroller.model.cluster import TopicPartition
 
 NOTHING_LOST, NO_DUPLICATES = "nothing-lost", "no-duplicates"
 IN_ORDER, NOTHING_UNEXPECTED = "in-order", "nothing-unexpected"
+FINAL_VALUES = "final-values"
+MAX_IDENTITY_CHARS = 200
 MAX_VALUE_CHARS = 40
 _ANYWHERE = Mention(partition=None, offset=None, key=UNKNOWN, value=UNKNOWN)
 _CAUSES = {
@@ -52,15 +55,29 @@ class Finding(NamedTuple):
     is_doubt: bool = False
 
 
-def format_data(value: object) -> str:
+def format_data(value: object, limit: int = MAX_VALUE_CHARS) -> str:
     if value is UNKNOWN:
         return "a record"
     text = repr(value)
-    return text if len(text) <= MAX_VALUE_CHARS else f"{text[:MAX_VALUE_CHARS]}..."
+    return text if len(text) <= limit else f"{text[:limit]}..."
 
 
 def _name(message: Message) -> str:
-    return format_data(message.first.value if message.identity is None else message.identity)
+    if message.identity is None:
+        return format_data(message.first.value)
+    return format_data(message.identity, MAX_IDENTITY_CHARS)
+
+
+def _describe(value: object, identity: Hashable) -> str:
+    """Shows a record's value, and the identity by which it was compared."""
+    if identity is None:
+        return format_data(value)
+    compared = format_data(identity, MAX_IDENTITY_CHARS)
+    return compared if identity == value else f"{format_data(value)} (identity {compared})"
+
+
+def _why_ordered(record: ConsumedRecord) -> str:
+    return "which has no key either" if record.key is None else "which has the same key"
 
 
 class TopicCheck:
@@ -76,7 +93,6 @@ class TopicCheck:
         self._causes = Causes(history, ledgers)
         self._deleted_us = self._causes.deleted_topics.get(topic.name, -FOREVER)
         self._at = {(one.partition, one.offset): one for log in topic.logs.values() for one in log.records}
-        self._aborted = [record for log in topic.logs.values() for record in log.aborted]
         epochs_us = {
             (tp.partition, term.leader_epoch): term.t_us - CLOCK_SLACK_US
             for tp in ledgers
@@ -88,13 +104,16 @@ class TopicCheck:
             deleted_us=self._deleted_us,
             may_be_replaced=lambda one: one.acks is not None or self._cause(one) != UNEXPLAINED,
         )
+        self._aborted = self._messages.aborted
         self._processed = {name: self._messages.processed(name) for name in topic.consumers}
         self.ordered_pairs = 0
         """How many pairs of messages `findings` has compared for their order."""
+        self.final_keys = 0
+        """How many keys `findings` has compared for their final value."""
 
     def findings(self) -> Iterator[Finding]:
         topic, messages = self._topic, self._messages
-        if topic.expected is None and not any(one.must_arrive for one in messages.all):
+        if topic.expected is None and not topic.final and not any(one.must_arrive for one in messages.all):
             text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
             if not any(map(messages.due, topic.consumers)):
                 yield Finding(NOTHING_LOST, "idle", f"{text}; name its messages with `expect`", is_doubt=True)
@@ -102,12 +121,94 @@ class TopicCheck:
                 yield Finding(NO_DUPLICATES, "idle", text, is_doubt=True)
         elif topic.expected and not any(one.copies for one in messages.all):
             yield Finding(NO_DUPLICATES, "idle", f"no expected message is in {topic.name!r}", is_doubt=True)
+        yield from self._check_baseline()
+        yield from self._check_final()
         yield from self._check_absent()
         yield from () if topic.allow_duplicates else self._check_copies()
         yield from () if topic.expected is None else self._check_expected()
         for consumer, processed in self._processed.items():
             yield from self._check_progress(consumer, processed)
             yield from self._check_processed(consumer, processed)
+
+    def notes(self, checks: Collection[str]) -> Iterator[str]:
+        """Says what `checks` could not compare in this topic. Call it after `findings`."""
+        topic = self._topic
+        name = repr(topic.name)
+        stored = [message for message in self._messages.all if message.copies]
+        if self._is_unused:
+            yield f"the topic {name} does not exist, which meets `expect([])`; check its name, or create it"
+        if IN_ORDER in checks and len(stored) > 1 and not self.ordered_pairs:
+            if topic.expected is None and not topic.consumers:
+                why = "it has neither an `expect` nor a consumer"
+            else:
+                why = "no two messages have the same key; for records without keys, set `order_without_keys`"
+            yield f"`in_order` compared nothing in {name}: {why}"
+        if NO_DUPLICATES in checks and not self.can_find_duplicates:
+            yield f"`no_duplicates` compared nothing in {name}: it has no consumer, and its log may repeat a value"
+        elif NO_DUPLICATES in checks and (removal := self._removal(_ANYWHERE)):
+            yield f"`no_duplicates` did not see every record of {name}: {removal}"
+        if FINAL_VALUES in checks and topic.expected and not self.final_keys:
+            yield f"`final_values` compared nothing in {name}: no expected message has a key"
+
+    @property
+    def can_find_duplicates(self) -> bool:
+        topic = self._topic
+        has_only_final_values = bool(topic.final) and not self._messages.all
+        return bool(topic.consumers) or not (topic.allow_duplicates or has_only_final_values)
+
+    @property
+    def _is_unused(self) -> bool:
+        """Whether the topic must stay empty, and has not existed during the test."""
+        topic = self._topic
+        must_be_empty = topic.expected is not None and not topic.expected
+        return must_be_empty and not topic.logs and self._deleted_us <= topic.past.baseline.t_us
+
+    def _check_baseline(self) -> Iterator[Finding]:
+        for tp, log in self._logs_of(_ANYWHERE).items():
+            doubt = self._topic.baseline.end_of(tp, log).doubt
+            if doubt and log.records:
+                yield Finding(NOTHING_UNEXPECTED, "unread", doubt, is_doubt=True)
+
+    def _check_final(self) -> Iterator[Finding]:
+        topic = self._topic
+        if not topic.final and not topic.expected:
+            return
+        if unread := list(self._unread(FINAL_VALUES)):
+            yield from unread
+        elif topic.final:
+            self.final_keys = len(topic.final)
+            for key, record in self._messages.wrong_final_values():
+                yield self._wrong_final(key, topic.final[key], record)
+        else:
+            yield from self._check_last_expected()
+
+    def _check_last_expected(self) -> Iterator[Finding]:
+        """Without `expect_final`, each key ends on its last expected message."""
+        final = {}
+        for message in self._messages.all:
+            if not message.expected:
+                continue
+            if not message.copies:
+                text = f"{_name(message)} is not in {self._topic.name!r}, so its key is unknown; use `expect_final`"
+                yield Finding(FINAL_VALUES, "absent", text, is_doubt=True)
+            elif (key := message.copies[0].key) is not None:
+                final[key] = message.identity
+        self.final_keys = len(final)
+        for key, wanted in final.items():
+            for record in self._messages.last_records.get(key, {}).values():
+                if self._messages.identity_of(record) != wanted:
+                    yield self._wrong_final(key, wanted, record)
+
+    def _wrong_final(self, key: bytes, wanted: Hashable, last: ConsumedRecord | None) -> Finding:
+        what = f"the key {format_data(key)} was expected to end on {format_data(wanted, MAX_IDENTITY_CHARS)}, but"
+        if last is not None:
+            return Finding(FINAL_VALUES, "stale", f"{what} its last record is {self._show(last)}")
+        if removal := self._removal(Mention(partition=None, offset=None, key=key, value=UNKNOWN)):
+            return Finding(FINAL_VALUES, "removed", f"{what} {removal}", is_doubt=True)
+        return Finding(FINAL_VALUES, "absent", f"{what} no record with that key arrived in {self._topic.name!r}")
+
+    def _show(self, record: ConsumedRecord) -> str:
+        return f"{_describe(record.value, self._messages.identity_of(record))} {self._place(record)}"
 
     def _check_absent(self) -> Iterator[Finding]:
         absent = [one for one in self._messages.all if one.must_arrive and not one.copies]
@@ -116,12 +217,12 @@ class TopicCheck:
             delivered &= {one.message for one in processed}
         for message in absent:
             for one in message.sends:
-                yield from self._check_acknowledged(one, is_delivered=message in delivered)
+                yield from self._check_acknowledged(one, message.identity, is_delivered=message in delivered)
             if not message.sends:
                 yield self._not_arrived(message)
 
-    def _check_acknowledged(self, one: Sent, *, is_delivered: bool) -> Iterator[Finding]:
-        what = f"{format_data(one.value)} was acknowledged {self._place(one)} by {seconds(one.t_us)}"
+    def _check_acknowledged(self, one: Sent, identity: Hashable, *, is_delivered: bool) -> Iterator[Finding]:
+        what = f"{_describe(one.value, identity)} was acknowledged {self._place(one)} by {seconds(one.t_us)}"
         if one.t_us < self._deleted_us:
             text = f"{what}, but the topic was deleted at {seconds(self._deleted_us)}"
             if not is_delivered:
@@ -139,7 +240,17 @@ class TopicCheck:
             has = "does not have it" if found_there is None else f"has {format_data(found_there.value)} there"
             has += ", which was written later" if found_there and found_there.value == one.value else ""
             text = f"{what}, but the log {has}; cause: {cause} ({_CAUSES[cause]})"
-            yield Finding(NOTHING_LOST, cause, text + self._faults(one, cause))
+            text += self._faults(one, cause)
+            may_be_resent = one.value is UNKNOWN and identity is None and self._has_identities
+            if not may_be_resent or cause == UNEXPLAINED:
+                yield Finding(NOTHING_LOST, cause, text)
+            elif self._topic.expected is None:  # otherwise, `expect` shows whether its message has arrived
+                text += "; report its value too, to show whether it was sent again"
+                yield Finding(NOTHING_LOST, cause, text, is_doubt=True)
+
+    @cached_property
+    def _has_identities(self) -> bool:
+        return any(message.copies and message.identity is not None for message in self._messages.all)
 
     def _not_arrived(self, message: Message) -> Finding:
         what = f"{_name(message)} was expected in {self._topic.name!r}, but"
@@ -161,7 +272,7 @@ class TopicCheck:
         for log in self._topic.logs.values():
             if log.doubt:
                 yield Finding(check, "unread", log.doubt, is_doubt=True)
-        if not self._topic.logs:
+        if not self._topic.logs and not self._is_unused:
             yield Finding(check, "unread", f"the topic {self._topic.name!r} does not exist", is_doubt=True)
 
     def _check_copies(self) -> Iterator[Finding]:
@@ -178,14 +289,26 @@ class TopicCheck:
 
     def _check_expected(self) -> Iterator[Finding]:
         yield from self._unread(NOTHING_UNEXPECTED)
+        if not self._topic.expected and (removal := self._removal(_ANYWHERE)):
+            yield Finding(NOTHING_UNEXPECTED, "removed", f"the topic must stay empty, but {removal}", is_doubt=True)
         for record in self._messages.unexpected():
-            text = f"the log has {format_data(record.value)} {self._place(record)}, which is not in `expect`"
+            text = f"the log has {self._show(record)}, which is not in `expect`"
             yield Finding(NOTHING_UNEXPECTED, "written", text)
         for first, second in self._successive(one for one in self._messages.all if one.expected):
             one, other = first.copies[0], second.copies[0]
             if one.partition != other.partition or other.offset < one.offset:
-                text = f"{_name(first)} was expected before {_name(second)}, which has the same key, but is "
-                yield Finding(IN_ORDER, "written", f"{text}{self._place(one)}, and that one {self._place(other)}")
+                text = f"{_name(first)} was expected before {_name(second)}, {_why_ordered(other)}, but is "
+                text += f"{self._place(one)}, and that one {self._place(other)}"
+                yield self._out_of_order("written", text, one, other)
+
+    def _out_of_order(self, kind: str, text: str, late: ConsumedRecord, early: ConsumedRecord) -> Finding:
+        """If a record before `early` was removed, that may have been the first copy of `late`."""
+        gap = self._first_gaps[early.partition]
+        if late.partition == early.partition and gap is not None and gap < early.offset:
+            removal = self._removal(Mention(partition=late.partition, offset=gap, key=late.key, value=UNKNOWN))
+            if removal:
+                return Finding(IN_ORDER, kind, f"{text}, but {removal}", is_doubt=True)
+        return Finding(IN_ORDER, kind, text)
 
     def _check_progress(self, name: str, processed: Sequence[Processing]) -> Iterator[Finding]:
         steps = defaultdict[int, list[tuple[int, int]]](list)
@@ -230,13 +353,17 @@ class TopicCheck:
             one, other = first.copies[0], second.copies[0]
             if one.partition == other.partition and other.offset < one.offset:
                 text = f"consumer {name!r} processed {_name(first)} {self._place(one)} before {_name(second)} "
-                yield Finding(IN_ORDER, f"processed by {name!r}", f"{text}{self._place(other)}, which has the same key")
+                text += f"{self._place(other)}, {_why_ordered(other)}"
+                yield self._out_of_order(f"processed by {name!r}", text, one, other)
 
     def _successive(self, messages: Iterable[Message]) -> list[tuple[Message, Message]]:
-        """Pairs each message in the log with the next one that has its key. Records without a key have no order."""
-        by_key = defaultdict[bytes, list[Message]](list)
+        """Pairs each message in the log with the next one that has its key. Records without a key need an opt-in."""
+        by_key = defaultdict[bytes | None, list[Message]](list)
         for message in messages:
-            if message.copies and (key := message.copies[0].key) is not None:
+            if not message.copies:
+                continue
+            key = message.copies[0].key
+            if key is not None or self._topic.order_without_keys:
                 by_key[key].append(message)
         pairs = [pair for same in by_key.values() for pair in pairwise(same)]
         self.ordered_pairs += len(pairs)
@@ -247,10 +374,10 @@ class TopicCheck:
         if not self._aborted:
             return
         committed = {(one.key, one.value): one for one in read}
-        aborted = [one for one in self._aborted if one.timestamp_ms not in self._topic.earlier_ms]
-        placed = [one for one in self._topic.consumers[name] if one.offset is not None]
-        for at in sorted({at for at in match(placed, self._messages.mentions(aborted)) if at is not None}):
-            one = aborted[at]
+        reports = zip(self._topic.consumers[name], self._processed[name], strict=True)
+        unmatched = [report for report, processing in reports if processing.record is None]
+        for at in sorted({at for at in match(unmatched, self._messages.mentions(self._aborted)) if at is not None}):
+            one = self._aborted[at]
             what = f"consumer {name!r} processed {format_data(one.value)} {self._place(one)}, in an aborted transaction"
             kind, cause = f"aborted, read by {name!r}", "cause: its isolation level is not read_committed"
             if (again := committed.get((one.key, one.value))) is not None:
@@ -274,13 +401,45 @@ class TopicCheck:
     def _removal(self, one: Mention) -> str:
         """Describes how a broker may have removed the record on purpose."""
         for tp, log in self._logs_of(one).items():
-            if log.start > (one.offset or 0):
+            offset = self._first_gaps[tp.partition] if one.offset is None else one.offset
+            if offset is None:
+                continue
+            if offset < log.start:
                 return f"retention or DeleteRecords removed the records of {tp} before offset {log.start}"
-            is_gap = one.offset is not None and one.offset < log.end and self._found_at(one) is None
-            may_be_gap = one.offset is None and len(log.records) + len(log.aborted) < log.end
-            if (is_gap or may_be_gap) and self._causes.settings.may_compact(tp.topic):
+            is_gap = offset < log.end and (tp.partition, offset) not in self._used_offsets
+            if is_gap and self._may_be_compacted(one, tp.partition, offset):
                 return f"compaction has removed records of {tp}"
         return ""
+
+    def _may_be_compacted(self, report: Mention, partition: int, offset: int) -> bool:
+        """Compaction needs a later record with the same key, unless that was a tombstone that has expired too."""
+        settings = self._causes.settings
+        if not settings.may_compact(self._topic.name):
+            return False
+        if not isinstance(report.key, bytes) or report.value is None or settings.limits_tombstones(self._topic.name):
+            return True
+        return self._last_offsets.get((partition, report.key), -1) > offset
+
+    @cached_property
+    def _last_offsets(self) -> dict[tuple[int, bytes | None], int]:
+        return {(record.partition, record.key): record.offset for record in self._at.values()}
+
+    @cached_property
+    def _used_offsets(self) -> set[tuple[int, int]]:
+        used = set(self._at)
+        for partition, log in self._topic.logs.items():
+            used.update((partition, record.offset) for record in log.aborted)
+            used.update((partition, offset) for offset in log.markers)
+        return used
+
+    @cached_property
+    def _first_gaps(self) -> dict[int, int | None]:
+        """The first removed offset of each partition. The removal of an earlier test's record explains nothing."""
+        gaps = {}
+        for tp, log in self._logs_of(_ANYWHERE).items():
+            end = self._topic.past.baseline.end_of(tp, log)
+            gaps[tp.partition] = log.first_gap(end.offset or 0)
+        return gaps
 
     def _cause(self, one: Sent) -> str:
         """If the test does not report `acks`, a loss that only acks=1 explains suggests that setting."""
