@@ -102,6 +102,13 @@ def test_the_kafka_guide_finds_the_loss_and_fixes_it(docs_project: Callable[...,
         assert ran.stdout.count("\nE   violated: ") == 0, ran.stdout
 
 
+@pytest.mark.slow
+@pytest.mark.jvm
+def test_the_sasl_example_passes(docs_project):
+    examples = [block for block in blocks(ROOT / "docs/kafka.md") if block.title == "test_sasl.py"]
+    passed(docs_project(examples).pytest("test_sasl.py"), tests=1)
+
+
 def test_the_test_of_the_kafka_guide_is_short() -> None:
     (test,) = (block for block in blocks(ROOT / "docs/guides/kafka.md") if block.title == "test_billing.py")
     assert len(test.text.splitlines()) <= 25
