@@ -13,8 +13,7 @@ from functools import cached_property
 from types import SimpleNamespace
 from typing import NamedTuple, cast
 
-from kcontroller_chaos.analysis.clients.logs import Baseline
-from kcontroller_chaos.analysis.clients.logs import Log as Log
+from kcontroller_chaos.analysis.clients.logs import Baseline, Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
 from kcontroller_chaos.analysis.intervals import FOREVER
 from pytest_kcontroller.cluster.records import ConsumedRecord
@@ -262,8 +261,8 @@ class Messages:
         place = report.partition, report.offset
         candidates = self._candidates.get(place) or self._candidates.get(report.value, [])
         fitting = [record for record in candidates if report.key in (UNKNOWN, record.key)]
-        identities = set(map(self._optional_identity, fitting))
-        return identities.pop() if len(identities) == 1 else None
+        identities = list(dict.fromkeys(map(self._optional_identity, fitting)))
+        return identities[0] if len(identities) == 1 else None
 
     @cached_property
     def _candidates(self) -> dict[object, list[ConsumedRecord]]:
