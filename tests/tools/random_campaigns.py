@@ -125,6 +125,8 @@ class Draft:
     def files(self) -> dict[str, str]:
         """Returns the text of each file by its name."""
         head = {"name": f"random-{self.seed}", "duration_s": self.duration_s, "seeds": f"{self.seed}"}
+        if self.seed % 5 == 0:
+            head["concurrent_topics"] = True
         document: Table = {"campaign": head | self.some({"overtime_s": 900}), "cluster": self.cluster()}
         document["topics"] = [self.topic(name) for name in self.partitions]
         if self.chance(0.15):
