@@ -243,6 +243,8 @@ def _met_needs(campaign: Campaign) -> Iterator[Need]:
         yield from _OF_CLIENT.get(type(workload), _OF_ANY_CLIENT)
         if isinstance(workload, Command):
             yield from [Need.CONSUMES] * bool(workload.consumes) + [Need.FINAL_READ] * bool(workload.final_command)
+            if workload.expect:
+                yield Need.EXPECT
         elif type(workload).final_read is not Workload.final_read:
             yield Need.FINAL_READ
 
@@ -253,5 +255,6 @@ def _needs_of(invariant: Invariant) -> list[Need]:
         Need.TIMING: invariant.timed,
         Need.RECORDS: invariant.needs_records,
         Need.CONSUMES: invariant.needs_consumers,
+        Need.EXPECT: invariant.needs_expect,
     }
     return [need for need, is_needed in needed.items() if is_needed]

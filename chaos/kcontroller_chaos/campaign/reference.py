@@ -84,6 +84,8 @@ def _key_schema(key: Key) -> dict[str, Any]:
     elif key.type == "names":
         schema |= {"type": "array", "items": {"enum": list(key.choices)} if key.choices else {"type": "string"}}
         return schema if key.default is REQUIRED else schema | {"default": key.default}
+    elif key.type == "tables":
+        schema |= {"type": "array", "items": {"type": "object"}}
     elif key.type == "integer or ids":
         schema |= _IDS | {"type": ["integer", "array"], "minItems": 1, "maxItems": key.maximum, "uniqueItems": True}
     elif key.type == "replicas":

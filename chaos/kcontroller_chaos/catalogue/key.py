@@ -39,18 +39,21 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
     "seeds": (str, list),
     "names": (list,),
     "nodes": (list,),
+    "tables": (list,),
     "integer or ids": (int, list),
     "integer or string": (int, str),
     "replicas": (list,),
     "range": (list,),
     "date": (datetime.date,),
 }
+_TUPLES = ("nodes", "names", "tables")
+"""The types whose lists become tuples."""
 _TYPE_NAMES = {"string": "a string", "integer": "an integer", "number": "a number", "boolean": "true or false"}
 _TYPE_NAMES |= {"object": "a table", "plugin": "a name or a table", "seeds": '"1..20" or a list of integers'}
 _TYPE_NAMES |= {"names": "a list of names", "nodes": "a list of node ids", "range": "[min, max]"}
 _TYPE_NAMES |= {"integer or ids": "an integer or a list of node ids", "replicas": "a list of replica lists"}
 _TYPE_NAMES |= {"date": "a date (without quotes: 2027-03-01)", "integer or string": "an integer or a string"}
-_TYPE_NAMES |= {"file": "a file name"}
+_TYPE_NAMES |= {"file": "a file name", "tables": "a list of tables"}
 PARAMETER_TYPES: Mapping[Any, str] = {str: "string", int: "integer", float: "number", bool: "boolean"}
 """The types allowed for a fault's parameters."""
 ACTION_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, tuple[int, ...]: "nodes", str | Mapping[str, Any]: "file"}
@@ -60,6 +63,7 @@ WORKLOAD_TYPES: Mapping[Any, str] = {
     int | str: "integer or string",
     Mapping[str, str]: "object",
     tuple[str, ...]: "names",
+    tuple[Mapping[str, Any], ...]: "tables",
 }
 """The types allowed for a workload's keys."""
 
@@ -184,7 +188,7 @@ def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str
     )
     if default is REQUIRED and types is PARAMETER_TYPES:
         raise TypeError(f"{field.name} has no default")
-    if default is not REQUIRED and (problem := key.check(list(default) if key.type in ("nodes", "names") else default)):
+    if default is not REQUIRED and (problem := key.check(list(default) if key.type in _TUPLES else default)):
         raise TypeError(f"invalid default for {field.name}: {problem[0]}")
     return key
 
@@ -257,5 +261,5 @@ def check_values(
     for name, key in by_name.items():
         if key.default is REQUIRED and name not in values:
             raise InvalidKeyError(kind, name, f"the key `{name}` is missing", key.help)
-    convert: dict[str, Any] = {"nodes": tuple, "names": tuple, "number": float}
+    convert: dict[str, Any] = {**dict.fromkeys(_TUPLES, tuple), "number": float}
     return {name: convert.get(by_name[name].type, lambda same: same)(value) for name, value in values.items()}

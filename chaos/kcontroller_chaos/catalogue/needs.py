@@ -17,6 +17,7 @@ class Need(Enum):
     RECORDS = "a client that writes records", "add a `produce` workload"
     READER = "a client that reads records", "add a `consume` workload"
     CONSUMES = "a `command` workload with `consumes`", "add one"
+    EXPECT = "a `command` workload with `expect`", "add one"
     WRITER = "a `produce` or `command` workload", "add one"
     COMMAND = "a client that prints its operations", _ADD_COMMAND
     FINAL_READ = "a final read", "set `final_command` in a `command` workload"

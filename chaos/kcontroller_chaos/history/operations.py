@@ -16,6 +16,11 @@ Besides the common fields, a step has those of its `f`:
   `ok`: `partition` and `offset` if printed.
 - `client-consume`: a `command`'s `consume`: `topic`, `value`.
 - `consumer-catch-up`: the wait for a `command` with `consumes`; it fails with `EXITED` or `TIMED_OUT`.
+- `client-expect`: a `command`'s `expect`: `topic`, `value`.
+- `topic-read`: the final read of a `topic` that `expect` names. Added by `ok`: `due_ends` (`[partition, offset]` when the
+  wait for the messages began), and `logs`, each with `partition`, `start`, `end`, `doubt` (why it is incomplete), and the
+  committed `records` and the `aborted` ones as `[offset, leader_epoch, timestamp_ms, key, value, headers]`. Bytes are
+  UTF-8 with Python's `surrogateescape`. `markers` has the offsets of transaction markers.
 - `admin-request`: `what`, `topic`, `node`, `timeout_ms`, `expected_error`, `expected_value`. Added by `ok`:
   `responded`, and `value` or `error`.
 - `probe`: a request of the `probe` workload: `api`, `node`. It is `ok` if there was a response, whatever its errors.
@@ -66,6 +71,10 @@ CLIENT_PRODUCE, CLIENT_CONSUME = "client-produce", "client-consume"
 """The values of `f` under which the `produce` and `consume` steps of a user's client are stored."""
 CATCH_UP, EXITED = "consumer-catch-up", "EXITED"
 """The `f` of the wait for a user's consumer, and its `error` if the consumer has exited."""
+EXPECT = "client-expect"
+"""The `f` under which a user's client declares a message that must arrive."""
+TOPIC_READ = "topic-read"
+"""The `f` of the final read of a topic with expected messages, or of their source."""
 STOPPED = "WORKLOAD_STOPPED"
 """The `error` of an operation that was still open when its workload stopped."""
 WRITE, READ = "write", "read"
@@ -94,12 +103,15 @@ _FIELDS = {
     PRODUCE: record({**_PARTITION, "value": STRING, "acks": INTEGER, "idempotent": BOOLEAN}),
     CLIENT_PRODUCE: record({"topic": STRING, "value": _VALUE}),
     CLIENT_CONSUME: record({"topic": STRING}),
+    EXPECT: record({"topic": STRING, "value": STRING}),
+    TOPIC_READ: record({"topic": STRING}),
     CONSUME: record(_READ),
     FINAL_READ: record(_READ),
     READ_REPLICA: record({**_READ, "node": INTEGER}),
 }
 _RECORDS = LIST.narrow("a list of [offset, leader_epoch, value]", lambda records: all(map(_is_record, records)))
 _OK_FIELDS = {
+    TOPIC_READ: record({"logs": LIST, "due_ends": LIST}),
     PRODUCE: record({"offset": INTEGER}),
     CONSUME: record({"records": _RECORDS, "high_watermark": INTEGER}),
     FINAL_READ: record({"records": _RECORDS}),

@@ -62,6 +62,8 @@ class Invariant(ABC):
     """Whether the invariant applies only to runs with a data workload. Other runs do not list it."""
     needs_consumers: ClassVar[bool] = False
     """Whether the invariant applies only to runs with a `command` that has `consumes`. Other runs do not list it."""
+    needs_expect: ClassVar[bool] = False
+    """Whether the invariant applies only to runs with a `command` that has `expect`. Other runs do not list it."""
     needs_audit: ClassVar[bool] = False
     """Whether the invariant reads every request and disk write, which only a campaign on `sim` observes."""
     timed: ClassVar[bool] = False
@@ -139,6 +141,8 @@ def check_all(history: History, invariants: Sequence[Invariant] | None = None) -
         chosen = [one for one in chosen if not one.needs_records]
     if not any(one.consumes for one in applications(history).values()):
         chosen = [one for one in chosen if not one.needs_consumers]
+    if not any(application.expect for application in applications(history).values()):
+        chosen = [invariant for invariant in chosen if not invariant.needs_expect]
     audited = {one["invariant"] for one in history.of(RunAudited)}
     chosen = [one for one in chosen if not one.needs_audit or one.name in audited]
     if not history.of(RunTiming):

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.history.operations import CATCH_UP, EXITED
@@ -29,6 +30,9 @@ from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.timeouts import within
 
+if TYPE_CHECKING:
+    from kcontroller_chaos.runner.expected_messages import ExpectedMessages
+
 POLL_US = 100_000
 
 
@@ -43,6 +47,9 @@ class _Group:
     """Those of the workloads that run a user's client."""
     stop_s: float = 0.0
 
+    def is_running(self) -> bool:
+        return any(not task.done() for tasks in self.running.values() for task in tasks)
+
 
 class WorkloadRunner:
     """The workloads of one run. Their tasks belong to `tasks`, so a workload that raises ends the run."""
@@ -55,11 +62,17 @@ class WorkloadRunner:
         self._first, self._last = _Group(), _Group()
         """A user's consumers stop last."""
         self._consumers: dict[str, Command] = {}
+        self._expected: ExpectedMessages | None = None
         self._ids: list[str] = []
         """The workloads that this runner started. In a test, several runners share the recorder."""
         self._final: list[tuple[WorkloadSpec, Process]] = []
 
     def start(self, specs: Sequence[WorkloadSpec], seed: int) -> None:
+        commands = {spec.id: spec.workload for spec in specs if isinstance(spec.workload, Command)}
+        if any(command.expect for command in commands.values()):
+            from kcontroller_chaos.runner.expected_messages import ExpectedMessages  # imports the tests' checker
+
+            self._expected = ExpectedMessages(self._cluster, self._clock, self._recorder, commands)
         for spec in specs:
             self._record(
                 WorkloadStarted(workload=spec.id, name=spec.workload.kind, arguments=recorded_keys(spec.workload))
@@ -78,7 +91,7 @@ class WorkloadRunner:
                 self._final.append((spec, self._process(spec, seed, 0, final=True)))
 
     def _group(self, spec: WorkloadSpec) -> _Group:
-        return self._last if spec.id in self._consumers else self._first
+        return self._last if isinstance(spec.workload, Command) and spec.workload.catches_up else self._first
 
     def _process(self, spec: WorkloadSpec, seed: int, number: int, *, final: bool = False) -> Process:
         return Process(
@@ -96,9 +109,12 @@ class WorkloadRunner:
     async def stop(self) -> None:
         """Stops the workloads. A user's consumers first get time to process what the others had acknowledged."""
         await self._stop(self._first)
-        if self._consumers:
+        if self._last.running:
+            since_us = self._clock.now_us()
             for task in [self._tasks.start(self._catch_up(name), name=f"catch-up {name}") for name in self._consumers]:
                 await wait_done(task)
+            if self._expected is not None:
+                await self._expected.wait(since_us, self._last.is_running)
             await self._stop(self._last)
 
     async def _stop(self, group: _Group) -> None:
@@ -144,6 +160,8 @@ class WorkloadRunner:
         ]
         for task in [self._tasks.start(_read(read), name=f"final read {read.partition}") for read in reads]:
             await wait_done(task)
+        if self._expected is not None:
+            await self._expected.store_logs()
 
     async def final_reads(self) -> EnvironmentFailure | None:
         """Calls `final_read` of each workload in turn. Returns the first failure, so that the run can still be completed."""

@@ -6,6 +6,7 @@ import json
 import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.analysis.failed_calls import call_lines, without_call
@@ -59,18 +60,29 @@ _ANOMALIES = {
 }
 
 
+def _loss(lost: float | None) -> str:
+    return "loss unknown" if lost is None else f"{lost:,} lost"
+
+
 def _figure_items(details: Verdicts) -> Iterator[str]:
     if failovers := [one for one in details.get("failovers", ()) if one["outcome"] != "kept"]:
         worst = max(failovers, key=lambda one: (one["outcome"] == "unfinished", one["elapsed_us"]))
         took = f"{'unfinished after' if worst['outcome'] == 'unfinished' else 'in'} {worst['elapsed_us'] / 1e6:.1f} s"
         yield f"failover {took}" + (f" (worst of {len(failovers)})" if len(failovers) > 1 else "")
     figures = details.get("figures", {})
+    records: Mapping[str, Any] = details.get("records") or {}
     for noun in ("records", "writes"):
         if (acknowledged := figures.get(f"{noun}_acknowledged")) is not None:
             lost = figures.get(f"{noun}_lost")
-            loss = "loss unknown" if lost is None else f"{lost:,} lost"
+            if noun == "records" and lost == 0 and "expected" in records:  # the expected messages tell what is lost
+                yield f"{acknowledged:,} records acknowledged"
+                continue
             causes = details["records"]["lost_by_cause"] if lost and noun == "records" and "records" in details else ()
-            yield f"{acknowledged:,} {noun} acknowledged, {loss}" + (f" ({', '.join(causes)})" if causes else "")
+            yield f"{acknowledged:,} {noun} acknowledged, {_loss(lost)}" + (f" ({', '.join(causes)})" if causes else "")
+    if (expected := records.get("expected")) is not None:
+        yield f"{expected:,} {inflect(expected, 'message', 'messages')} expected, {_loss(records['expected_lost'])}"
+    if abandoned := records.get("abandoned"):
+        yield f"{abandoned:,} failed {inflect(abandoned, 'send', 'sends')} never repeated"
     for name, label in _ANOMALIES.items():
         if count := figures.get(name):
             yield f"{count:,} {label}"

@@ -13,6 +13,7 @@ from typing import Any
 from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
+    EXPECT,
     FAIL,
     INFO,
     INVOKE,
@@ -48,6 +49,8 @@ class OperationRecorder:
         """The values of each topic that any producer had acknowledged."""
         self.processed = defaultdict[tuple[str, str], set[str | None]](set)
         """The values that each command has processed, by workload and topic."""
+        self.expected = defaultdict[str, list[str]](list)
+        """The messages that commands have declared for each topic."""
 
     @property
     def count(self) -> int:
@@ -73,6 +76,8 @@ class OperationRecorder:
             self.acknowledged[step["topic"]].add(step["value"])
         elif outcome == OK and step["f"] == CLIENT_CONSUME:
             self.processed[step["workload"], step["topic"]].add(step["value"])
+        elif outcome == OK and step["f"] == EXPECT:
+            self.expected[step["topic"]].append(step["value"])
         self.succeeded[self._open.pop(operation)["workload"]] += outcome == OK
 
     def abandon_open(self, workloads: Collection[str]) -> None:

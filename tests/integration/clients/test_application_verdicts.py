@@ -1,4 +1,7 @@
-"""`check` passes each correct Kafka application, and names exactly the checks that its broken twins violate."""
+"""`check` passes each correct Kafka application, and names exactly the checks that its broken twins violate.
+
+Each shape in the table returns the `expect` entry with which a campaign must reach the same verdict.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +14,13 @@ from threading import Event, Timer
 import confluent_kafka
 import pytest
 
+from kcontroller_chaos.history.operations import CLIENT_CONSUME, OperationLog
+from kcontroller_chaos.runner.expected_messages import ExpectedMessages
+from kcontroller_chaos.workloads.command.workload import Command
+from kcontroller_chaos.workloads.process import OperationRecorder
 from pytest_kcontroller.errors import InvariantError
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.expected_messages import evaluate, violated_checks
 from tests.tools.kafka_python import KafkaProducer
 from tests.tools.leaked_sockets import IGNORED
 
@@ -84,6 +92,22 @@ class Clients:
             return set(re.findall(r"^violated: (\S+)", str(error), re.MULTILINE))
         return set()
 
+    def violated_in_campaign(self, entry, **checks):
+        """Stores the logs and the consumers' reports as a campaign does, and evaluates them."""
+        entry = {**entry, **checks}
+        backend = self.cluster._tracking._backend
+        steps = OperationLog(None)
+        recorder = OperationRecorder(steps, backend.run.clock)
+        consumed = [topic for topic in self.cluster._tracking.snapshot(0) if topic.consumers]
+        for topic in consumed:
+            for report in topic.consumers["billing"]:
+                recorder.invoke("own", 0, CLIENT_CONSUME, {"topic": topic.name, "value": report.value.decode()}).ok()
+        commands = {"own": Command(command="billing", expect=(entry,))}
+        expected = ExpectedMessages(backend.run.cluster, backend.run.clock, recorder, commands)
+        backend.driver.call(expected.wait(0, is_running=lambda: False))
+        backend.driver.call(expected.store_logs())
+        return violated_checks(evaluate(entry, list(steps), consumes=[topic.name for topic in consumed]))
+
     def _settings(self):
         return {"bootstrap.servers": self.cluster.bootstrap_servers, "retry.backoff.ms": 10}
 
@@ -103,6 +127,7 @@ def producer(clients, handled):
     orders = clients.track("orders")
     orders.expect(ORDERS)
     clients.write(orders, [ORDERS[index] for index in handled])
+    return {"topic": orders.topic, "messages": list("abcd")}
 
 
 def consumer(clients, handled):
@@ -112,6 +137,7 @@ def consumer(clients, handled):
     records = clients.read(orders, len(ORDERS))
     for index in handled:
         billing.processed(records[index])
+    return {"topic": orders.topic, "messages": list("abcd")}
 
 
 def consume_transform_produce(clients, handled):
@@ -123,6 +149,7 @@ def consume_transform_produce(clients, handled):
     records = clients.read(orders, len(ORDERS))
     bills = [{"number": number, "order": records[index].value().decode()} for number, index in enumerate(handled)]
     clients.write(invoices, map(json.dumps, bills))
+    return {"topic": invoices.topic, "identity": "json:order", "source": orders.topic, "source_identity": "value"}
 
 
 def transactional(clients, handled):
@@ -135,6 +162,7 @@ def transactional(clients, handled):
         writer.begin_transaction()
         clients.write(invoices, [records[index].value() for index in indexes], writer)
         end(scaled(LIMIT_S))
+    return {"topic": invoices.topic, "source": orders.topic}
 
 
 def concurrent(clients, handled):
@@ -156,14 +184,45 @@ def concurrent(clients, handled):
         slow = pool.submit(lambda: overtaken.wait(scaled(LIMIT_S)) and work(records[index] for index in handled))
         pool.submit(work, records[len(ORDERS) :]).result()
         slow.result()
+    return {"topic": invoices.topic, "source": orders.topic}
+
+
+def aggregation(clients, handled):
+    """Writes a customer's running count. Each update has its order's event time, which is an hour before the last."""
+    counts = clients.track("counts", identity=lambda record: json.loads(record.value)["count"])
+    counts.expect([1, 2, 3, 4])
+    writer = clients.producer()
+    orders = clients.track("orders")
+    clients.fill(orders, ORDERS)
+    now_ms = clients.cluster.consume(orders.topic, at_least=1)[0].timestamp_ms
+    for index in handled:
+        clients.write(counts, [json.dumps({"count": index + 1})], writer, timestamp=now_ms - 500 - index * 3_600_000)
+    return {"topic": counts.topic, "identity": "json:count", "messages": [1, 2, 3, 4]}
+
+
+def ids_in_headers(clients, handled):
+    """As in CloudEvents, only a header tells the invoices apart."""
+    orders = clients.track("orders")
+    invoices = clients.track("invoices", identity=lambda record: dict(record.headers)["ce_id"])
+    invoices.expect(ORDERS)
+    clients.cluster.produce(orders.topic, ["placed"] * len(ORDERS), headers=[{"ce_id": order} for order in ORDERS])
+    records = clients.read(orders, len(ORDERS))
+    writer = clients.producer()
+    for index in handled:
+        clients.write(invoices, ["billed"], writer, headers=records[index].headers())
+    return {"topic": invoices.topic, "identity": "header:ce_id", "source": orders.topic}
+
+
+SHAPES = [producer, consumer, consume_transform_produce, transactional, concurrent, aggregation, ids_in_headers]
 
 
 @pytest.mark.parametrize("column", COLUMNS)
-@pytest.mark.parametrize("application", [producer, consumer, consume_transform_produce, transactional, concurrent])
+@pytest.mark.parametrize("application", SHAPES)
 def test_each_shape_and_bug_has_the_right_verdict(clients, application, column):
     handled, violated = COLUMNS[column]
-    application(clients, handled)
+    entry = application(clients, handled)
     assert clients.violated() == violated
+    assert clients.violated_in_campaign(entry, no_duplicates=True, in_order=True) == violated
 
 
 @pytest.mark.parametrize(("dead", "violated"), [([], set()), ([b"b"], {UNEXPECTED})], ids=["empty", "not-empty"])
@@ -172,6 +231,7 @@ def test_a_dead_letter_topic(clients, dead, violated):
     dead_letters.expect([])
     clients.write(dead_letters, dead)
     assert clients.violated(in_order=False) == violated
+    assert clients.violated_in_campaign({"topic": dead_letters.topic, "messages": []}) == violated
 
 
 @pytest.mark.parametrize(

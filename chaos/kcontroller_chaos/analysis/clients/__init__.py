@@ -5,4 +5,5 @@ the leaders' `terms` from ZooKeeper's log, with the losses that the `settings` a
 and `replicas` compare the two. `writes` does the like for the `write` operations of a user's client.
 `tracked` checks a test's `messages`, whose records `matching` finds in the logs. `applications` has the
 record steps of `command` clients, `consumers` checks what they processed, and `progress` finds where a consumer skipped.
+`arrivals` gives a campaign's `expectation` and `stored_logs` to `tracked`.
 """

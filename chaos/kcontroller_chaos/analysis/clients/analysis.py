@@ -66,6 +66,9 @@ class RecordCounts(TypedDict):
     duplicates: int | None
     skipped: NotRequired[int | None]
     reprocessed: NotRequired[int | None]
+    abandoned: NotRequired[int]
+    expected: NotRequired[int]
+    expected_lost: NotRequired[int | None]
     isr_shrinks: int
     client_unavailable_s: float | None
 
@@ -150,6 +153,13 @@ class Analysis:
         )
         if any(one.consumes for one in commands.values()):
             self.counts["skipped"], self.counts["reprocessed"] = consumers.skipped, consumers.reprocessed
+        if abandoned := sum(message.abandoned for message in produced):
+            self.counts["abandoned"] = abandoned
+        if any(command.expect for command in commands.values()):
+            from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+
+            self.counts["expected"] = arrivals(history).expected
+            self.counts["expected_lost"] = arrivals(history).lost
 
     @property
     def notes(self) -> list[str]:

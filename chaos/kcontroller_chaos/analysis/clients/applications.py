@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from kcontroller_chaos.history.operations import (
     CATCH_UP,
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
     COMMAND,
+    EXPECT,
     INVOKE,
     OK,
     Operation,
@@ -23,6 +26,7 @@ class Application:
     """One `command` workload, with all its copies."""
 
     consumes: tuple[str, ...]
+    expect: Sequence[Mapping[str, Any]] = ()
     processed: defaultdict[tuple[str, str | None], list[int]] = field(default_factory=lambda: defaultdict(list))
     """When it processed each topic and value."""
     catch_up: list[Operation] = field(default_factory=list)
@@ -40,7 +44,7 @@ class Application:
                 self.processed[step["topic"], step.get("value")].append(step["t_us"])
         elif step["f"] == CATCH_UP:
             self.catch_up.append(step)
-        else:
+        elif step["f"] != EXPECT:
             self.has_other_steps = True
 
     def may_have_written(self, topic: str) -> bool:
@@ -51,4 +55,5 @@ class Application:
 def applications(history: History) -> dict[str, Application]:
     """Returns an entry without steps for each `command` workload."""
     started = (event for event in history.of(WorkloadStarted) if event["name"] == COMMAND)
-    return {event["workload"]: Application(tuple(event["arguments"].get("consumes", ()))) for event in started}
+    keys = {event["workload"]: event["arguments"] for event in started}
+    return {name: Application(tuple(own.get("consumes", ())), own.get("expect", ())) for name, own in keys.items()}

@@ -10,13 +10,15 @@ from kcontroller_chaos.history.operations import (
     CATCH_UP,
     CLIENT_CONSUME,
     CONSUME,
+    EXPECT,
     FINAL_READ,
     OK,
     READ_REPLICA,
+    TOPIC_READ,
     Operation,
 )
 
-_CHECKS = (FINAL_READ, READ_REPLICA, CATCH_UP)
+_CHECKS = (FINAL_READ, READ_REPLICA, CATCH_UP, TOPIC_READ, EXPECT)
 """The harness's own operations, which are not part of the load."""
 
 

@@ -26,13 +26,14 @@ from kcontroller_chaos.history.operations import (
     PRODUCE,
     READ_REPLICA,
     STOPPED,
+    TOPIC_READ,
     Operation,
 )
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.wording import abridge
 
 _OF_PARTITIONS = (PRODUCE, CONSUME, FINAL_READ, READ_REPLICA)
-RECORD_OPERATIONS = (*_OF_PARTITIONS, CLIENT_PRODUCE, CATCH_UP)
+RECORD_OPERATIONS = (*_OF_PARTITIONS, CLIENT_PRODUCE, CATCH_UP, TOPIC_READ)
 ACKS_ALL = -1
 COMPACTION, TRANSACTIONS = "compaction", "transactions"
 """Why a correct log may have offsets without a record."""
@@ -96,6 +97,8 @@ class Produced:
     anywhere: bool = False
     """Whether its partition is unknown. The first partition of the topic then has this entry."""
     failures: int = 0
+    abandoned: bool = False
+    """Whether a command's last send ended in an error, and none was acknowledged."""
     resent_us: int | None = None
     """When the send began that `acknowledgement` describes, if a command reported it."""
     oks: list[tuple[Sighting, int | None]] = field(default_factory=list)
@@ -105,6 +108,7 @@ class Produced:
         """Adds a step of a command. The latest `ok` becomes the `acknowledgement`."""
         self.invocations += step["type"] == INVOKE
         self.failures += step["type"] == FAIL
+        self.abandoned = self.outcome != OK and step["type"] in (FAIL, INFO) and step.get("error") != STOPPED
         if self.outcome != OK:
             self.acks, self.t_us = step.get("acks", self.acks), step["t_us"]
             self.outcome = FAIL if self.failures >= self.invocations else INFO

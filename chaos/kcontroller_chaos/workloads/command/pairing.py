@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from itertools import chain
 
-from kcontroller_chaos.history.operations import CLIENT_CONSUME, CLIENT_PRODUCE, INFO, INVOKE, STOPPED, WRITE
+from kcontroller_chaos.history.operations import CLIENT_CONSUME, CLIENT_PRODUCE, EXPECT, INFO, INVOKE, STOPPED, WRITE
 from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, quoted
 from kcontroller_chaos.workloads.process import OperationRecorder
 
@@ -39,6 +39,9 @@ class Pairing:
         """Records a step. Raises InvalidStepError if it contradicts an earlier one."""
         if step.f == CLIENT_PRODUCE:
             self._add_produce(step)
+            return
+        if step.f == EXPECT:  # it may come in the middle of another operation
+            self._recorder.complete(self._invoke(step, step.earliest_us).id, step.type, {}, t_us=step.latest_us)
             return
         opened = self._open.get(step.process)
         if step.type == INVOKE:
@@ -85,7 +88,7 @@ class Pairing:
             self._claim_value(step)
         # A completion that stands for its invoke has the result in its fields.
         known = ("node", "value") if step.type == INVOKE or step.f == WRITE else ("node",)
-        record = ("topic", "value", "acks") if step.f in (CLIENT_PRODUCE, CLIENT_CONSUME) else ()
+        record = ("topic", "value", "acks") if step.f in (CLIENT_PRODUCE, CLIENT_CONSUME, EXPECT) else ()
         fields = {name: step.fields[name] for name in (*known, *record) if name in step.fields} | self._marker
         if step.type != INVOKE and step.f in (WRITE, CLIENT_PRODUCE):
             fields["implied"] = True

@@ -1,4 +1,4 @@
-"""Validates the `produce` and `consume` steps of a Kafka client (docs/services.md)."""
+"""Validates the `produce`, `consume` and `expect` steps of a Kafka client (docs/services.md)."""
 
 from __future__ import annotations
 
@@ -36,6 +36,19 @@ def record_fields(
     if "offset" in fields and "partition" not in fields:
         raise invalid("partition", "an integer, because the step has an `offset`")
     return fields
+
+
+def expect_fields(
+    printed: Mapping[str, Any], topics: Collection[str], invalid: Callable[[str, str], ValueError]
+) -> dict[str, Any]:
+    """Like `record_fields`, for a step that declares a message of one of the `topics`."""
+    if printed["type"] != OK:
+        raise invalid("type", "ok")
+    if printed.get("topic") not in topics:
+        raise invalid("topic", "a topic whose entry in the workload's `expect` has neither `source` nor `messages`")
+    if type(printed.get("value")) not in (str, int):
+        raise invalid("value", "the message's identity, as a string or an integer")
+    return {"topic": printed["topic"], "value": str(printed["value"])}
 
 
 def _integer(value: object) -> int | None:

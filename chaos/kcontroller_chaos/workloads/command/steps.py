@@ -14,6 +14,7 @@ from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
     CONSUME,
+    EXPECT,
     FAIL,
     FINAL_READ,
     INFO,
@@ -24,7 +25,7 @@ from kcontroller_chaos.history.operations import (
     READ_REPLICA,
     WRITE,
 )
-from kcontroller_chaos.workloads.command.record_steps import record_fields
+from kcontroller_chaos.workloads.command.record_steps import expect_fields, record_fields
 from pytest_kcontroller.cluster.nodes.program.json_lines import Line
 from pytest_kcontroller.model.text import int_or_none, printable
 
@@ -67,6 +68,8 @@ class StepParser:
     started_us: int
     consumes: Collection[str] | None = None
     """The topics that the client consumes, or None if it must not print Kafka records at all."""
+    declares: Collection[str] | None = None
+    """The topics whose messages the client prints. Without the key `expect` it is None, and that `f` is not special."""
 
     def parse(self, line: Line) -> Step | None:
         """Returns the line's step, or None for other output. Raises InvalidStepError."""
@@ -85,6 +88,9 @@ class StepParser:
         record: dict[str, Any] = {}
         if f in _STORED_AS and self.consumes is not None:
             f, record = _STORED_AS[f], record_fields(printed, self.consumes, partial(_invalid, printed))
+        elif f == "expect" and self.declares is not None:
+            f = EXPECT
+            record = expect_fields(printed, self.declares, partial(_invalid, printed))
         elif f in (*_STORED_AS, *_STORED_AS.values(), CATCH_UP, FINAL_READ, READ_REPLICA):
             raise _invalid(printed, "f", f'a name that no built-in workload uses, such as "{WRITE}" or "{READ}"')
         if process is None or not 0 <= process <= MAX_PROCESS:

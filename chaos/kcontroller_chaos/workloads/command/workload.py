@@ -5,14 +5,15 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import COMMAND, OK
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.command.client import Launch, running
+from kcontroller_chaos.workloads.command.expect import expect_problem
 from kcontroller_chaos.workloads.command.pairing import Pairing
 from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, StepParser
 from kcontroller_chaos.workloads.process import Process
@@ -62,8 +63,16 @@ class Command(Workload):
 
     consumes: tuple[str, ...] = parameter((), "the `[[topics]]` whose records the client must process")
     catch_up_s: float = parameter(
-        30, "time for a client with `consumes` to catch up at the end", unit="s", least=0, most=3600
+        30, "time for a client with `consumes` or `expect` to catch up at the end", unit="s", least=0, most=3600
     )
+    expect: tuple[Mapping[str, Any], ...] = field(
+        default=(), hash=False, metadata={"help": "the messages that must arrive, with one table per topic"}
+    )
+
+    @property
+    def catches_up(self) -> bool:
+        """Whether the client's work is given, so that it gets `catch_up_s` after the other workloads have stopped."""
+        return bool(self.consumes) or any(entry.get("source") or entry.get("messages") for entry in self.expect)
 
     def check(self, topics: Mapping[str, int]) -> KeyProblem | None:
         for topic in self.consumes:
@@ -71,10 +80,14 @@ class Command(Workload):
                 return "consumes", f"{topic!r} is not one of [[topics]]", nearest(topic, topics)
         if len(set(self.consumes)) < len(self.consumes):
             return "consumes", "a topic is listed twice", "list each topic once"
+        if problem := expect_problem(self.expect, topics):
+            return "expect", *problem
         return None
 
     def partitions(self, topics: Mapping[str, int]) -> Sequence[TopicPartition]:
-        return [TopicPartition(topic, number) for topic in self.consumes for number in range(topics[topic])]
+        expected = [entry[key] for entry in self.expect for key in ("source", "topic") if key in entry]
+        names = dict.fromkeys((*self.consumes, *expected))
+        return [TopicPartition(topic, number) for topic in names for number in range(topics[topic])]
 
     def check_with(self, program: Program | None) -> KeyProblem | None:
         """Returns the first problem of the commands when the nodes run `program`, or are brokers if it is None."""
@@ -87,6 +100,8 @@ class Command(Workload):
     def _check(self, program: Program | None) -> None:
         if self.consumes and program is not None:
             raise InvalidProgramError("consumes", "the nodes of [system] have no Kafka records", "remove `consumes`")
+        if self.expect and program is not None:
+            raise InvalidProgramError("expect", "the nodes of [system] have no Kafka records", "remove `expect`")
         known = Placeholders(PLACEHOLDERS, ports=() if program is None else program.ports)
         commands = {"command": self.command} | ({"final_command": self.final_command} if self.final_command else {})
         env, cwd = parse_environment(self.env), self._cwd(program)
@@ -116,6 +131,9 @@ class Command(Workload):
     async def run(self, on: Process) -> None:
         launch = self._launch(on, "`command`", self.command, f"{on.workload}-{on.number}")
         parser = _parser(on, self.consumes if on.cluster.has(BROKERS) else None)
+        if self.expect:
+            printed = [entry["topic"] for entry in self.expect if "source" not in entry and "messages" not in entry]
+            parser = replace(parser, declares=printed)
         pairing = self._pairing(on, parser, final=False)
         status = 0
         async with running(launch, on.clock, parser) as client, Nursery() as tasks:
@@ -131,7 +149,7 @@ class Command(Workload):
         pairing.close()
         if status and not client.stopped:
             raise launch.failure(f"exited with status {status}", "a client must survive the errors that faults cause")
-        if not client.steps and not self.consumes:  # a member of a group may get no partition
+        if not client.steps and not self.consumes and not self.expect:  # a member of a group may get no partition
             raise launch.failure("printed no operation", NO_OPERATION_HINT)
 
     async def final_read(self, on: Process) -> None:

@@ -98,7 +98,9 @@ def test_kafka_loses_nothing_with_durable_settings(kafka_release: KafkaReleases,
     (run,) = InProcessExecutor().run([spec])
     assert run.details is not None, run.error
     assert run.directory is not None
-    applicable = [cls for cls in kcontroller_invariants() if not (cls.needs_consumers or cls.needs_audit)]
+    applicable = [
+        cls for cls in kcontroller_invariants() if not (cls.needs_consumers or cls.needs_expect or cls.needs_audit)
+    ]
     names = {cls.name for cls in applicable if cls.needs_records}
     assert names <= {entry["name"] for entry in run.details["invariants"] if entry["verdict"] == "held"}, run.details
     assert [entry for entry in run.details["invariants"] if entry["verdict"] == "violated"] == []

@@ -10,6 +10,7 @@ import pytest
 
 from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.history import read_history
+from kcontroller_chaos.invariants import named
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 
 pytestmark = pytest.mark.slow
@@ -67,6 +68,27 @@ final_timeout_s = 1
 faults_applied = 0
 operations_ok = 0
 """
+EXPECTING = """
+topics = [{name = "orders", replicas = [[0]]}, {name = "invoices", replicas = [[0]]}, {name = "mails", replicas = [[0]]}]
+campaign = {name = "expecting", duration_s = 1}
+cluster = {nodes = 1}
+
+[[workload]]
+kind = "produce"
+topic = "orders"
+
+[[workload]]
+kind = "command"
+command = "sleep 600"
+expect = [{topic = "invoices", source = "orders"}]
+catch_up_s = 0.5
+
+[[workload]]
+kind = "command"
+command = '''echo '{"type": "ok", "f": "expect", "topic": "mails", "value": 17}' '''
+expect = [{topic = "mails"}]
+catch_up_s = 0
+"""
 
 
 def run(text: str, out: Path) -> RunResult:
@@ -87,6 +109,15 @@ def test_two_copies_write_through_a_fault_and_the_final_read_is_retried(tmp_path
     assert history.of("workload.started")[0]["arguments"]["env"] == ["TOKEN"]
     assert result.details is not None
     assert not result.details.get("records")
+
+
+def test_clients_that_write_nothing_lose_every_expected_message(tmp_path: Path) -> None:
+    result = run(EXPECTING, tmp_path)
+    assert result.verdict == "violated", result.error
+    records = result.details["records"]
+    assert records["expected"] == records["expected_lost"] == records["acknowledged"] + 1
+    stored = named("expected-messages-arrive").evaluate(read_history(result.path / "history"))
+    assert stored["witness"]["violated"] == {"nothing-lost": records["expected"]}
 
 
 def test_a_final_command_that_keeps_failing_is_an_environment_error(tmp_path: Path) -> None:

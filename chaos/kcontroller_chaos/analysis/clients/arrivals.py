@@ -1,0 +1,172 @@
+"""Runs the tests' checker on the `expect` entries of a campaign, with the logs that the run stored."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from functools import lru_cache
+
+from kcontroller_chaos.analysis.clients.applications import applications
+from kcontroller_chaos.analysis.clients.expectation import Expectation, as_bytes, identify, records_of
+from kcontroller_chaos.analysis.clients.logs import Log
+from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
+from kcontroller_chaos.analysis.clients.messages import Messages, Topic
+from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.clients.stored_logs import load_logs
+from kcontroller_chaos.analysis.clients.tracked import (
+    FINAL_VALUES,
+    IN_ORDER,
+    NO_DUPLICATES,
+    NOTHING_LOST,
+    NOTHING_UNEXPECTED,
+    Finding,
+    TopicCheck,
+)
+from kcontroller_chaos.history.operations import (
+    CLIENT_CONSUME,
+    CLIENT_PRODUCE,
+    EXPECT,
+    OK,
+    PRODUCE,
+    TOPIC_READ,
+    Operation,
+)
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.errors import UsageError
+
+
+@lru_cache(maxsize=1)  # the invariant and the counts use the same history
+def arrivals(history: History) -> Arrivals:
+    return Arrivals(history)
+
+
+def consumer_report(value: str | None, t_us: int = 0) -> Mention:
+    """Returns what a `consume` step shows of its record."""
+    data = None if value is None else as_bytes(value)
+    return Mention(partition=None, offset=None, key=UNKNOWN, value=data, t_us=t_us)
+
+
+class Arrivals:
+    """The findings of all entries, and the number of messages that they expect."""
+
+    def __init__(self, history: History) -> None:
+        self._history = history
+        self._applications = applications(history)
+        self._logs: dict[str, dict[int, Log]] = {}
+        self._due_ends: dict[str, dict[int, int]] = {}
+        self._printed = defaultdict[str, list[object]](list)
+        self._acknowledged = defaultdict[str, set[str]](set)
+        self._processed = defaultdict[tuple[str, str], list[Mention]](list)
+        self.findings: list[Finding] = []
+        self.expected = 0
+        self.checks = 0
+        for step in history.operations():
+            if step["type"] == OK:
+                self._add(step)
+        for application in self._applications.values():
+            for entry in application.expect:
+                try:
+                    self.findings += self._check(Expectation(**entry))
+                except UsageError as error:
+                    self.findings.append(_doubt(NOTHING_LOST, error.what))
+
+    @property
+    def lost(self) -> int | None:
+        """How often a message is missing from its topic or at a consumer. None if that is not known."""
+        losses = [finding for finding in self.findings if finding.check == NOTHING_LOST]
+        certain = sum(not finding.is_doubt for finding in losses)
+        return None if losses and not certain else certain
+
+    def _add(self, step: Operation) -> None:
+        if step["f"] == TOPIC_READ:
+            self._logs[step["topic"]] = load_logs(step)
+            self._due_ends[step["topic"]] = dict(step["due_ends"])
+        elif step["f"] == EXPECT:
+            self._printed[step["topic"]].append(step["value"])
+        elif step["f"] == CLIENT_CONSUME:
+            self._processed[step["workload"], step["topic"]].append(consumer_report(step.get("value"), step["t_us"]))
+        elif step["f"] in (PRODUCE, CLIENT_PRODUCE) and step["value"] is not None:
+            self._acknowledged[step["topic"]].add(step["value"])
+
+    def _check(self, entry: Expectation) -> Iterator[Finding]:
+        if unread := [name for name in entry.topics if not self._logs.get(name)]:
+            yield _doubt(NOTHING_LOST, f"the topic {unread[0]!r} was not read at the end of the run")
+            return
+        topic = entry.as_topic(self._logs, self._printed[entry.topic], self._consumers(entry.topic))
+        self.expected += len(topic.expected or ())
+        self.checks += len(topic.expected or ()) or 1  # an empty topic is one check
+        if entry.source and (why := self._why_incomplete(entry.source)):
+            yield _doubt(NOTHING_LOST, why)
+        if not topic.expected and entry.messages is None:
+            why = f"{entry.source!r} has no message" if entry.source else "the client printed no `expect` step"
+            yield _doubt(NOTHING_LOST, f"nothing was expected in {entry.topic!r}, because {why}")
+            return
+        if _has_equal_values(entry, topic) and topic.consumers:
+            topic.consumers = {}
+            yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {entry.topic!r}")
+        yield from self._check_topic(entry, topic)
+
+    def _check_topic(self, entry: Expectation, topic: Topic) -> Iterator[Finding]:
+        optional = {NO_DUPLICATES: entry.no_duplicates, IN_ORDER: entry.in_order, FINAL_VALUES: entry.final_values}
+        excuses = self._excuses(entry, topic) if entry.source else {}
+        check = TopicCheck(topic, self._history)
+        for finding in check.findings():
+            if optional.get(finding.check, True):
+                excuse = excuses.get(finding.check)
+                yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
+        if entry.in_order and not check.ordered_pairs:
+            why = f"no two messages in {entry.topic!r} have the same key"
+            yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
+        if entry.final_values and not check.final_keys:
+            yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
+
+    def _consumers(self, topic: str) -> dict[str, list[Mention]]:
+        names = [name for name, application in self._applications.items() if topic in application.consumes]
+        return {name: sorted(self._processed[name, topic], key=lambda report: report.t_us) for name in names}
+
+    def _excuses(self, entry: Expectation, topic: Topic) -> dict[str, str]:
+        """Returns, by check, why the source's final log cannot prove a violation."""
+        excuses = {NOTHING_UNEXPECTED: self._why_incomplete(entry.source) or self._why_truncated(entry.source)}
+        inputs = entry.inputs(self._logs)
+        ends = self._due_ends[entry.source]
+        late = {identity for identity, record in inputs.items() if record.offset >= ends.get(record.partition, 0)}
+        messages = Messages(topic)
+        missing = [message for message in messages.all if message.expected and not message.copies]
+        missing += [message for name in topic.consumers for message in messages.missing(name)]
+        if missing and all(message.identity in late for message in missing):
+            excuses[NOTHING_LOST] = f"{entry.source!r} got the message only during `catch_up_s` or later"
+        excuses[FINAL_VALUES] = excuses.get(NOTHING_LOST) or excuses[NOTHING_UNEXPECTED]
+        origins = defaultdict[bytes | None, set[int]](set)
+        for record in records_of(topic.logs):
+            identity = identify(entry.identity, record)
+            if identity in inputs and (record.key is not None or entry.order_without_keys):
+                origins[record.key].add(inputs[identity].partition)
+        if any(len(partitions) > 1 for partitions in origins.values()):
+            why = f"the messages of one key come from several partitions of {entry.source!r}, so they have no order"
+            excuses |= {IN_ORDER: why, FINAL_VALUES: why}
+        return excuses
+
+    def _why_incomplete(self, source: str) -> str:
+        for partition, log in self._logs[source].items():
+            if log.doubt:
+                return log.doubt
+            has_gaps = log.first_gap(log.start) is not None
+            if log.start or (has_gaps and Settings(self._history).may_compact(source)):
+                return f"retention or compaction may have removed messages of {source}-{partition}"
+        return ""
+
+    def _why_truncated(self, source: str) -> str:
+        """An application may have processed a record that the brokers lost afterwards."""
+        stored = {record.value for record in records_of(self._logs[source])}
+        is_whole = stored.issuperset(map(as_bytes, self._acknowledged[source]))
+        return "" if is_whole else f"{source!r} has lost acknowledged records"
+
+
+def _has_equal_values(entry: Expectation, topic: Topic) -> bool:
+    """Whether two different messages have the same value. Raises UsageError if a record has no identity."""
+    pairs = {(record.value, identify(entry.identity, record)) for record in records_of(topic.logs)}
+    return len(dict(pairs)) < len(pairs)
+
+
+def _doubt(check: str, text: str) -> Finding:
+    return Finding(check, "unverified", text, is_doubt=True)

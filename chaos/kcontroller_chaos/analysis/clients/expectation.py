@@ -1,0 +1,94 @@
+"""One entry of a `command` workload's `expect`: which messages must arrive in a topic (docs/services.md)."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from kcontroller_chaos.analysis.clients.logs import Log
+from kcontroller_chaos.analysis.clients.matching import Mention
+from kcontroller_chaos.analysis.clients.messages import Topic
+from pytest_kcontroller.cluster.records import ConsumedRecord
+from pytest_kcontroller.errors import UsageError
+
+Logs = Mapping[str, Mapping[int, Log]]
+"""By topic and partition."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Expectation:
+    """The fields are the entry's keys. Without `source` and `messages`, the clients print the messages."""
+
+    topic: str
+    source: str = ""
+    messages: Sequence[str | int] | None = None
+    identity: str = "value"
+    source_identity: str = ""
+    no_duplicates: bool = False
+    in_order: bool = False
+    order_without_keys: bool = False
+    final_values: bool = False
+
+    @property
+    def topics(self) -> list[str]:
+        return [self.source, self.topic] if self.source else [self.topic]
+
+    def inputs(self, logs: Logs) -> dict[bytes, ConsumedRecord]:
+        """Returns the first record of each message in `source`. Raises UsageError if a record has no identity."""
+        first: dict[bytes, ConsumedRecord] = {}
+        for record in records_of(logs.get(self.source, {})):
+            identity = identify(self.source_identity or self.identity, record)
+            if identity is not None:
+                first.setdefault(identity, record)
+        return first
+
+    def as_topic(self, logs: Logs, printed: Iterable[object], consumers: Mapping[str, Sequence[Mention]]) -> Topic:
+        """Returns the input of the tests' checker. `printed` has the values of the topic's `expect` steps."""
+        listed = printed if self.messages is None else self.messages
+        expected = self.inputs(logs) if self.source else dict.fromkeys(map(as_bytes, listed))
+        return Topic(
+            name=self.topic,
+            sent=(),
+            consumers=consumers,
+            identity=partial(identify, self.identity),
+            expected=list(expected),
+            order_without_keys=self.order_without_keys,
+            logs=logs[self.topic],
+        )
+
+
+def records_of(logs: Mapping[int, Log]) -> list[ConsumedRecord]:
+    return [record for log in logs.values() for record in log.records]
+
+
+def as_bytes(value: object) -> bytes:
+    """Identities are compared as text, so that the number 17 in a JSON field equals the key `17`."""
+    text = value if isinstance(value, str) else json.dumps(value, sort_keys=True)
+    return text.encode(errors="surrogatepass")
+
+
+def identify(identity: str, record: ConsumedRecord) -> bytes | None:
+    """Returns None for a tombstone without the identity. Raises UsageError for any other record without it."""
+    kind, _, name = identity.partition(":")
+    if kind == "header":
+        found = dict(record.headers).get(name)
+    elif kind == "json":
+        found = _json_field(record.value, name)
+    else:
+        found = record.key if kind == "key" else record.value
+    if found is None and record.value is not None:
+        where = f"{record.topic}-{record.partition} offset {record.offset}"
+        raise UsageError(f"the record at {where} has no identity {identity!r}")
+    return found
+
+
+def _json_field(value: bytes | None, path: str) -> bytes | None:
+    try:
+        found = json.loads(value or b"")
+        for name in path.split("."):
+            found = found[name]
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return None
+    return None if found is None else as_bytes(found)

@@ -1,0 +1,38 @@
+"""Each topic in the `expect` of a `command` has the expected messages and no others, and its consumers process them.
+
+An entry can also forbid duplicates, another order and stale final values. The rules are those of `kcluster.check`. Only
+runs with `expect` list this invariant.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from kcontroller_chaos.checking import SAFETY, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+
+
+class ExpectedMessagesArrive(Invariant):
+    name = "expected-messages-arrive"
+    kind = SAFETY
+    expected = "your application's messages arrive as its workload's `expect` declares"
+    source = "end-to-end delivery (Kafka's design, Message Delivery Semantics)"
+    needs_records = True
+    needs_expect = True
+
+    def check(self, history: History) -> Verdict:
+        from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+
+        result = arrivals(history)
+        violations = [finding for finding in result.findings if not finding.is_doubt]
+        if not violations:
+            return Verdict.unknown(result.findings[0].text) if result.findings else Verdict.of(result.checks)
+        counts = Counter(finding.check for finding in violations)
+        examples = []
+        for check, count in counts.items():
+            text = next(finding.text for finding in violations if finding.check == check)
+            more = f" (and {count - 1:,} more)" if count > 1 else ""
+            examples.append(f"{check}: {text}{more}")
+        witness = {"violated": dict(counts)}
+        return Verdict.violated(result.checks, seen="; ".join(examples), where="the final logs", witness=witness)

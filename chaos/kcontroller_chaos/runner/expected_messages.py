@@ -1,0 +1,72 @@
+"""Waits for the messages that `command` workloads expect, and stores the logs of their topics for the evaluation."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from kcontroller_chaos.analysis.clients.arrivals import consumer_report
+from kcontroller_chaos.analysis.clients.expectation import Expectation, Logs
+from kcontroller_chaos.analysis.clients.messages import Messages
+from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
+from kcontroller_chaos.history.operations import TOPIC_READ
+from kcontroller_chaos.workloads.command.workload import Command
+from kcontroller_chaos.workloads.final_reads import WORKLOAD
+from kcontroller_chaos.workloads.process import OperationRecorder
+from kcontroller_chaos.workloads.topic_logs import read_topic
+from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime.ports import Clock
+
+POLL_US = 500_000
+
+
+class ExpectedMessages:
+    """The `expect` entries of a run's `commands`, which are given by their ids."""
+
+    def __init__(
+        self, cluster: Cluster, clock: Clock, recorder: OperationRecorder, commands: Mapping[str, Command]
+    ) -> None:
+        self._cluster = cluster
+        self._clock = clock
+        self._recorder = recorder
+        self._commands = commands
+        self._entries = [Expectation(**entry) for command in commands.values() for entry in command.expect]
+        self._topics = sorted({topic for entry in self._entries for topic in entry.topics})
+        self._due_ends: dict[tuple[str, int], int] = {}
+        """Where each partition ended when the wait first read it."""
+
+    async def wait(self, since_us: int, is_running: Callable[[], bool]) -> None:
+        """Returns once nothing is missing, the clients have exited, or `catch_up_s` has passed since `since_us`."""
+        timeout_s = max(command.catch_up_s for command in self._commands.values() if command.expect or command.consumes)
+        deadline_us = since_us + scaled(timeout_s) * 1e6
+        while True:
+            logs = {topic: await read_topic(self._cluster, topic) for topic in self._topics}
+            self._keep_ends(logs)
+            is_awaited = any(self._is_awaited(entry, logs) for entry in self._entries)
+            if not is_awaited or not is_running() or self._clock.now_us() >= deadline_us:
+                return
+            await self._clock.sleep_us(POLL_US)
+
+    async def store_logs(self) -> None:
+        for topic in self._topics:
+            operation = self._recorder.invoke(WORKLOAD, 0, TOPIC_READ, {"topic": topic})
+            logs = await read_topic(self._cluster, topic)
+            due_ends = [[partition, self._due_ends.get((topic, partition), 0)] for partition in logs]
+            operation.ok(logs=dump_logs(logs), due_ends=due_ends)
+
+    def _keep_ends(self, logs: Logs) -> None:
+        for topic, partitions in logs.items():
+            for partition, log in partitions.items():
+                if not log.doubt:
+                    self._due_ends.setdefault((topic, partition), log.end)
+
+    def _is_awaited(self, entry: Expectation, logs: Logs) -> bool:
+        if any(log.doubt for topic in entry.topics for log in logs[topic].values()):
+            return True
+        names = [name for name, command in self._commands.items() if entry.topic in command.consumes]
+        consumers = {name: list(map(consumer_report, self._recorder.processed[name, entry.topic])) for name in names}
+        try:
+            return Messages(entry.as_topic(logs, self._recorder.expected[entry.topic], consumers)).awaited
+        except UsageError:  # the evaluation reports the record without an identity
+            return False
