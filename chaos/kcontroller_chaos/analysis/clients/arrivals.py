@@ -164,8 +164,8 @@ class Arrivals:
 
 def _has_equal_values(entry: Expectation, topic: Topic) -> bool:
     """Whether two different messages have the same value. Raises UsageError if a record has no identity."""
-    pairs = {(record.value, identify(entry.identity, record)) for record in records_of(topic.logs)}
-    return len(dict(pairs)) < len(pairs)
+    pairs = [(record.value, identify(entry.identity, record)) for record in records_of(topic.logs)]
+    return len(dict(pairs)) < len(set(pairs))
 
 
 def _doubt(check: str, text: str) -> Finding:
