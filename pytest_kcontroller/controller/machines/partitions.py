@@ -200,7 +200,7 @@ class PartitionMachine:
                         declined[tp] = states[tp]
                         unelected[tp] = FailureReason.NO_LEADER
                         unwritten[tp] = states[tp]
-                    elif is_preferred and _changes_nothing(election.state, states[tp], initial[tp]):
+                    elif is_preferred and self._needs_no_write(tp, election.state, states[tp], initial[tp]):
                         kept[tp] = election
                         unelected[tp] = FailureReason.NOT_NEEDED
                         unwritten[tp] = states[tp]
@@ -265,9 +265,13 @@ class PartitionMachine:
         if states:
             self._record(LeaderElected.of_states(states, epoch=self._context.epoch, reason=reason))
 
-
-def _changes_nothing(chosen: LeaderAndIsr, current: LeaderAndIsr, initial: LeaderAndIsr) -> bool:
-    """`initial` is the state before any reread. If the leader epoch has changed since, the brokers may not know that."""
-    if (current.leader, current.leader_epoch) != (initial.leader, initial.leader_epoch):
-        return False
-    return chosen.leader == current.leader and sorted(chosen.isr) == sorted(current.isr)
+    def _needs_no_write(
+        self, tp: TopicPartition, chosen: LeaderAndIsr, current: LeaderAndIsr, initial: LeaderAndIsr
+    ) -> bool:
+        """Whether a preferred choice changes nothing. `initial` is the state before any reread."""
+        if (current.leader, current.leader_epoch) != (initial.leader, initial.leader_epoch):
+            return False  # the brokers may not know the current state
+        first_replica_leads = self._context.assignments[tp].replicas[:1] == (current.leader,)
+        if first_replica_leads and not self._elections.defines_preferred_leader:
+            return False  # as in Kafka, the event skips such a partition, and the state machine does not
+        return chosen.leader == current.leader and sorted(chosen.isr) == sorted(current.isr)
