@@ -83,7 +83,7 @@ def test_old_server_is_rejected_immediately(tmp_path: Path, monkeypatch: pytest.
         StartError, match=r"not start: the server is not toxiproxy 2\.7 or newer; it responded '2\.6\.0'"
     ) as old:
         asyncio.run(find_server(tmp_path / "log", 0))
-    assert "  -> choose another server with --kc-toxiproxy" in str(old.value)
+    assert "  -> choose another server with --toxiproxy, pytest's --kc-toxiproxy" in str(old.value)
 
 
 def test_versions_describes_each_kind_of_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
