@@ -21,11 +21,12 @@ def step(f, topic, outcome="ok", **fields):
 
 
 def read(topic, *partitions, key=b"k", due=9, **state):
-    """Each byte of a partition is the value of a record."""
+    """Each byte of a partition is the value of a record, and "-" is a tombstone."""
     logs = {}
     for number, values in enumerate(partitions):
         fields = {"topic": topic, "partition": number, "key": key, "leader_epoch": 0, "timestamp_ms": 0}
-        records = [ConsumedRecord(offset=at, value=bytes([value]), **fields) for at, value in enumerate(values)]
+        data = [None if value == ord("-") else bytes([value]) for value in values]
+        records = [ConsumedRecord(offset=at, value=value, **fields) for at, value in enumerate(data)]
         logs[number] = Log(end=len(values), records=records, **state)
     stored = json.loads(json.dumps(dump_logs(logs)))
     return step("topic-read", topic, logs=stored, due_ends=[[number, due] for number in logs])
@@ -43,7 +44,10 @@ def read(topic, *partitions, key=b"k", due=9, **state):
         ({"in_order": True}, read("in", b"ab"), read("out", b"ba"), {"in-order"}),
         ({"in_order": True, "order_without_keys": True}, read("in", b"ab"), read("out", b"ba", key=None), {"in-order"}),
         ({"final_values": True}, read("in", b"ab"), read("out", b"abab"), set()),
+        ({"final_values": True}, read("in", b"aba"), read("out", b"aba"), set()),
         ({"final_values": True}, read("in", b"ab"), read("out", b"aba"), {"final-values"}),
+        ({"final_values": True}, read("in", b"a-bab"), read("out", b"aba"), {"final-values"}),
+        ({"final_values": True}, read("in", b"ab-"), read("out", b"ab-"), set()),
     ],
 )
 def test_the_output_is_compared_with_its_source(keys, source, output, violated):
@@ -64,6 +68,8 @@ def test_the_output_is_compared_with_its_source(keys, source, output, violated):
         ({"in_order": True}, [read("in", b"a", b"b"), read("out", b"ba")], "several partitions"),
         ({"in_order": True}, [read("in", b"ab"), read("out", b"ba", key=None)], "order_without_keys"),
         ({"final_values": True}, [read("in", b"a"), read("out", b"a", key=None)], "remove `final_values`"),
+        ({"final_values": True}, [read("in", b"aba"), read("out", b"ab")], "or a repeat"),
+        ({"final_values": True}, [read("in", b"ab-"), read("out", b"ab")], "ends on a tombstone"),
     ],
 )
 def test_what_the_logs_do_not_show_is_unknown(keys, steps, reason):

@@ -189,6 +189,11 @@ class Messages:
         return [one.copies[0] for one in self.all if one.copies and one.identity is not None and not one.expected]
 
     @cached_property
+    def earlier_identities(self) -> set[Hashable]:
+        """The identities of the records of earlier tests."""
+        return {self._optional_identity(record) for index, record in enumerate(self._stored) if index in self._foreign}
+
+    @cached_property
     def last_records(self) -> dict[bytes, dict[int, ConsumedRecord]]:
         """The last record of each key in each partition, except for those of earlier tests."""
         last: dict[bytes, dict[int, ConsumedRecord]] = {}
@@ -305,9 +310,10 @@ class Messages:
         of_tests = _matched(past.tests_sent, mentions, reserved)
         reported = _matched(self._fixture_reports(), mentions, of_tests)
         messages = {contents[at] for at in reported} | (past.fixture_expected or set())
+        claimed = past.tests_expected.union(self._topic.expected or ())
         result = set()
         for at, content in enumerate(contents):
-            is_unclaimed = past.fixture_expected is not None and content not in past.tests_expected
+            is_unclaimed = past.fixture_expected is not None and content not in claimed
             if at not in of_tests and (content in messages or is_unclaimed):
                 result.add(records[at])
         return result

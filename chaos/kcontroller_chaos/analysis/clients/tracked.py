@@ -33,6 +33,8 @@ from pytest_kcontroller.model.cluster import TopicPartition
 NOTHING_LOST, NO_DUPLICATES = "nothing-lost", "no-duplicates"
 IN_ORDER, NOTHING_UNEXPECTED = "in-order", "nothing-unexpected"
 FINAL_VALUES = "final-values"
+DECLARED = "declared"
+"""The kind of the findings on the keys of `Topic.final`."""
 MAX_IDENTITY_CHARS = 200
 MAX_VALUE_CHARS = 40
 _ANYWHERE = Mention(partition=None, offset=None, key=UNKNOWN, value=UNKNOWN)
@@ -112,6 +114,13 @@ class TopicCheck:
         """How many keys `findings` has compared for their final value."""
 
     def findings(self) -> Iterator[Finding]:
+        """If it is unknown which records are the test's, nothing counts as a violation."""
+        doubts = list(self._check_baseline())
+        yield from doubts
+        for finding in self._check_messages():
+            yield finding._replace(is_doubt=True) if doubts else finding
+
+    def _check_messages(self) -> Iterator[Finding]:
         topic, messages = self._topic, self._messages
         if topic.expected is None and not topic.final and not any(one.must_arrive for one in messages.all):
             text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
@@ -121,7 +130,6 @@ class TopicCheck:
                 yield Finding(NO_DUPLICATES, "idle", text, is_doubt=True)
         elif topic.expected and not any(one.copies for one in messages.all):
             yield Finding(NO_DUPLICATES, "idle", f"no expected message is in {topic.name!r}", is_doubt=True)
-        yield from self._check_baseline()
         yield from self._check_final()
         yield from self._check_absent()
         yield from () if topic.allow_duplicates else self._check_copies()
@@ -174,33 +182,40 @@ class TopicCheck:
         if not topic.final and not topic.expected:
             return
         if unread := list(self._unread(FINAL_VALUES)):
-            yield from unread
-        elif topic.final:
-            self.final_keys = len(topic.final)
-            for key, record in self._messages.wrong_final_values():
-                yield self._wrong_final(key, topic.final[key], record)
-        else:
-            yield from self._check_last_expected()
+            yield from (finding._replace(kind=DECLARED) if topic.final else finding for finding in unread)
+            return
+        self.final_keys = len(topic.final)
+        for key, record in self._messages.wrong_final_values():
+            yield self._wrong_final(key, topic.final[key], record)._replace(kind=DECLARED)
+        yield from self._check_last_expected()
 
     def _check_last_expected(self) -> Iterator[Finding]:
-        """Without `expect_final`, each key ends on its last expected message."""
+        """A key that is not in `expect_final` ends on its last expected message."""
         final = {}
         for message in self._messages.all:
             if not message.expected:
                 continue
-            if not message.copies:
+            if message.copies:
+                key = message.copies[0].key
+                if key is not None and key not in self._topic.final:
+                    final[key] = message
+            elif not self._topic.final:
                 text = f"{_name(message)} is not in {self._topic.name!r}, so its key is unknown; use `expect_final`"
                 yield Finding(FINAL_VALUES, "absent", text, is_doubt=True)
-            elif (key := message.copies[0].key) is not None:
-                final[key] = message.identity
-        self.final_keys = len(final)
-        for key, wanted in final.items():
+        self.final_keys += len(final)
+        for key, message in final.items():
+            if message.identity == key and len({record.value for record in message.copies}) > 1:
+                text = f"the key {format_data(key)} has several values with one identity; use one that tells them apart"
+                yield Finding(FINAL_VALUES, "indistinct", text, is_doubt=True)
             for record in self._messages.last_records.get(key, {}).values():
-                if self._messages.identity_of(record) != wanted:
-                    yield self._wrong_final(key, wanted, record)
+                if self._messages.identity_of(record) != message.identity:
+                    yield self._wrong_final(key, message.identity, record)
 
     def _wrong_final(self, key: bytes, wanted: Hashable, last: ConsumedRecord | None) -> Finding:
         what = f"the key {format_data(key)} was expected to end on {format_data(wanted, MAX_IDENTITY_CHARS)}, but"
+        if self._topic.identity is None and not isinstance(wanted, bytes | None):
+            text = f"{what} values are bytes; pass the serialized value, or give `track` an `identity`"
+            return Finding(FINAL_VALUES, "unserialized", text, is_doubt=True)
         if last is not None:
             return Finding(FINAL_VALUES, "stale", f"{what} its last record is {self._show(last)}")
         if removal := self._removal(Mention(partition=None, offset=None, key=key, value=UNKNOWN)):
@@ -244,7 +259,7 @@ class TopicCheck:
             may_be_resent = one.value is UNKNOWN and identity is None and self._has_identities
             if not may_be_resent or cause == UNEXPLAINED:
                 yield Finding(NOTHING_LOST, cause, text)
-            elif self._topic.expected is None:  # otherwise, `expect` shows whether its message has arrived
+            else:  # even with `expect`, which does not cover a tombstone
                 text += "; report its value too, to show whether it was sent again"
                 yield Finding(NOTHING_LOST, cause, text, is_doubt=True)
 
@@ -258,6 +273,10 @@ class TopicCheck:
             return Finding(NOTHING_LOST, "unread", f"{what} {doubt}", is_doubt=True)
         if message.identity in self._aborted_identities:
             return Finding(NOTHING_LOST, "transaction-aborted", f"{what} its transaction was aborted")
+        if message.identity in self._messages.earlier_identities:
+            hint = "if a wider fixture wrote it, call `expect` there"
+            text = f"{what} the log has it only from before this test, {self._during(0, FOREVER)}; {hint}"
+            return Finding(NOTHING_LOST, "expected", text)
         return Finding(NOTHING_LOST, "expected", f"{what} the log does not have it, {self._during(0, FOREVER)}")
 
     @cached_property
@@ -293,6 +312,8 @@ class TopicCheck:
             yield Finding(NOTHING_UNEXPECTED, "removed", f"the topic must stay empty, but {removal}", is_doubt=True)
         for record in self._messages.unexpected():
             text = f"the log has {self._show(record)}, which is not in `expect`"
+            if self._topic.baseline.includes(record, self._topic.logs[record.partition]):
+                text += "; it is older than this test, and counts for a wider fixture"
             yield Finding(NOTHING_UNEXPECTED, "written", text)
         for first, second in self._successive(one for one in self._messages.all if one.expected):
             one, other = first.copies[0], second.copies[0]
