@@ -110,8 +110,6 @@ class Arrivals:
     def _check_topic(self, entry: Expectation, topic: Topic) -> Iterator[Finding]:
         optional = {NO_DUPLICATES: entry.no_duplicates, IN_ORDER: entry.in_order, FINAL_VALUES: entry.final_values}
         excuses = self._excuses(entry, topic) if entry.source else {}
-        if entry.source and entry.final_values:
-            topic.final = self._optional_endings(entry)
         check = TopicCheck(topic, self._history)
         for finding in check.findings():
             if optional.get(finding.check, True):
@@ -124,22 +122,6 @@ class Arrivals:
             yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
         if entry.final_values and not check.final_keys:
             yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
-
-    def _optional_endings(self, entry: Expectation) -> dict[bytes, bytes | None]:
-        """Returns the output keys whose input ends on a tombstone (None), or on the identity of an older message."""
-        by_identity = {identify(entry.identity, record): record.key for record in records_of(self._logs[entry.topic])}
-        newest = {by_identity.get(identity): identity for identity in entry.inputs(self._logs)}
-        by_input_key: dict[bytes | None, bytes | None] = {}
-        last = {}
-        for record in records_of(self._logs[entry.source]):
-            identity = None
-            if record.value is not None:
-                identity = identify(entry.source_identity or entry.identity, record)
-                by_input_key[record.key] = by_identity.get(identity)
-            key = by_input_key.get(record.key)
-            if key is not None:
-                last[key] = identity
-        return {key: identity for key, identity in last.items() if identity != newest[key]}
 
     def _consumers(self, topic: str) -> dict[str, list[Mention]]:
         names = [name for name, application in self._applications.items() if topic in application.consumes]

@@ -54,9 +54,26 @@ class Expectation:
             consumers=consumers,
             identity=partial(identify, self.identity),
             expected=list(expected),
+            final=self._optional_endings(logs) if self.final_values else {},
             order_without_keys=self.order_without_keys,
             logs=logs[self.topic],
         )
+
+    def _optional_endings(self, logs: Logs) -> dict[bytes, bytes | None]:
+        """Returns the output keys whose input ends on a tombstone (None), or on the identity of an older message."""
+        by_identity = {identify(self.identity, record): record.key for record in records_of(logs[self.topic])}
+        newest = {by_identity.get(identity): identity for identity in self.inputs(logs)}
+        by_input_key: dict[bytes | None, bytes | None] = {}
+        last = {}
+        for record in records_of(logs.get(self.source, {})):
+            identity = None
+            if record.value is not None:
+                identity = identify(self.source_identity or self.identity, record)
+                by_input_key[record.key] = by_identity.get(identity)
+            key = by_input_key.get(record.key)
+            if key is not None:
+                last[key] = identity
+        return {key: identity for key, identity in last.items() if identity != newest[key]}
 
 
 def records_of(logs: Mapping[int, Log]) -> list[ConsumedRecord]:
