@@ -10,9 +10,10 @@ from kcontroller_chaos.analysis.clients.applications import applications
 from kcontroller_chaos.analysis.clients.expectation import Expectation, as_bytes, identify, records_of
 from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
-from kcontroller_chaos.analysis.clients.messages import Messages, Topic
+from kcontroller_chaos.analysis.clients.messages import Messages
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stored_logs import load_logs
+from kcontroller_chaos.analysis.clients.topic import Topic
 from kcontroller_chaos.analysis.clients.tracked import (
     DECLARED,
     FINAL_VALUES,

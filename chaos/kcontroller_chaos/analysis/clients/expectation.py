@@ -9,7 +9,7 @@ from functools import partial
 
 from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import Mention
-from kcontroller_chaos.analysis.clients.messages import Topic
+from kcontroller_chaos.analysis.clients.topic import Topic
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
 

@@ -6,67 +6,20 @@ Records with the same identity are one message. Without an identity, each send i
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from types import SimpleNamespace
 from typing import NamedTuple, cast
 
-from kcontroller_chaos.analysis.clients.logs import Baseline, Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
+from kcontroller_chaos.analysis.clients.ownership import Ownership
+from kcontroller_chaos.analysis.clients.topic import Sent, Topic
 from kcontroller_chaos.analysis.intervals import FOREVER
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import safe_repr
-
-Identity = Callable[[ConsumedRecord], Hashable]
-
-
-@dataclass(slots=True, kw_only=True, eq=False)
-class Sent(Mention):
-    """A record that was acknowledged, or else may have been written."""
-
-    acknowledged: bool
-    sent_us: int
-    """A time before it was sent."""
-    acks: int | None = None
-    node: int | None = None
-    leader_epoch: int = -1
-    timestamp_ms: int | None = None
-
-
-@dataclass(slots=True, kw_only=True)
-class Past:
-    """What happened on a topic between the setup of the wider fixtures that use it and the running test."""
-
-    baseline: Baseline = field(default_factory=Baseline)
-    """From before the oldest of those fixtures, or else that of the test."""
-    fixture_expected: set[Hashable] | None = None
-    tests_expected: set[Hashable] = field(default_factory=set)
-    tests_sent: list[Sent] = field(default_factory=list)
-
-
-@dataclass(slots=True, kw_only=True)
-class Topic:
-    """What a test declared and reported about one topic, and its logs by partition."""
-
-    name: str
-    sent: Sequence[Sent]
-    consumers: Mapping[str, Sequence[Mention]]
-    identity: Identity | None = None
-    allow_duplicates: bool = False
-    order_without_keys: bool = False
-    expected: Sequence[Hashable] | None = None
-    expected_by: Mapping[str, Sequence[Hashable]] = field(default_factory=dict)
-    """The messages of each consumer that does not process all of them."""
-    final: Mapping[bytes, Hashable] = field(default_factory=dict)
-    """The value or identity on which each of these keys must end."""
-    baseline: Baseline = field(default_factory=Baseline)
-    past: Past = field(default_factory=Past)
-    began_us: int = -FOREVER
-    """When the test got a cluster that earlier tests had used."""
-    logs: Mapping[int, Log] = field(default_factory=dict)
 
 
 @dataclass(slots=True, eq=False)
@@ -113,10 +66,6 @@ def as_identity(value: object) -> Hashable:
     return value
 
 
-def _matched(reports: Sequence[Mention], records: Sequence[Mention], reserved: Collection[int] = ()) -> set[int]:
-    return {index for index in match(reports, records, reserved) if index is not None}
-
-
 class Messages:
     """The messages of one topic. Without its logs, they rest on the reports alone.
 
@@ -135,9 +84,10 @@ class Messages:
         self._topic, self._epochs_us = topic, epochs_us or {}
         self._stored = [record for log in topic.logs.values() for record in log.records]
         self._records = self.mentions(self._stored)
-        self._foreign = self._find_foreign(self._stored)
+        ownership = Ownership(topic, self._optional_identity, self.mentions)
+        self._foreign = ownership.foreign(self._stored)
         aborted = [record for log in topic.logs.values() for record in log.aborted]
-        foreign_aborted = self._find_foreign(aborted)
+        foreign_aborted = ownership.foreign(aborted)
         self.aborted = [record for index, record in enumerate(aborted) if index not in foreign_aborted]
         """The aborted records, except for those of earlier tests."""
         self._owners: dict[int, Sent] = {}
@@ -283,53 +233,6 @@ class Messages:
 
     def _named(self, identity: Hashable) -> Message:
         return self._identified.setdefault(identity, Message(identity))
-
-    def _find_foreign(self, records: Sequence[ConsumedRecord]) -> set[int]:
-        """Returns the indexes of the records that were appended before the test, except for a wider fixture's."""
-        topic = self._topic
-        older = set()
-        since_fixture = {}
-        for index, record in enumerate(records):
-            log = topic.logs[record.partition]
-            if topic.baseline.includes(record, log):
-                older.add(index)
-                if not topic.past.baseline.includes(record, log):
-                    since_fixture[index] = record
-        if not since_fixture:
-            return older
-        of_fixtures = self._of_fixtures(list(since_fixture.values()))
-        return older - {index for index, record in since_fixture.items() if record in of_fixtures}
-
-    def _of_fixtures(self, records: Sequence[ConsumedRecord]) -> set[ConsumedRecord]:
-        """A fixture has the copies of its messages. If it expects messages, it also has what no test has claimed."""
-        past = self._topic.past
-        mentions = self.mentions(records)
-        contents = [self._content(record) for record in records]
-        early_reports = [sent for sent in self._topic.sent if sent.t_us <= self._topic.baseline.t_us]
-        reserved = _matched(early_reports, mentions)
-        of_tests = _matched(past.tests_sent, mentions, reserved)
-        reported = _matched(self._fixture_reports(), mentions, of_tests)
-        messages = {contents[at] for at in reported} | (past.fixture_expected or set())
-        claimed = past.tests_expected.union(self._topic.expected or ())
-        result = set()
-        for at, content in enumerate(contents):
-            is_unclaimed = past.fixture_expected is not None and content not in claimed
-            if at not in of_tests and (content in messages or is_unclaimed):
-                result.add(records[at])
-        return result
-
-    def _fixture_reports(self) -> list[Sent]:
-        """A wider fixture's producer may report a record only during the next test, which then appends no such record."""
-        topic = self._topic
-        began_us = topic.baseline.t_us
-        reports = [sent for sent in topic.sent if sent.sent_us <= began_us]
-        new = [record for record in self._stored if not topic.baseline.includes(record, topic.logs[record.partition])]
-        found = match(reports, self.mentions(new))
-        return [sent for sent, at in zip(reports, found, strict=True) if at is None or sent.t_us <= began_us]
-
-    def _content(self, record: ConsumedRecord) -> Hashable:
-        identity = self._optional_identity(record)
-        return (record.key, record.value) if identity is None else identity
 
     def _find_records(self, deleted_us: int, may_be_replaced: Callable[[Sent], bool]) -> list[Sent]:
         """Finds the record of each report. Returns the acknowledged ones that have none, unless they were aborted."""

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.ledger import ACKS_ALL, PartitionLedger, Produced
-from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
-from kcontroller_chaos.analysis.clients.messages import Message, Messages, Processing, Sent, Topic
+from kcontroller_chaos.analysis.clients.messages import Message, Messages, Processing
 from kcontroller_chaos.analysis.clients.progress import Progress
+from kcontroller_chaos.analysis.clients.removals import ANYWHERE, Removals
 from kcontroller_chaos.analysis.clients.terms import (
     ACKS_BELOW_ALL,
     DELAYED_ISR_REQUEST,
@@ -22,6 +22,7 @@ from kcontroller_chaos.analysis.clients.terms import (
     UNCLEAN_ELECTION,
     UNEXPLAINED,
 )
+from kcontroller_chaos.analysis.clients.topic import Sent, Topic
 from kcontroller_chaos.analysis.faults import describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
@@ -37,7 +38,6 @@ DECLARED = "declared"
 """The kind of the findings on the keys of `Topic.final`."""
 MAX_IDENTITY_CHARS = 200
 MAX_VALUE_CHARS = 40
-_ANYWHERE = Mention(partition=None, offset=None, key=UNKNOWN, value=UNKNOWN)
 _CAUSES = {
     ACKS_BELOW_ALL: "with acks=1, a new leader need not have the record",
     UNCLEAN_ELECTION: "a broker outside the ISR became the leader",
@@ -93,6 +93,7 @@ class TopicCheck:
             if (ledger := ledgers.get(TopicPartition(topic.name, one.partition or 0))) is not None:
                 ledger.produced[str(number)] = _produced(one)
         self._causes = Causes(history, ledgers)
+        self._removals = Removals(topic, self._causes.settings)
         self._deleted_us = self._causes.deleted_topics.get(topic.name, -FOREVER)
         self._at = {(one.partition, one.offset): one for log in topic.logs.values() for one in log.records}
         epochs_us = {
@@ -153,7 +154,7 @@ class TopicCheck:
             yield f"`in_order` compared nothing in {name}: {why}"
         if NO_DUPLICATES in checks and not self.can_find_duplicates:
             yield f"`no_duplicates` compared nothing in {name}: it has no consumer, and its log may repeat a value"
-        elif NO_DUPLICATES in checks and (removal := self._removal(_ANYWHERE)):
+        elif NO_DUPLICATES in checks and (removal := self._removals.describe(ANYWHERE)):
             yield f"`no_duplicates` did not see every record of {name}: {removal}"
         if FINAL_VALUES in checks and topic.expected and not self.final_keys:
             yield f"`final_values` compared nothing in {name}: no expected message has a key"
@@ -172,7 +173,7 @@ class TopicCheck:
         return must_be_empty and not topic.logs and self._deleted_us <= topic.past.baseline.t_us
 
     def _check_baseline(self) -> Iterator[Finding]:
-        for tp, log in self._logs_of(_ANYWHERE).items():
+        for tp, log in self._topic.logs_of(ANYWHERE).items():
             doubt = self._topic.baseline.end_of(tp, log).doubt
             if doubt and log.records:
                 yield Finding(NOTHING_UNEXPECTED, "unread", doubt, is_doubt=True)
@@ -218,7 +219,7 @@ class TopicCheck:
             return Finding(FINAL_VALUES, "unserialized", text, is_doubt=True)
         if last is not None:
             return Finding(FINAL_VALUES, "stale", f"{what} its last record is {self._show(last)}")
-        if removal := self._removal(Mention(partition=None, offset=None, key=key, value=UNKNOWN)):
+        if removal := self._removals.describe(Mention(partition=None, offset=None, key=key, value=UNKNOWN)):
             return Finding(FINAL_VALUES, "removed", f"{what} {removal}", is_doubt=True)
         return Finding(FINAL_VALUES, "absent", f"{what} no record with that key arrived in {self._topic.name!r}")
 
@@ -247,7 +248,7 @@ class TopicCheck:
             yield Finding(NOTHING_LOST, "unread", f"{what}, but {doubt}", is_doubt=True)
         elif one.offset is None and one.value in self._aborted_values:
             yield Finding(NOTHING_LOST, "transaction-aborted", f"{what}, but its transaction was aborted")
-        elif removal := self._removal(one):
+        elif removal := self._removals.describe(one):
             for check in (NO_DUPLICATES,) if is_delivered else (NOTHING_LOST, NO_DUPLICATES):
                 yield Finding(check, "removed", f"{what}, but {removal}", is_doubt=True)
         else:
@@ -269,7 +270,7 @@ class TopicCheck:
 
     def _not_arrived(self, message: Message) -> Finding:
         what = f"{_name(message)} was expected in {self._topic.name!r}, but"
-        if doubt := self._doubt(_ANYWHERE) or self._removal(_ANYWHERE):
+        if doubt := self._doubt(ANYWHERE) or self._removals.describe(ANYWHERE):
             return Finding(NOTHING_LOST, "unread", f"{what} {doubt}", is_doubt=True)
         if message.identity in self._aborted_identities:
             return Finding(NOTHING_LOST, "transaction-aborted", f"{what} its transaction was aborted")
@@ -308,7 +309,7 @@ class TopicCheck:
 
     def _check_expected(self) -> Iterator[Finding]:
         yield from self._unread(NOTHING_UNEXPECTED)
-        if not self._topic.expected and (removal := self._removal(_ANYWHERE)):
+        if not self._topic.expected and (removal := self._removals.describe(ANYWHERE)):
             yield Finding(NOTHING_UNEXPECTED, "removed", f"the topic must stay empty, but {removal}", is_doubt=True)
         for record in self._messages.unexpected():
             text = f"the log has {self._show(record)}, which is not in `expect`"
@@ -324,9 +325,11 @@ class TopicCheck:
 
     def _out_of_order(self, kind: str, text: str, late: ConsumedRecord, early: ConsumedRecord) -> Finding:
         """If a record before `early` was removed, that may have been the first copy of `late`."""
-        gap = self._first_gaps[early.partition]
+        gap = self._removals.first_gaps[early.partition]
         if late.partition == early.partition and gap is not None and gap < early.offset:
-            removal = self._removal(Mention(partition=late.partition, offset=gap, key=late.key, value=UNKNOWN))
+            removal = self._removals.describe(
+                Mention(partition=late.partition, offset=gap, key=late.key, value=UNKNOWN)
+            )
             if removal:
                 return Finding(IN_ORDER, kind, f"{text}, but {removal}", is_doubt=True)
         return Finding(IN_ORDER, kind, text)
@@ -406,66 +409,18 @@ class TopicCheck:
             elif self._topic.expected is not None and self._messages.identity_of(one) not in self._topic.expected:
                 yield Finding(NOTHING_UNEXPECTED, kind, f"{what}; {cause}")
 
-    def _logs_of(self, one: Mention) -> dict[TopicPartition, Log]:
-        """Returns the partitions that may have the record."""
-        logs = self._topic.logs.items()
-        return {TopicPartition(self._topic.name, at): log for at, log in logs if one.partition in (None, at)}
-
     def _found_at(self, one: Mention) -> ConsumedRecord | None:
         return None if one.partition is None or one.offset is None else self._at.get((one.partition, one.offset))
 
     def _doubt(self, one: Mention) -> str:
-        if not (logs := self._logs_of(one)):
+        if not (logs := self._topic.logs_of(one)):
             return "the cluster has no such partition" if self._topic.logs else "the cluster has no such topic"
         return "" if self._found_at(one) else next((log.doubt for log in logs.values() if log.doubt), "")
-
-    def _removal(self, one: Mention) -> str:
-        """Describes how a broker may have removed the record on purpose."""
-        for tp, log in self._logs_of(one).items():
-            offset = self._first_gaps[tp.partition] if one.offset is None else one.offset
-            if offset is None:
-                continue
-            if offset < log.start:
-                return f"retention or DeleteRecords removed the records of {tp} before offset {log.start}"
-            is_gap = offset < log.end and (tp.partition, offset) not in self._used_offsets
-            if is_gap and self._may_be_compacted(one, tp.partition, offset):
-                return f"compaction has removed records of {tp}"
-        return ""
-
-    def _may_be_compacted(self, report: Mention, partition: int, offset: int) -> bool:
-        """Compaction needs a later record with the same key, unless that was a tombstone that has expired too."""
-        settings = self._causes.settings
-        if not settings.may_compact(self._topic.name):
-            return False
-        if not isinstance(report.key, bytes) or report.value is None or settings.limits_tombstones(self._topic.name):
-            return True
-        return self._last_offsets.get((partition, report.key), -1) > offset
-
-    @cached_property
-    def _last_offsets(self) -> dict[tuple[int, bytes | None], int]:
-        return {(record.partition, record.key): record.offset for record in self._at.values()}
-
-    @cached_property
-    def _used_offsets(self) -> set[tuple[int, int]]:
-        used = set(self._at)
-        for partition, log in self._topic.logs.items():
-            used.update((partition, record.offset) for record in log.aborted)
-            used.update((partition, offset) for offset in log.markers)
-        return used
-
-    @cached_property
-    def _first_gaps(self) -> dict[int, int | None]:
-        """The first removed offset of each partition. The removal of an earlier test's record explains nothing."""
-        gaps = {}
-        for tp, log in self._logs_of(_ANYWHERE).items():
-            end = self._topic.past.baseline.end_of(tp, log)
-            gaps[tp.partition] = log.first_gap(end.offset or 0)
-        return gaps
 
     def _cause(self, one: Sent) -> str:
         """If the test does not report `acks`, a loss that only acks=1 explains suggests that setting."""
         found, produced = self._found_at(one), _produced(one)
-        leaderships = [self._causes.of(tp) for tp in self._logs_of(one)]
+        leaderships = [self._causes.of(tp) for tp in self._topic.logs_of(one)]
         for acks in (ACKS_ALL, 1) if one.acks is None else (one.acks,):
             produced.acks = acks
             for leaders in leaderships:
@@ -476,7 +431,9 @@ class TopicCheck:
 
     def _faults(self, one: Sent, cause: str) -> str:
         """Names the first leader change that fits the cause, and the faults up to it."""
-        terms = (term for tp in self._logs_of(one) for term in self._causes.of(tp).terms if term.t_us >= one.sent_us)
+        terms = (
+            term for tp in self._topic.logs_of(one) for term in self._causes.of(tp).terms if term.t_us >= one.sent_us
+        )
         fitting = [term for term in terms if term.cause == cause or (cause == ACKS_BELOW_ALL and term.leader_epoch)]
         term = min(fitting, key=lambda term: (term.t_us < one.t_us, abs(term.t_us - one.t_us)), default=None)
         if term is None:
