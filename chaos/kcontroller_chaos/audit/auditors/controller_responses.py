@@ -24,7 +24,7 @@ from kcontroller_chaos.audit.auditor import Auditor, Findings, Observed, Skip
 from kcontroller_chaos.audit.exchanges import Exchange
 from kcontroller_chaos.audit.roles import writer_node
 from kcontroller_chaos.feed import Event
-from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH, TopicPartition
+from pytest_kcontroller.model.cluster import NO_LEADER, UNKNOWN_EPOCH, TopicPartition
 from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.model.history import ControllerElected, ControllerResigned, NodeStarted, SelectorPreferred
 from pytest_kcontroller.model.history.event import rows
@@ -239,9 +239,10 @@ class ControllerResponses(Auditor):
                 if leader is None or not (replicas := self._replicas(tp)):
                     continue
                 preferred = term.preferred_leader(tp, replicas[0], exchange)
+                preferred_leads = leader != NO_LEADER and leader == preferred
                 if error == ErrorCode.NONE:
                     self._add("elect-leaders", exchange, error, "it wrote no leader", tp)
                 elif is_preferred and error == (
-                    ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE if leader == preferred else ErrorCode.ELECTION_NOT_NEEDED
+                    ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE if preferred_leads else ErrorCode.ELECTION_NOT_NEEDED
                 ):
                     self._add("elect-leaders", exchange, error, f"{leader} leads the replicas {list(replicas)}", tp)

@@ -50,7 +50,7 @@ def trust_the_first_replica(monkeypatch):
 
 
 def keep_every_leader(monkeypatch):
-    monkeypatch.setattr(partitions, "_changes_nothing", lambda *_: True)
+    monkeypatch.setattr(partitions.PartitionMachine, "_needs_no_write", lambda *_: True)
 
 
 def discard_first_leaders(monkeypatch):
@@ -87,6 +87,15 @@ def test_not_needed_is_true_only_if_the_selector_keeps_the_leader(tmp_path, monk
     assert violations(tmp_path / "correct", twice) == {}
     keep_every_leader(monkeypatch)
     assert "orders-0" in violations(tmp_path / "buggy", twice)["controller-messages-valid"]["seen"]
+
+
+def test_a_partition_without_a_leader_has_no_preferred_leader_available(tmp_path, monkeypatch):
+    offline = fault("kill", "node:3", 3.5, 5) + fault("kill", "node:0", 3.6, 5)
+    actions = offline + admin("request_elect_preferred", topic="other")
+    actions += admin("create_topic", topic="new")  # a run holds only if an operation succeeds
+    assert violations(tmp_path / "correct", actions) == {}
+    monkeypatch.setattr(replica_leader_election, "_has_valid_leader", lambda *_: True)
+    assert "other-0" in violations(tmp_path / "buggy", actions)["controller-messages-valid"]["seen"]
 
 
 @pytest.mark.slow
