@@ -109,6 +109,7 @@ class TopicCheck:
         )
         self._aborted = self._messages.aborted
         self._processed = {name: self._messages.processed(name) for name in topic.consumers}
+        self._lost_without_value = 0
         self.ordered_pairs = 0
         """How many pairs of messages `findings` has compared for their order."""
         self.final_keys = 0
@@ -146,6 +147,11 @@ class TopicCheck:
         stored = [message for message in self._messages.all if message.copies]
         if self._is_unused:
             yield f"the topic {name} does not exist, which meets `expect([])`; check its name, or create it"
+        if NOTHING_LOST in checks and self._lost_without_value:
+            yield (
+                f"{name} lost a record that was reported without its value, so `nothing_lost` covers only `expect`; "
+                "report values too, to find a lost tombstone"
+            )
         if IN_ORDER in checks and len(stored) > 1 and not self.ordered_pairs:
             if topic.expected is None and not topic.consumers:
                 why = "it has neither an `expect` nor a consumer"
@@ -260,7 +266,9 @@ class TopicCheck:
             may_be_resent = one.value is UNKNOWN and identity is None and self._has_identities
             if not may_be_resent or cause == UNEXPLAINED:
                 yield Finding(NOTHING_LOST, cause, text)
-            else:  # even with `expect`, which does not cover a tombstone
+            elif self._topic.expected is not None:  # `expect` shows whether a message arrived, but not a tombstone
+                self._lost_without_value += 1
+            else:
                 text += "; report its value too, to show whether it was sent again"
                 yield Finding(NOTHING_LOST, cause, text, is_doubt=True)
 
