@@ -1,4 +1,4 @@
-"""Of a plugin that exists twice, child processes get the imported copy, and the user hears of the other."""
+"""If a plugin exists twice, child processes get the imported copy, and a note names the other."""
 
 import sys
 

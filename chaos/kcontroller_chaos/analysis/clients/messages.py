@@ -150,7 +150,7 @@ class Messages:
         for index, record in enumerate(self._stored):
             if record.key is None:
                 continue
-            must_be_deleted = self._topic.final.get(record.key, UNKNOWN) is None  # whoever wrote it
+            must_be_deleted = self._topic.final.get(record.key, UNKNOWN) is None  # even if an earlier test wrote it
             if index not in self._foreign or must_be_deleted:
                 last.setdefault(record.key, {})[record.partition] = record
         return last
