@@ -17,6 +17,8 @@ from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import abridge
 
 US_PER_S = 1_000_000
+RUN_LONGER = "raise `duration_s` of the campaign, or wait longer in the test"
+"""The advice that ends a message about a run that was too short to decide an invariant."""
 
 
 def parameter(default: Any, help: str, *, unit: str = "", least: float | None = None) -> Any:
@@ -96,7 +98,7 @@ def abandoned(history: History, znodes: Iterable[Lifetime | Ownership]) -> Verdi
             path = one.znode if isinstance(one, Ownership) else one.path
             return Verdict.unknown(
                 f"{path} still belongs to {session_name(one.session, session_nodes(history))}, whose process exited at "
-                f"{seconds(sessions[one.session])}; let the run last until that session expires"
+                f"{seconds(sessions[one.session])}; the run ended before that session expired: {RUN_LONGER}"
             )
     return None
 
