@@ -2,6 +2,9 @@
 
 The harness polls both clocks and records `clock.stepped` when their offset changes. Between two steps the offset is
 constant. Transactions are ordered by zxid alone; their times serve only for display and durations.
+
+ZooKeeper stamps a transaction when the leader proposes it. If the commit comes much later, the harness records
+`zk.commit_delayed`, and the transaction gets the time of the last poll before its commit. No client saw it earlier.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.history.lines import read_lines
-from pytest_kcontroller.model.history import ClockStepped
+from pytest_kcontroller.model.history import ClockStepped, ZkCommitDelayed
 from pytest_kcontroller.runtime.real import RunStart
 
 
@@ -49,6 +52,10 @@ class WallClockConverter:
         """Ends the previous period: every transaction stamped in it is now in the log, which has reached `until_zxid`."""
         self._spans[-2].until_us, self._spans[-2].until_zxid = until_us, until_zxid
 
+    def advance_to(self, at_us: int) -> None:
+        """Makes `at_us` the earliest time of all further transactions."""
+        self._last_us = max(self._last_us, at_us)
+
     def of_txn(self, zxid: int, time_ms: int, *, seen_us: float = math.inf) -> int:
         """Returns the run time of a transaction that was in the log by `seen_us`. Call it in zxid order; times never
         decrease.
@@ -75,7 +82,17 @@ class WallClockConverter:
 
 
 def read_clock_steps(history: Path) -> list[Mapping[str, Any]]:
-    """Returns the `clock.stepped` events recorded so far. Invalid lines are skipped here; `read_history` reports them."""
+    """Returns the `clock.stepped` events recorded so far."""
+    return _read_engine_events(history, ClockStepped.kind)
+
+
+def read_commit_delays(history: Path) -> dict[int, int]:
+    """Returns the run time of each delayed commit that was recorded so far, by zxid."""
+    return {event["zxid"]: event["pending_us"] for event in _read_engine_events(history, ZkCommitDelayed.kind)}
+
+
+def _read_engine_events(history: Path, kind: str) -> list[Mapping[str, Any]]:
+    """Skips invalid lines, which `read_history` reports."""
     path = history / "engine.jsonl"
-    events = read_lines(path).events if path.exists() and ClockStepped.kind.encode() in path.read_bytes() else []
-    return [event for event in events if event["kind"] == ClockStepped.kind]
+    events = read_lines(path).events if path.exists() and kind.encode() in path.read_bytes() else []
+    return [event for event in events if event["kind"] == kind]

@@ -10,7 +10,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps
+from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps, read_commit_delays
 from kcontroller_chaos.history.committed import read_all
 from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
@@ -146,8 +146,14 @@ def build_history(
 
 def import_txn_log(run: Path, start: RunStart) -> int:
     """Converts zookeeper/log.* to history/zookeeper.jsonl and returns the transaction count. Raises CorruptLogError."""
-    txns, times = read_all(run / "zookeeper"), WallClockConverter(start, read_clock_steps(run / "history"))
-    lines = [txn_event(txn, seq, times.of_txn(txn.zxid, txn.time_ms)) for seq, txn in enumerate(txns)]
+    txns = read_all(run / "zookeeper")
+    times = WallClockConverter(start, read_clock_steps(run / "history"))
+    delays = read_commit_delays(run / "history")
+    lines = []
+    for seq, txn in enumerate(txns):
+        if txn.zxid in delays:
+            times.advance_to(delays[txn.zxid])
+        lines.append(txn_event(txn, seq, times.of_txn(txn.zxid, txn.time_ms)))
     text = "".join(encoded(line) for line in lines)
     (run / "history").mkdir(exist_ok=True)
     (run / "history" / f"{ZOOKEEPER}.jsonl").write_text(text, encoding="utf-8")

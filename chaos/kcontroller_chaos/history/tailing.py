@@ -1,4 +1,4 @@
-"""Follows ZooKeeper's transaction log as it grows, and watches for steps of the wall clock (see clocks.py).
+"""Follows ZooKeeper's transaction log as it grows, and watches for wall clock steps and delayed commits (see clocks.py).
 
 A clock that is stepped and restored between two polls goes unnoticed, and timestamps from that interval are off by the
 step.
@@ -16,7 +16,7 @@ from kcontroller_chaos.history.committed import LogReader, reader_of
 from kcontroller_chaos.history.transactions import txn_event
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
-from pytest_kcontroller.model.history import ClockStepped, Record
+from pytest_kcontroller.model.history import ClockStepped, Record, ZkCommitDelayed
 from pytest_kcontroller.runtime.real import RunStart
 
 POLL_INTERVAL_US = 50_000
@@ -24,6 +24,8 @@ MIN_STEP_US = 2_000
 """The smallest change that counts as a wall clock step. Less is noise from clock reads and millisecond timestamps."""
 SETTLE_US = 50_000
 """The time after which every transaction stamped before a step is in the log."""
+MIN_DELAY_US = 50_000
+"""A commit counts as delayed if a poll this long after the proposal did not find it."""
 
 
 class Clocks(Protocol):
@@ -52,7 +54,7 @@ class _Step:
 
 
 class TxnLogFollower:
-    """Collects the transactions in `events`, and records steps of the wall clock."""
+    """Collects the transactions in `events`, and records steps of the wall clock and delayed commits."""
 
     def __init__(self, start: RunStart, clock: Clocks, record: Record) -> None:
         self._clock, self._record = clock, record
@@ -60,6 +62,8 @@ class TxnLogFollower:
         self._times = WallClockConverter(start)
         self._ahead_us, self._newest = 0, 0
         self._last = _Poll()
+        self._read_us: int | None = None
+        """When the previous read of the log began."""
         self._step: _Step | None = None
         self.events: list[dict[str, Any]] = []
 
@@ -78,15 +82,28 @@ class TxnLogFollower:
 
     def poll(self) -> None:
         """Reads the log before the clocks, so that all it returns was stamped earlier. Raises CorruptLogError."""
+        began_us = self._clock.now_us()
         txns = () if self._reader is None else self._reader.poll()
         self._newest = txns[-1].zxid if txns else self._newest
         now_us = self._clock.now_us()
         self._compare(now_us)
         for txn in txns:
             t_us = self._times.of_txn(txn.zxid, txn.time_ms, seen_us=now_us)
-            self.events.append(txn_event(txn, len(self.events), t_us))
+            self.events.append(txn_event(txn, len(self.events), self._commit_time(txn.zxid, t_us)))
+        if self._reader is not None:
+            self._read_us = began_us
         if self._step is not None and now_us >= self._step.seen_us + SETTLE_US:
             self.record_step()
+
+    def _commit_time(self, zxid: int, proposed_us: int) -> int:
+        """Returns the run time of a transaction that the previous poll did not find, and records it if it was delayed."""
+        if self._reader is None or self._read_us is None:
+            return proposed_us
+        if self._read_us - proposed_us < MIN_DELAY_US or not self._reader.waited_for_majority(zxid):
+            return proposed_us
+        self._record(ZkCommitDelayed(zxid=zxid, pending_us=self._read_us))
+        self._times.advance_to(self._read_us)
+        return self._read_us
 
     def _compare(self, now_us: int) -> None:
         ahead_us = self._clock.wall_ahead_us()

@@ -1,6 +1,6 @@
 """`zk.txn`, the history event for a ZooKeeper transaction: the only kind that this project's processes do not write.
 
-With an ensemble, a transaction counts once a majority of the servers has logged it. The `ops` of a `zk.txn` are a list
+With an ensemble, a transaction counts only once it is committed (see committed.py). The `ops` of a `zk.txn` are a list
 of `{type, path, data, version, ephemeral}`. `data` is a string if it is UTF-8, else `{"base64": ...}`. A rejected multi
 has `ops` of type `error` without paths: `code` is -103 for a failed epoch check and -2 for the other operations.
 """

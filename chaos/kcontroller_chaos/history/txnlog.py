@@ -12,6 +12,7 @@ import re
 import struct
 import zlib
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -143,9 +144,10 @@ class TxnLogReader:
                 continue
             if path != self._path:
                 self._path, self._offset = path, 0
-            for txn, end in self._read(path, last=path == files[-1]):
-                result.append(txn)
-                self._offset = end
+            with suppress(FileNotFoundError):  # a server that truncates its log may delete whole files
+                for txn, end in self._read(path, last=path == files[-1]):
+                    result.append(txn)
+                    self._offset = end
         return tuple(result)
 
     def _read(self, path: Path, *, last: bool) -> Iterator[tuple[Txn, int]]:

@@ -81,6 +81,17 @@ class SessionGranted(EngineEvent):
     timeout_ms: Annotated[int, About("the negotiated session timeout", unit="milliseconds")]
 
 
+@event
+class SessionMoved(EngineEvent):
+    """A node's session connected to a ZooKeeper server, or lost its connection. Only with proxies between the servers."""
+
+    kind = "session.moved"
+    text = "the ZooKeeper server of node {node}'s session {session} is now {server}"
+    node: Node
+    session: Session
+    server: Annotated[int | None, About("the number of the session's ZooKeeper server, or null without a connection")]
+
+
 PROCESS_EXITED = "its process has ended by itself"
 """The `why` of a `node.ready` event for a node that exited on its own."""
 
@@ -203,6 +214,17 @@ def describe_clock_step(step_us: Any) -> str:
     if not isinstance(step_us, int):
         return "the wall clock was set"
     return f"the wall clock was set {abs(step_us) / 1e6:.3f} s {'ahead' if step_us > 0 else 'back'}"
+
+
+@event
+class ZkCommitDelayed(EngineEvent):
+    """A transaction waited for a majority of ZooKeeper's servers. Its run time is corrected to the end of the wait."""
+
+    kind = "zk.commit_delayed"
+    rank = Rank.HIDDEN
+    text = "ZooKeeper commits a transaction late"
+    zxid: Annotated[int, About("the transaction id, which orders all transactions")]
+    pending_us: Annotated[int, About("the last run time at which no majority had logged it", unit="microseconds")]
 
 
 @event

@@ -10,6 +10,7 @@ import pytest
 
 from kcontroller_chaos.history.committed import CommittedReader, read_all
 from kcontroller_chaos.history.txnlog import CorruptLogError
+from pytest_kcontroller.errors import EnvironmentFailure
 
 HEADER = b"ZKLG" + struct.pack(">iq", 2, 0)
 CREATE_SESSION = -10
@@ -142,3 +143,57 @@ def test_rejects_bad_checksum(ensemble: Ensemble) -> None:
 def test_rejects_missing_log(tmp_path: Path) -> None:
     with pytest.raises(CorruptLogError, match="there is no log file"):
         read_all(tmp_path)
+
+
+@pytest.fixture
+def cut_off(ensemble: Ensemble) -> Ensemble:
+    """The leader A has logged two proposals that reached no follower. C is one transaction behind B."""
+    ensemble.a.writes(OLD + 1, OLD + 2, OLD + 3, OLD + 4)
+    ensemble.b.writes(OLD + 1, OLD + 2)
+    ensemble.c.writes(OLD + 1)
+    assert ensemble.polled() == [OLD + 1, OLD + 2]
+    return ensemble
+
+
+def test_run_that_ends_during_a_cut_has_no_pending_proposal(cut_off: Ensemble) -> None:
+    assert cut_off.committed() == [OLD + 1, OLD + 2]
+
+
+def test_drops_proposals_that_stay_in_the_log_after_a_snapshot(cut_off: Ensemble) -> None:
+    cut_off.b.writes(NEW + 1, NEW + 2)
+    cut_off.c.writes(OLD + 2, NEW + 1)
+    cut_off.a.writes(NEW + 2)
+    assert cut_off.polled() == [NEW + 1, NEW + 2]
+    assert cut_off.committed() == [OLD + 1, OLD + 2, NEW + 1, NEW + 2]
+
+
+def test_drops_proposals_that_were_truncated_after_they_were_read(cut_off: Ensemble) -> None:
+    cut_off.a.truncates(OLD + 3, OLD + 4)
+    cut_off.a.writes(NEW + 1)
+    cut_off.c.writes(NEW + 1)
+    assert cut_off.polled() == [NEW + 1]
+
+
+@pytest.mark.parametrize("received", [(OLD + 2, OLD + 3, OLD + 4), ()], ids=["transactions", "snapshot"])
+def test_reelected_leader_commits_its_proposals(cut_off: Ensemble, received) -> None:
+    cut_off.a.writes(NEW + 1)
+    cut_off.c.writes(*received, NEW + 1)
+    assert cut_off.polled() == [OLD + 3, OLD + 4, NEW + 1]
+    assert cut_off.committed() == [OLD + 1, OLD + 2, OLD + 3, OLD + 4, NEW + 1]
+
+
+def test_rejects_logs_that_disagree_about_a_proposal(cut_off: Ensemble) -> None:
+    """Either A leads and B received a snapshot with the proposals, or B leads and A received one without them."""
+    cut_off.a.writes(NEW + 1)
+    cut_off.b.writes(NEW + 1)
+    for read in (cut_off.polled, cut_off.polled, cut_off.committed):
+        with pytest.raises(EnvironmentFailure, match="whether transaction 0x100000004 was committed"):
+            read()
+
+
+def test_skips_file_that_is_deleted_after_it_was_listed(cut_off: Ensemble) -> None:
+    (cut_off.a.directory / f"log.{OLD + 5:x}").symlink_to("deleted")
+    cut_off.a.dies()
+    cut_off.a.writes(NEW + 2)
+    cut_off.b.writes(NEW + 1, NEW + 2)
+    assert cut_off.polled() == [NEW + 1, NEW + 2]

@@ -8,12 +8,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
 from kcontroller_chaos.history.clocks import read_clock_steps
 from kcontroller_chaos.history.read import import_txn_log, read_history
-from kcontroller_chaos.history.tailing import MIN_STEP_US, POLL_INTERVAL_US, SETTLE_US, TxnLogFollower
+from kcontroller_chaos.history.tailing import MIN_DELAY_US, MIN_STEP_US, POLL_INTERVAL_US, SETTLE_US, TxnLogFollower
 from pytest_kcontroller.model.history import HistoryEvent, encoded, line_of
 from pytest_kcontroller.runtime.real import RunStart
 from tests.tools.zookeeper_log import LogWriter
@@ -113,3 +114,52 @@ def test_ignores_half_written_clock_step(tmp_path):
     text = f"{json.dumps(line)}\n{json.dumps(other)}\n{json.dumps(line)[:-9]}"
     (tmp_path / "engine.jsonl").write_text(text)
     assert read_clock_steps(tmp_path) == [line]
+
+
+class FollowedEnsemble:
+    """The logs of a leader, a follower and a server that is down."""
+
+    def __init__(self, run: Path) -> None:
+        directories = [run / "zookeeper" / f"server-{number}" for number in (1, 2, 3)]
+        self.leader, self.follower, _ = map(LogWriter, directories)
+        self.machine = Machine([])
+        self._run = run
+        self._log = TxnLogFollower(START, self.machine, self.machine.record)
+        self._log.open(directories)
+
+    def poll_at(self, at_us: int) -> None:
+        self.machine.now = at_us
+        self._log.poll()
+
+    def times(self) -> list[int]:
+        """Returns the run times of the transactions, and checks that the stored history agrees with the live one."""
+        history = self._run / "history"
+        history.mkdir()
+        (history / "engine.jsonl").write_text("".join(map(encoded, self.machine.recorded)), encoding="utf-8")
+        import_txn_log(self._run, START)
+        assert list(read_history(history).txns) == self._log.events
+        return [event["t_us"] for event in self._log.events]
+
+
+@pytest.mark.parametrize(("pending_us", "expected_us"), [(MIN_DELAY_US - 1000, 0), (1_500_000, 1_500_000)])
+def test_delayed_commit_has_the_time_of_the_last_poll_without_it(tmp_path, pending_us, expected_us):
+    ensemble = FollowedEnsemble(tmp_path)
+    proposed_ms = ensemble.machine.stamp_ms(0)
+    for zxid in (1, 2):
+        ensemble.leader.append(zxid, proposed_ms)
+    ensemble.poll_at(pending_us)
+    for zxid in (1, 2):
+        ensemble.follower.append(zxid, proposed_ms)
+    ensemble.poll_at(3_000_000)
+    assert ensemble.times() == pytest.approx([expected_us, expected_us], abs=1000)
+
+
+def test_commit_through_a_snapshot_keeps_the_time_of_its_proposal(tmp_path):
+    """Clients may have seen it long before the next transaction proves that it was committed."""
+    ensemble = FollowedEnsemble(tmp_path)
+    ensemble.leader.append(1, ensemble.machine.stamp_ms(0))
+    ensemble.poll_at(2_000_000)
+    for server in (ensemble.leader, ensemble.follower):
+        server.append((1 << 32) + 1, ensemble.machine.stamp_ms(2_010_000))
+    ensemble.poll_at(2_050_000)
+    assert ensemble.times() == pytest.approx([0, 2_010_000], abs=1000)
