@@ -16,6 +16,8 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
+from pytest_kcontroller.infra.zookeeper.four_letter_words import ServerStatus
+from pytest_kcontroller.infra.zookeeper.peer_links import PeerLinks
 from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember
 from pytest_kcontroller.infra.zookeeper.server import (
     POLL_S,
@@ -38,13 +40,14 @@ SIGNAL_TIMEOUT_S = 2.0
 class Ensemble:
     """Starts, faults and heals ZooKeeper servers. `servers` maps their numbers, from 1, to them."""
 
-    def __init__(self, servers: Sequence[ZooKeeper], members: Sequence[EnsembleMember]) -> None:
-        self.servers = dict(enumerate(servers, 1))
+    def __init__(self, members: Sequence[EnsembleMember], *, peer_proxies: bool) -> None:
+        self.servers: dict[int, ZooKeeper] = {}
+        self._links = PeerLinks(members if peer_proxies else ())
         self._members = members
-        self.needs_heal = False
-        """Whether a server was killed or paused since the last complete `heal`."""
+        self._disrupted = False
+        """Whether a server was killed, paused or isolated since all servers last served under one leader."""
         self.ever_faulted = False
-        """Whether a server was ever killed or paused."""
+        """Whether a server was ever killed, paused, isolated or made to lag."""
         self.wipes = 0
         self.tainted = False
         """Whether a test left a change that its teardown could not undo."""
@@ -61,34 +64,36 @@ class Ensemble:
         txn_log: Path | None = None,
         places: Sequence[NetworkAddress] = (),
         config: UserConfig = NO_CONFIG,
+        peer_proxies: bool = False,
     ) -> Self:
         """Starts `count` servers and waits until each serves clients. Each gets a log file in `logs`.
 
-        `places` gives each container an address in a Docker network. The rest is as in
-        EmbeddedZooKeeper. Raises StartError or what make_zookeeper raises, and leaves nothing running then.
+        `places` gives each container an address in a Docker network. `isolate` and `lag` need `peer_proxies`. The rest
+        is as in EmbeddedZooKeeper. Raises StartError or what make_zookeeper raises, and leaves nothing running then.
         """
+        if peer_proxies:
+            check_peer_proxies(count, embedded=image is None, config=config)
         members: Sequence[EnsembleMember] = ()
         if count > 1:
             members = (
                 EnsembleMember.on_hosts([place.ip for place in places]) if places else EnsembleMember.on_loopback(count)
             )
-        servers: list[ZooKeeper] = []
-        for member in members or (None,):
-            name = "zookeeper" if member is None else f"zookeeper-{member.number}"
-            servers.append(
-                make_zookeeper(
+        ensemble = cls(members, peer_proxies=peer_proxies)
+        try:
+            await ensemble._links.start()
+            for number, member in enumerate(members or (None,), 1):
+                name = "zookeeper" if member is None else f"zookeeper-{number}"
+                ensemble.servers[number] = make_zookeeper(
                     image,
-                    directory if member is None else directory / str(member.number),
+                    directory if member is None else directory / str(number),
                     log=logs / f"{name}.log",
                     cleanup=cleanup or directory,
-                    txn_log=txn_log if txn_log is None or member is None else txn_log / f"server-{member.number}",
-                    member=member,
-                    network=places[0 if member is None else member.number - 1] if places else None,
+                    txn_log=txn_log if txn_log is None or member is None else txn_log / f"server-{number}",
+                    member=None if member is None else ensemble._links.route(member),
+                    network=places[number - 1] if places else None,
                     config=config,
                 )
-            )
-        ensemble = cls(servers, members)
-        try:
+            servers = ensemble.servers.values()
             await _run_concurrently([server.launch for server in servers])
             await _run_concurrently([server.wait_serving for server in servers])
         except BaseException:
@@ -120,11 +125,69 @@ class Ensemble:
         """Returns each server's mode, as ZooKeeper.mode does."""
         return await modes_of(self.addresses, timeout_s)
 
+    async def statuses(self, timeout_s: float = RESPONSE_TIMEOUT_S) -> dict[int, ServerStatus | None]:
+        """Returns each server's status, as ZooKeeper.status does."""
+        found = await asyncio.gather(*(server.status(timeout_s) for server in self.servers.values()))
+        return dict(zip(self.servers, found, strict=True))
+
+    async def behind(self, number: int, timeout_s: float = RESPONSE_TIMEOUT_S) -> int:
+        """Returns how many of the leader's transactions a server lacks, or 0 if either does not serve clients."""
+        statuses = await self.statuses(timeout_s)
+        leaders = [status for status in statuses.values() if status and status.mode == "leader"]
+        own = await self.server(number).status(timeout_s)  # last, so that a write in between does not count
+        if own is None:
+            return 0
+        return max(map(own.behind, leaders), default=0)
+
     # Faults on one server. `heal` reverts all of them.
+
+    @property
+    def needs_heal(self) -> bool:
+        return self._disrupted or any(self._links.lags_ms.values())
+
+    @property
+    def isolated(self) -> frozenset[int]:
+        return frozenset(self._links.isolated)
+
+    def lag_ms(self, number: int) -> int:
+        return self._links.lags_ms.get(number, 0)
+
+    async def isolate(self, number: int) -> None:
+        """Cuts a server off from its peers. It serves its clients until syncLimit has passed. Raises UsageError."""
+        self._check_has_proxies(number)
+        self._disrupted = self.ever_faulted = True
+        await self._links.isolate(number)
+
+    async def rejoin(self, number: int) -> None:
+        """Reverts `isolate`, and waits as `heal` does. A killed or paused server stays so."""
+        self._check_has_proxies(number)
+        await self._links.rejoin(number)
+        is_up = self.servers[number].process_state() not in (None, "T")
+        await self._wait_recovered([number] if is_up else [])
+
+    async def lag(self, number: int, lag_ms: int) -> None:
+        """Delays what any leader sends to this server, also after a restart. 0 ends the lag. Raises UsageError."""
+        self._check_has_proxies(number)
+        self.ever_faulted = True
+        await self._links.lag(number, lag_ms)
+
+    async def heal_links(self) -> None:
+        """Ends all isolation and lag, without waiting for the servers."""
+        await self._links.heal()
+
+    def _check_has_proxies(self, number: int) -> None:
+        if not self._links.has_proxies:
+            what = "there are no proxies between the ZooKeeper servers"
+            if len(self.servers) == 1:
+                what = "a single ZooKeeper server has no peers"
+            hint = "use the fixture zookeeper with the marker kcontroller(zookeeper=3, peer_proxies=True)"
+            raise UsageError(what, hint=hint)
+        self.server(number)
 
     async def kill(self, number: int) -> None:
         """Sends SIGKILL and waits for the server to exit. Raises UsageError."""
-        server, self.needs_heal, self.ever_faulted = self.server(number), True, True
+        server = self.server(number)
+        self._disrupted = self.ever_faulted = True
         await server.kill()
 
     async def wipe(self) -> None:
@@ -132,7 +195,7 @@ class Ensemble:
 
         Raises UsageError, and changes nothing, if another fault on the servers has not been healed.
         """
-        if self.needs_heal:
+        if self._disrupted:
             raise UsageError("cannot wipe ZooKeeper during another fault on its servers", hint="wait for its healing")
         for number in self.servers:
             await self.kill(number)
@@ -141,12 +204,18 @@ class Ensemble:
             server.wipe(self.wipes, time_ms)
 
     async def restart(self, number: int) -> None:
-        """Restarts a dead server on its data and waits until it serves clients. Raises UsageError or StartError."""
+        """Restarts a dead server on its data and waits as `heal` does if a server is isolated.
+
+        Otherwise waits until it serves clients. Raises UsageError or StartError.
+        """
         server = self.server(number)
         if server.process_state() is not None:
             raise UsageError(f"ZooKeeper server {number} is already running", hint="kill it first")
         await server.launch()
-        await server.wait_serving()
+        if self.isolated:
+            await self._wait_recovered([number])
+        else:
+            await server.wait_serving()
 
     async def pause(self, number: int) -> None:
         """Sends SIGSTOP and waits until the server is paused. Raises UsageError if it is not running."""
@@ -160,7 +229,7 @@ class Ensemble:
         server = self.server(number)
         if server.process_state() is None:
             raise UsageError(f"ZooKeeper server {number} is not running, so it cannot receive {number_sent.name}")
-        self.needs_heal = self.ever_faulted = True
+        self._disrupted = self.ever_faulted = True
         await server.signal(number_sent)
         await wait_while(  # after a timeout, the state shows whether another signal has undone this one
             lambda: server.process_state() not in (expected_state, None),
@@ -171,19 +240,28 @@ class Ensemble:
     async def heal(self, numbers: Sequence[int] | None = None) -> None:
         """Resumes or restarts these servers (default: all). Raises StartError or EnvironmentFailure.
 
-        If a majority is then up, waits until they serve clients. If all are up, also waits for a single leader.
+        Without `numbers`, also ends all isolation and lag. If a majority is then up and connected, waits until those
+        among it serve clients. If all are, also waits for a single leader.
         """
-        targets = [self.server(number) for number in (self.servers if numbers is None else numbers)]
+        if numbers is None:
+            numbers = list(self.servers)
+            await self.heal_links()
+        targets = [self.server(number) for number in numbers]
         for server in targets:
             if server.process_state() == "T":
                 await server.signal(signal.SIGCONT)
         await _run_concurrently([server.launch for server in targets if server.process_state() is None])
-        up = [server for server in self.servers.values() if server.process_state() not in (None, "T")]
-        if len(up) > len(self.servers) // 2:
-            await _run_concurrently([server.wait_serving for server in targets])
-        if len(up) == len(self.servers):
+        await self._wait_recovered(numbers)
+
+    async def _wait_recovered(self, numbers: Sequence[int]) -> None:
+        up = {number for number, server in self.servers.items() if server.process_state() not in (None, "T")}
+        connected = up - self.isolated
+        if len(connected) > len(self.servers) // 2:
+            expected = [self.servers[number] for number in numbers if number not in self.isolated]
+            await _run_concurrently([server.wait_serving for server in expected])
+        if len(connected) == len(self.servers):
             await self.wait_settled()
-            self.needs_heal = False
+            self._disrupted = False
 
     async def wait_settled(self) -> None:
         """Waits until all servers serve under one leader (a resumed one briefly still leads). Raises EnvironmentFailure."""
@@ -221,10 +299,20 @@ class Ensemble:
     async def stop(self) -> None:
         """Stops all servers and keeps their files. Idempotent."""
         try:
-            await stop_all([server.stop for server in self.servers.values()])
+            await stop_all([server.stop for server in self.servers.values()], [self._links.stop])
         finally:
             for member in self._members:
                 member.release()
+
+
+def check_peer_proxies(count: int, *, embedded: bool, config: UserConfig) -> None:
+    """Raises UsageError unless these servers can have proxies between them."""
+    if not embedded:
+        what = "peer_proxies=True needs embedded ZooKeeper servers, not containers or an external server"
+        raise UsageError(what, hint="use --kc-zookeeper=embedded and the backend process")
+    if count == 1:
+        raise UsageError("peer_proxies=True needs an ensemble", hint="add zookeeper=3")
+    config.check_allows_peer_proxies()
 
 
 def settled(modes: Mapping[int, str | None]) -> bool:

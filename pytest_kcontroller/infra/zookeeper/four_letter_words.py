@@ -1,4 +1,4 @@
-"""Parses the output of ZooKeeper's four-letter words `cons`, `dump` and `wchc` (ZooKeeper Administrator's Guide)."""
+"""Parses the output of ZooKeeper's four-letter words (ZooKeeper Administrator's Guide)."""
 
 from __future__ import annotations
 
@@ -28,6 +28,32 @@ class Dump:
 
     sessions: frozenset[int]
     ephemerals: Mapping[int, tuple[str, ...]]
+
+
+@dataclass(frozen=True, slots=True)
+class ServerStatus:
+    """The state of a server that serves clients."""
+
+    mode: str
+    zxid: int
+    """The last transaction that it has applied."""
+    synced_followers: int | None
+    """None unless it leads."""
+
+    def behind(self, leader: ServerStatus) -> int:
+        """Returns how many transactions of the leader's epoch this server has not applied."""
+        epoch_start = leader.zxid >> 32 << 32
+        return max(0, leader.zxid - max(self.zxid, epoch_start))
+
+
+def read_status(srvr: str, mntr: str) -> ServerStatus | None:
+    """Returns None if the server does not serve clients."""
+    mode = re.search(r"^Mode: (\w+)$", srvr, re.MULTILINE)
+    zxid = re.search(r"^Zxid: 0x(\w+)$", srvr, re.MULTILINE)
+    if mode is None or zxid is None:
+        return None
+    followers = re.search(r"^zk_synced_followers\t(\d+)$", mntr, re.MULTILINE)
+    return ServerStatus(mode[1], int(zxid[1], 16), int(followers[1]) if followers else None)
 
 
 def read_connections(cons: str) -> dict[int, ClientConnection]:

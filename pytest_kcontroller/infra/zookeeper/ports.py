@@ -5,15 +5,18 @@ from __future__ import annotations
 import contextlib
 import secrets
 import socket
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
+
+from pytest_kcontroller.infra.zookeeper.server import TICK_MS
 
 INIT_TICKS, SYNC_TICKS = 50, 10
 """ZooKeeper's initLimit and syncLimit: the ticks that a follower may take to connect, and may lag. A paused leader is
 replaced after SYNC_TICKS.
 """
+SYNC_LIMIT_MS = SYNC_TICKS * TICK_MS
 EPHEMERAL_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")
 LAST_PORT, ATTEMPTS = 65535, 20
 
@@ -67,6 +70,8 @@ class EnsembleMember:
     """The server's number. It starts at 1, as in the file `myid`."""
     ports: tuple[tuple[ReservedPort, ReservedPort], ...]
     hosts: tuple[str, ...] = ()
+    proxies: Mapping[int, tuple[int, int]] = field(default_factory=dict)
+    """The quorum and election ports, by peer, that this server connects to instead of the peer's own."""
 
     @classmethod
     def on_hosts(cls, hosts: Sequence[str]) -> Sequence[Self]:
@@ -85,10 +90,11 @@ class EnsembleMember:
         if self.hosts:
             quorum, election = PEER_PORTS
             return [f"server.{number}={host}:{quorum}:{election}" for number, host in enumerate(self.hosts, 1)]
-        return [
-            f"server.{number}=127.0.0.1:{quorum.number}:{election.number}"
-            for number, (quorum, election) in enumerate(self.ports, 1)
-        ]
+        lines = []
+        for number, (quorum_port, election_port) in enumerate(self.ports, 1):
+            quorum, election = self.proxies.get(number, (quorum_port.number, election_port.number))
+            lines.append(f"server.{number}=127.0.0.1:{quorum}:{election}")
+        return lines
 
     @property
     def configuration(self) -> str:

@@ -16,7 +16,7 @@ from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access
-from pytest_kcontroller.infra.zookeeper.four_letter_words import read_connections
+from pytest_kcontroller.infra.zookeeper.four_letter_words import ServerStatus, read_connections, read_status
 from pytest_kcontroller.infra.zookeeper.wipes import ARCHIVE_PREFIX, TIME_FILE, wipe_files
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -155,6 +155,12 @@ class ZooKeeper(ABC):
     async def mode(self, timeout_s: float = RESPONSE_TIMEOUT_S) -> str | None:
         """Returns `standalone`, `leader` or `follower`, or None if the server does not respond or has no quorum."""
         return await mode_of(self.address, timeout_s)
+
+    async def status(self, timeout_s: float = RESPONSE_TIMEOUT_S) -> ServerStatus | None:
+        """Returns None if the server does not respond or has no quorum."""
+        srvr = await self.four_letter_word("srvr", timeout_s)
+        mntr = await self.four_letter_word("mntr", timeout_s) if "Mode: leader" in srvr else ""
+        return read_status(srvr, mntr)
 
     async def four_letter_word(self, word: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
         """Returns the server's response to `srvr`, `cons`, `dump` and so on, or an empty string if there is none."""

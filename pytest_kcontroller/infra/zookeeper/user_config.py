@@ -18,6 +18,8 @@ _RESERVED = re.compile(
 """The settings that open a port, name an address or a directory, or define the ensemble, and the four-letter words."""
 READ_ONLY = "readonlymode.enabled"
 """ZooKeeper reads this only as a system property. Other names in zoo.cfg become the property `zookeeper.NAME`."""
+_NEEDS_DIRECT_LINKS = re.compile(r"(reconfigEnabled|sslQuorum|quorum\.auth\.enableSasl)=\s*true\s*", re.IGNORECASE)
+"""With reconfiguration, servers adopt the leader's addresses. TLS and SASL forbid rewriting a message."""
 
 
 class UserConfig(NamedTuple):
@@ -25,6 +27,12 @@ class UserConfig(NamedTuple):
 
     lines: tuple[str, ...] = ()
     jvm: tuple[str, ...] = ()
+
+    def check_allows_peer_proxies(self) -> None:
+        """Raises UsageError for a setting that does not work with proxies between the servers."""
+        for line in self.lines:
+            if _NEEDS_DIRECT_LINKS.fullmatch(line):
+                raise UsageError(f"peer_proxies=True does not work with {line}", hint="remove one of them")
 
 
 NO_CONFIG = UserConfig()
