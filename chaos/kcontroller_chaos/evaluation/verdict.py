@@ -57,8 +57,8 @@ from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run, kcontroller_invariants
+from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from kcontroller_chaos.znode_invariants.deadlines import FailoverWithin
-from kcontroller_chaos.znode_invariants.ownership import OneClaimant
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import (

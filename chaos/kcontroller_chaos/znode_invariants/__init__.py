@@ -11,12 +11,14 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from kcontroller_chaos.znode_invariants.after_healing import ExistsAfterHealing, OwnedAfterHealing
+from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from kcontroller_chaos.znode_invariants.client_writes import MAX_GAP_S, NoLostWrites, OneWriter
 from kcontroller_chaos.znode_invariants.deadlines import FailoverWithin, StepsDownWithin
 from kcontroller_chaos.znode_invariants.fencing import OnlyOwnerWrites
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant
-from kcontroller_chaos.znode_invariants.ownership import OneClaimant, OneOwner, OwnedAfterHealing
-from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ExistsAfterHealing, ValueNeverDecreases
+from kcontroller_chaos.znode_invariants.ownership import OneOwner
+from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ValueNeverDecreases
 from pytest_kcontroller.errors import UsageError
 
 __all__ = [
@@ -103,20 +105,20 @@ def ephemeral_back_within(path: str, within: str | float) -> tuple[ZnodeInvarian
     return _create("ephemeral_back_within", path=path, within_s=_seconds(within))
 
 
-def owned_after_healing(path: str) -> tuple[ZnodeInvariant, ...]:
+def owned_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, ...]:
     """At the end of the run, some session owns the znode and, if the program prints claims, its node claims it.
 
+    At least `count` matches of a pattern must have a leader. The rules are in docs/invariants.md.
+    """
+    return _create("owned_after_healing", path=path, count=count)
+
+
+def exists_after_healing(path: str, *, count: int = 1, max_count: int = 0) -> tuple[ZnodeInvariant, ...]:
+    """At the end of the run, at least `count` znodes match `path`, and at most `max_count` unless that is 0.
+
     The rules are in docs/invariants.md.
     """
-    return _create("owned_after_healing", path=path)
-
-
-def exists_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, ...]:
-    """At the end of the run, at least `count` znodes match `path`.
-
-    The rules are in docs/invariants.md.
-    """
-    return _create("exists_after_healing", path=path, count=count)
+    return _create("exists_after_healing", path=path, count=count, max_count=max_count)
 
 
 def no_lost_writes() -> tuple[ZnodeInvariant, ...]:

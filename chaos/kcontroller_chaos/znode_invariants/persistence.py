@@ -1,4 +1,4 @@
-"""Invariants on znodes over time: values that never decrease, and znodes that must exist or come back."""
+"""Invariants on znodes over time: values that never decrease, and znodes that must come back."""
 
 from __future__ import annotations
 
@@ -15,18 +15,15 @@ from kcontroller_chaos.analysis.ownership.znodes import (
     DELETED,
     Lifetime,
     Pattern,
-    abandoned_sessions,
-    has_ended,
     lifetimes,
     values,
 )
-from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, nodes_of_sessions
+from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.effects import CLIENT, LinkEffect
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import (
     US_PER_S,
     ZnodeInvariant,
-    abandoned,
     parameter,
     session_name,
     session_nodes,
@@ -203,42 +200,3 @@ def _succeeds(new: Lifetime, old: Lifetime, disruptions: Sequence[Span]) -> bool
         return True
     disrupted = any(max(old.from_us, from_us) <= min(new.from_us, to_us) for from_us, to_us in disruptions)
     return disrupted or new.from_zxid > (old.to_zxid or 0)
-
-
-@dataclass(kw_only=True, eq=False)
-class ExistsAfterHealing(ZnodeInvariant):
-    """At the end of the run, the znode exists, or at least `count` znodes match the pattern."""
-
-    rule = "exists-after-healing"
-    kind = LIVENESS
-    expected = "the znode exists at the end, after all faults are healed"
-    source = "ZooKeeper's transaction log"
-    path: str = parameter(..., "the znode, or a pattern such as /my/members/*")
-    count: int = parameter(1, "the minimum number of matching znodes", least=1)
-
-    def check(self, history: History) -> Verdict:
-        return self._check_now(history) if has_ended(history) else Verdict.unknown("the run did not finish")
-
-    def pending(self, history: History) -> bool:
-        return self._check_now(history).verdict != Outcome.HELD
-
-    def _check_now(self, history: History) -> Verdict:
-        matching = [znode for znode in lifetimes(history) if Pattern(self.path).matches(znode.path)]
-        existing = sorted(znode.path for znode in matching if znode.to_us is None)
-        if len(existing) >= self.count:
-            gone = abandoned_sessions(history)
-            doubtful = [
-                znode for znode in matching if znode.to_us is None and znode.ephemeral and znode.session in gone
-            ]
-            enough = len(existing) - len(doubtful) >= self.count
-            return (None if enough else abandoned(history, doubtful)) or Verdict.of(len(existing))
-        removed = max(
-            (znode for znode in matching if znode.to_us is not None), key=lambda one: one.to_us or 0, default=None
-        )
-        seen = f"{len(existing)} of {self.count} znodes exist: {', '.join(existing) or 'none'}"
-        witness: dict[str, Any] = {"path": self.path, "there": existing}
-        if removed is not None:
-            owner = session_name(removed.session, session_nodes(history))
-            seen += f"; {removed.path} of {owner} was removed last, at {seconds(removed.to_us or 0)}"
-            witness |= {"path": removed.path, "zxid": hex(removed.to_zxid or 0), "session": removed.session}
-        return Verdict.violated(1, seen=seen, where="the end", witness=witness)

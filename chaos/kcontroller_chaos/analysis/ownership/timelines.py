@@ -13,8 +13,10 @@ from kcontroller_chaos.analysis.health.programs import able, session_timeout_us,
 from kcontroller_chaos.analysis.intervals import FOREVER, Stretches, end_us, seconds
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims, reporters
 from kcontroller_chaos.analysis.ownership.owners import Ownership, ownerships
-from kcontroller_chaos.analysis.ownership.znodes import DELETED, WIPED, Pattern
+from kcontroller_chaos.analysis.ownership.sessions import left_sessions
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, WIPED, Pattern, lifetimes
 from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
+from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.read import History
 
 REACTION_US = 2_000_000
@@ -87,10 +89,25 @@ class Timeline:
             return held[-1]
         return own[index - 1] if index else None
 
+    def left_us(self, owned: Ownership) -> int | None:
+        """Returns when the owner's node left that session by queuing again in a new one, or None."""
+        return self._left_sessions.get(owned.session)
+
+    @cached_property
+    def _left_sessions(self) -> Mapping[str, int]:
+        nodes = nodes_of_sessions(self.history)
+        candidates = [znode for znode in lifetimes(self.history) if znode.ephemeral and znode.lock == self.lock]
+        result: dict[str, int] = {}
+        for node in self.owners_of:
+            own = [znode for znode in candidates if nodes.get(znode.session) == node]
+            if node is not None and len(own) > 1:
+                result |= left_sessions(self.history, own, self.able(node))
+        return result
+
     def could_know(self, node: int, t_us: int) -> bool:
         """Whether the node could know by this time that it does not own the lock.
 
-        A former owner needs time to react and, unless it released the lock itself, to reconnect.
+        A former owner needs time to react and, unless it has released the lock or left its session, to reconnect.
         """
         if any(one.covers(t_us) or one.covers(t_us + CLOCK_SLACK_US) for one in self.owners_of.get(None, ())):
             return False  # that session may be the node's
@@ -98,7 +115,10 @@ class Timeline:
             return True
         if owned.to_us is None or t_us <= owned.to_us:
             return False
-        healthy, needed_us = self.able(node), REACTION_US
+        if self._knows_from_leaving(owned, t_us):
+            return True
+        healthy = self.able(node)
+        needed_us = REACTION_US
         if (owned.end, owned.ended_by) != (DELETED, node):
             timeout_us = session_timeout_us(self.history, node)
             since_us = max(owned.from_us, owned.to_us - timeout_us)
@@ -106,16 +126,30 @@ class Timeline:
             needed_us += timeout_us + _BACKOFF * cut_off_us
         return healthy.free_us(owned.to_us, t_us) > needed_us
 
+    def _knows_from_leaving(self, owned: Ownership, t_us: int) -> bool:
+        """Whether the node has had the time to react since it both lost this ownership and left its session."""
+        left_us = self.left_us(owned)
+        if left_us is None or owned.node is None or owned.to_us is None:
+            return False
+        healthy = self.able(owned.node)
+        if any(left_us < block.start_us <= owned.to_us for block in healthy.blocks):
+            return False  # the node may have used both sessions until this later fault
+        return healthy.free_us(max(left_us, owned.to_us), t_us) > REACTION_US
+
     def claims_knowingly(self, claim: Claim, from_us: int, to_us: int) -> bool:
         """Whether the claimant could know, at some time in this part of its claim, that it did not own the lock.
 
-        The recipes do not watch their own znode, so an owner need not notice that another client or a wipe removed it.
+        The recipes do not watch their own znode, so an owner need not notice that another client or a wipe removed it,
+        until it leaves its session.
         """
         regained_us = (one.from_us - CLOCK_SLACK_US - 1 for one in self.owners_of.get(claim.node, ()))
         for t_us in (*(one for one in regained_us if from_us < one < to_us), to_us):
             owned = self.latest(claim.node, t_us)
-            removed = owned and (owned.end == WIPED or owned.removed_by_another)
-            if not removed and self.could_know(claim.node, t_us):
+            if owned and (owned.end == WIPED or owned.removed_by_another):
+                knows = self._knows_from_leaving(owned, t_us)
+            else:
+                knows = self.could_know(claim.node, t_us)
+            if knows:
                 return True
         return False
 
@@ -132,17 +166,18 @@ class Timeline:
 
     def silent_owners(self) -> Iterator[tuple[int, str]]:
         """Describes the nodes that had the time to claim a lock that others claim, and never printed a line about it."""
-        for one in self.owners if self.claims else ():
-            if one.node is None or one.node in self.reporters:
+        if not self.claims:
+            return
+        for owned in self.owners:
+            if owned.node is None or owned.node in self.reporters:
                 continue
-            if self.able(one.node).free_us(one.from_us, one.to_us or end_us(self.history)) > self.takeover_us:
-                yield (
-                    one.node,
-                    (
-                        f"node {one.node} owned {self.lock} from {seconds(one.from_us)}, but never printed `leads` or "
-                        "`follows` for it, so its claims cannot be checked; does it flush its output?"
-                    ),
+            until_us = min(owned.to_us or end_us(self.history), self.left_us(owned) or FOREVER)
+            if self.able(owned.node).free_us(owned.from_us, until_us) > self.takeover_us:
+                doubt = (
+                    f"node {owned.node} owned {self.lock} from {seconds(owned.from_us)}, but never printed `leads` or "
+                    "`follows` for it, so its claims cannot be checked; print `follows` at the start, and flush each line"
                 )
+                yield owned.node, doubt
 
 
 @lru_cache(maxsize=1)  # the invariants of a run mostly read the same path
