@@ -25,6 +25,8 @@ __all__ = [
     "SessionEnd",
     "Starvation",
     "ZooKeeperDown",
+    "ZooKeeperIsolation",
+    "ZooKeeperLag",
     "ZooKeeperWipe",
 ]
 
@@ -171,6 +173,25 @@ class ZooKeeperDown(Effect):
 
     name = "zookeeper-down"
     servers: str = "all"
+
+
+@dataclass(frozen=True, kw_only=True)
+class ZooKeeperIsolation(ZooKeeperDown):
+    """One server is cut off from the others. This affects its clients, and every node until a leader is replaced.
+
+    The evidence names the `servers` and their `role`, once the others serve without them. Otherwise all nodes are affected.
+    """
+
+    name = "zookeeper-isolation"
+    servers: str = "follower"
+
+
+@dataclass(frozen=True, kw_only=True)
+class ZooKeeperLag(LinkDelay):
+    """The node's ZooKeeper server lags. On a real ensemble, this delays every client of the `servers` in the evidence."""
+
+    name = "zookeeper-lag"
+    link: str = ZOOKEEPER
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -66,6 +66,7 @@ class Placement:
     """The ids of the nodes. The default is 0 to `nodes` - 1."""
     racks: Mapping[int, str] = field(default_factory=dict, hash=False)
     """The rack of each node that has one."""
+    zookeeper_servers: int = 1
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "ids", self.ids or tuple(range(self.nodes)))

@@ -116,6 +116,8 @@ class ClusterSettings:
     """Whether the timed invariants are checked (docs/invariants.md). None: only on the simulator."""
     kafka_release: str | None = None
     """A release of Apache Kafka, `jars:DIR`, `image:NAME` or `command:CMD`. None: the environment's, or the default."""
+    peer_proxies: bool = False
+    """Whether the servers of the ZooKeeper ensemble reach each other through proxies."""
 
     def __post_init__(self) -> None:
         if self.ids == tuple(range(len(self.ids))):  # default ids follow `nodes`, also in dataclasses.replace()

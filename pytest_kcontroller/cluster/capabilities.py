@@ -14,6 +14,8 @@ from pytest_kcontroller.compat.imports import add_former_names, with_former_name
 add_former_names(__name__)
 
 if TYPE_CHECKING:
+    from contextlib import AbstractAsyncContextManager
+
     from pytest_kcontroller.model import history
     from pytest_kcontroller.model.cluster import Address
     from pytest_kcontroller.runtime.ports import Transport
@@ -37,6 +39,8 @@ __all__ = [
     "SIZED_DISKS",
     "ZOOKEEPERS",
     "ZOOKEEPER_BYTES",
+    "ZOOKEEPER_LAG",
+    "ZOOKEEPER_LINKS",
     "Brokers",
     "Capability",
     "Clients",
@@ -55,6 +59,7 @@ __all__ = [
     "SizedDisks",
     "T_co",
     "ZooKeeperBytes",
+    "ZooKeeperLinks",
     "ZooKeepers",
 ]
 
@@ -215,6 +220,38 @@ class ZooKeepers(Protocol):
         If a majority is now running, waits until these servers serve clients. If all are running, also waits for a
         single leader.
         """
+        ...
+
+
+class ZooKeeperLinks(Protocol):
+    """Faults on the links between the servers of an ensemble that was started with proxies on them."""
+
+    async def isolate(self, server: int) -> None:
+        """Cuts the server off from the other servers. Its clients can still reach it."""
+        ...
+
+    async def rejoin(self, server: int) -> None:
+        """Reverts `isolate`, and waits as `ZooKeepers.recover_zookeeper` does."""
+        ...
+
+    async def add_lag(self, server: int, lag_ms: int) -> None:
+        """Delays what the leader sends to the server. If it has several lags, the longest applies."""
+        ...
+
+    async def remove_lag(self, server: int, lag_ms: int) -> None:
+        """Reverts one call of `add_lag`."""
+        ...
+
+    def lags_ms(self) -> Mapping[int, int]:
+        """Returns the delay of each server that has one."""
+        ...
+
+    async def zxids(self, limit_s: float) -> Mapping[int, int]:
+        """Returns the last applied transaction of each server that serves clients and responds within `limit_s`."""
+        ...
+
+    def avoiding(self, node: int, server: int) -> AbstractAsyncContextManager[None]:
+        """Closes the node's connections to the server, and rejects new ones until the block ends."""
         ...
 
 
@@ -396,6 +433,11 @@ CLIENTS: Capability[Clients] = Capability("client connections", "sockets for Kaf
 ZOOKEEPERS: Capability[ZooKeepers] = Capability(
     "ZooKeeper servers", "an ensemble, or killing or pausing a server", ZooKeepers
 )
+ZOOKEEPER_LINKS: Capability[ZooKeeperLinks] = Capability(
+    "links between ZooKeeper servers", "cutting a server off from its peers", ZooKeeperLinks
+)
+ZOOKEEPER_LAG: Capability[object] = Capability("lagging ZooKeeper servers", "a follower that applies transactions late")
+"""A cluster provides it through SIMULATOR_FAULTS or ZOOKEEPER_LINKS."""
 BROKERS: Capability[Brokers] = Capability("brokers", "Kafka-style nodes with a controller and topics")
 PEERS: Capability[Peers] = Capability("links between nodes", "a proxy between each pair of nodes")
 DATA_LINKS: Capability[DataLinks] = Capability(
@@ -405,7 +447,9 @@ CLOCKS: Capability[Clocks] = Capability("per-node clocks", "changing the time of
 DISKS: Capability[Disks] = Capability("node disks", "inspecting, failing and wiping a node's data", Disks)
 SIZED_DISKS: Capability[SizedDisks] = Capability("size-limited disks", "filling a node's disk", SizedDisks)
 SIMULATOR_FAULTS: Capability[SimulatorFaults] = Capability(
-    "simulator-only faults", "lost disk writes, delayed ephemeral deletion, ZooKeeper lag", SimulatorFaults
+    "simulator-only faults",
+    "lost disk writes, delayed ephemeral deletion, ZooKeeper lag without `zookeeper = 3`",
+    SimulatorFaults,
 )
 ZOOKEEPER_BYTES: Capability[ZooKeeperBytes] = Capability(
     "byte-level faults on ZooKeeper links", "throttling, slicing or limiting the data", ZooKeeperBytes
@@ -434,7 +478,11 @@ OPTIONAL: tuple[Capability[object], ...] = (
     ZOOKEEPER_BYTES,
     CONTAINERS,
     DATA_LINKS,
+    ZOOKEEPER_LINKS,
+    ZOOKEEPER_LAG,
 )
 """All optional cluster capabilities."""
 PROGRAM_CAPABILITIES: tuple[Capability[object], ...] = (CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, DISKS)
 """The capabilities of every real cluster, including one that runs a user's program."""
+ENSEMBLE_LINK_CAPABILITIES: tuple[Capability[object], ...] = (ZOOKEEPER_LINKS, ZOOKEEPER_LAG)
+"""On a real cluster, these need an ensemble of local JVMs with proxies between them."""

@@ -251,6 +251,8 @@ class NodeSession:
     """The sequence number of the session's connection. It is ignored when sessions are compared."""
     abandoned: bool = field(default=False, compare=False)
     """True if the session is disconnected and its node has been restarted since. Only real backends set it."""
+    server: int = field(default=1, compare=False)
+    """The number of the ZooKeeper server of the session's latest connection."""
 
 
 class Sessions(Protocol):

@@ -20,8 +20,11 @@ from kcontroller_chaos.effects import (
     Exit,
     LinkCut,
     LinkEffect,
+    LinkReset,
     Pause,
     SessionEnd,
+    ZooKeeperIsolation,
+    ZooKeeperLag,
     decode_effect,
 )
 from kcontroller_chaos.history.read import Event, History
@@ -194,17 +197,29 @@ def _lifecycles(history: History) -> Iterator[_Steps]:
 def _of_fault(steps: _Steps, last_us: int) -> FaultPeriod:
     request, effects = steps.first, _effects(steps.first)
     ended_us = steps.time_us(FaultHealed.kind, FaultNotApplied.kind, FaultSkipped.kind)
+    evidence = steps.by_kind.get(FaultObserved.kind, {}).get("evidence")
     return FaultPeriod(
         request=request,
         nodes=tuple(request.get("nodes") or (() if request.get("node") is None else (request["node"],))),
-        effects=tuple(effects or ()),
+        effects=tuple(_as_observed(effects or (), evidence or {})),
         declared=effects is not None,
         applied_us=steps.time_us(FaultApplied.kind, FaultNotApplied.kind, FaultSkipped.kind),
         end_us=ended_us,
         to_us=last_us if ended_us == FOREVER else ended_us,
         fired=FaultApplied.kind in steps.by_kind and FaultSkipped.kind not in steps.by_kind,
-        evidence=steps.by_kind.get(FaultObserved.kind, {}).get("evidence"),
+        evidence=evidence,
     )
+
+
+def _as_observed(effects: Sequence[Effect], evidence: Mapping[str, Any]) -> Iterator[Effect]:
+    """Completes the effects of a fault on a node's ZooKeeper server. Only the injection shows whether that server led."""
+    for effect in effects:
+        if isinstance(effect, ZooKeeperIsolation) and evidence.get("role") == "leader":
+            yield ZooKeeperIsolation(servers="leader")
+        else:
+            yield effect
+        if isinstance(effect, ZooKeeperLag) and evidence.get("moved"):
+            yield LinkReset(link=ZOOKEEPER)
 
 
 def _effects(request: Event) -> Sequence[Effect] | None:

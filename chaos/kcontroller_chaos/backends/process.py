@@ -28,7 +28,7 @@ from pytest_kcontroller.infra.proxy import server
 from pytest_kcontroller.infra.proxy.server_choice import configured_server
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
-from pytest_kcontroller.model.history import HistoryEvent, NodeRespawned, SessionGranted
+from pytest_kcontroller.model.history import HistoryEvent, NodeRespawned, SessionGranted, SessionMoved
 from pytest_kcontroller.runtime.nursery import wait_done
 from pytest_kcontroller.runtime.plugin_guard import loop_watchdog
 from pytest_kcontroller.runtime.real import RealClock, Recorder, RunStart
@@ -138,6 +138,20 @@ class ProcessRun(RealRun):
         )
         if not self.cluster.has(REPORTS):
             self._following.append(asyncio.create_task(self._follow_sessions(), name="follow sessions"))
+        if self.settings.peer_proxies:
+            self._following.append(asyncio.create_task(self._follow_moves(), name="follow the sessions' servers"))
+
+    async def _follow_moves(self) -> None:
+        """Records the server of each session, which decides whom a fault on one server affects."""
+        servers: dict[int, int | None] = {}
+        while True:
+            for node in self.cluster.nodes:
+                for session in self.cluster.sessions(node):
+                    server = session.server if session.connected else None
+                    if server != servers.get(session.session_id):
+                        servers[session.session_id] = server
+                        self.record(SessionMoved(node=node, session=hex(session.session_id), server=server))
+            await asyncio.tasks.sleep(SESSION_POLL_S)
 
     async def _follow_sessions(self) -> None:
         """Records the sessions of nodes that do not record their own."""

@@ -97,6 +97,7 @@ def placement_of(cluster: ClusterSettings, *, added: int) -> Placement:
         log_dirs=cluster.log_dirs,
         ids=ids,
         racks=cluster.racks,
+        zookeeper_servers=cluster.zookeeper,
     )
 
 
@@ -325,5 +326,5 @@ def check_faults_fit(
     for section, index, key, fault in used:
         if (problem := check_node_kind(fault, programs=programs)) is not None:
             raise InvalidEntryError(section, index, key, *problem)
-        if (problem := check_server_count(fault, servers)) is not None:
+        if (problem := check_server_count(fault, servers, real=programs)) is not None:
             raise InvalidEntryError(section, index, key, problem[0], "set `zookeeper = 3` in [cluster]")

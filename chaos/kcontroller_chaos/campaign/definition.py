@@ -29,7 +29,13 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
+from pytest_kcontroller.cluster.capabilities import (
+    CRASH_POINTS,
+    SIMULATOR_FAULTS,
+    ZOOKEEPER_LAG,
+    ZOOKEEPERS,
+    Capability,
+)
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.errors import UsageError
 
@@ -175,6 +181,8 @@ class Campaign:
             *map(ACTIONS.get, generated),
         ):
             needed += () if used is None else used.needs
+        if ZOOKEEPER_LAG in needed and self.cluster.zookeeper == 1:  # a single real server has no follower
+            needed.insert(needed.index(ZOOKEEPER_LAG), SIMULATOR_FAULTS)
         needed += [capability for spec in self.client_workloads for capability in spec.workload.needs]
         needed += [capability for other in self.alternatives for capability in other.needs]
         return tuple(dict.fromkeys(needed))

@@ -13,7 +13,13 @@ from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.placement import is_znode_trigger
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._processes import SignalFault
-from pytest_kcontroller.cluster.capabilities import CONTAINERS, PEERS, PROGRAM_CAPABILITIES, Capability
+from pytest_kcontroller.cluster.capabilities import (
+    CONTAINERS,
+    ENSEMBLE_LINK_CAPABILITIES,
+    PEERS,
+    PROGRAM_CAPABILITIES,
+    Capability,
+)
 from pytest_kcontroller.cluster.process_choice import MAIN, NOT_IN_CONTAINERS, NOT_IN_CONTAINERS_HINT
 from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS, PEERS_HINT, Program
 
@@ -26,7 +32,7 @@ def kinds_for(document: Mapping[str, Any], catalogue: Catalogue) -> list[str]:
     """Returns the fault kinds that this file could use. With `[system]`, it assumes that the program knows its peers."""
     if not isinstance(system := document.get("system"), Mapping):
         return [name for name, kind in catalogue.kinds.items() if not kind.classes[0].needs_program]
-    has = (*PROGRAM_CAPABILITIES, PEERS, *((CONTAINERS,) if "image" in system else ()))
+    has = (*PROGRAM_CAPABILITIES, PEERS, *((CONTAINERS,) if "image" in system else ENSEMBLE_LINK_CAPABILITIES))
     return [name for name, kind in catalogue.kinds.items() if kind.fits(lambda needed: needed in has)]
 
 

@@ -8,6 +8,7 @@ from kcontroller_chaos.catalogue.key import REQUIRED, Key
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._zookeeper import FOLLOWER, RoleFault
 from kcontroller_chaos.injection import KeyProblem, Placement
+from pytest_kcontroller.cluster.capabilities import ENSEMBLE_LINK_CAPABILITIES
 from pytest_kcontroller.model.history import LeaderElected
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import INTERRUPTS
@@ -109,7 +110,10 @@ def check_target_kind(fault: Fault, target: str) -> tuple[str, str] | None:
     """Returns a message and a hint if a node fault targets ZooKeeper, or a ZooKeeper fault targets a node."""
     if target.startswith(SERVER_OF):
         if not isinstance(fault, RoleFault):
-            return f"{fault.kind} cannot target one ZooKeeper server", "use zookeeper_pause or zookeeper_restart"
+            return (
+                f"{fault.kind} cannot target one ZooKeeper server",
+                "use zookeeper_pause, zookeeper_restart or zookeeper_isolate_server",
+            )
         if fault.server != FOLLOWER:
             return f"both `server` and the target {target!r} choose the server", "remove one of them"
         return None
@@ -120,9 +124,15 @@ def check_target_kind(fault: Fault, target: str) -> tuple[str, str] | None:
     return None
 
 
-def check_server_count(fault: Fault | type[Fault], servers: int) -> tuple[str, str] | None:
-    """Returns a message and a hint if ZooKeeper has too few servers for the fault."""
-    if servers >= fault.min_zookeeper_servers:
+def needs_peer_proxies(fault: Fault | type[Fault]) -> bool:
+    """Whether a real ensemble needs proxies between its servers for the fault."""
+    return any(capability in ENSEMBLE_LINK_CAPABILITIES for capability in fault.needs)
+
+
+def check_server_count(fault: Fault | type[Fault], servers: int, *, real: bool = False) -> tuple[str, str] | None:
+    """Returns a message and a hint if ZooKeeper has too few servers for the fault. `real` rules out the simulator."""
+    lacks_peers = real and servers == 1 and needs_peer_proxies(fault)
+    if servers >= fault.min_zookeeper_servers and not lacks_peers:
         return None
     return f"{fault.kind} needs an ensemble, but ZooKeeper has one server", "set zookeeper = 3 for the cluster"
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
 from kcontroller_chaos.analysis.health.programs import session_timeout_us
+from kcontroller_chaos.analysis.health.servers import exposure
 from kcontroller_chaos.effects import ZooKeeperDown
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.history.read import History
@@ -31,14 +32,16 @@ def respawns(history: History, system: Mapping[str, Any]) -> list[Respawn]:
         elif (exited := exits.pop(node, None)) is not None:
             timeout_us = session_timeout_us(history, node)
             active = [fault for fault in faults if fault.reaches(exited["t_us"], timeout_us)]
-            active = [fault for fault in active if _affects(fault, node, peers=peers)]
+            active = [fault for fault in active if _affects(history, fault, node, peers=peers)]
             causes = [fault for fault in active if node in fault.nodes] or active
             fault = causes[-1].fault if causes else None
             result.append(Respawn(node=node, status=exited["status"], exited_us=exited["t_us"], fault=fault))
     return result
 
 
-def _affects(fault: FaultPeriod, node: int, *, peers: bool) -> bool:
+def _affects(history: History, fault: FaultPeriod, node: int, *, peers: bool) -> bool:
+    if not peers and (exposed := exposure(history, fault)):
+        return bool(exposed.get(node))
     return not fault.declared or fault.has(ZooKeeperDown) or (bool(fault.effects) and (peers or node in fault.nodes))
 
 

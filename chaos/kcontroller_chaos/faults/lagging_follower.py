@@ -1,6 +1,6 @@
 """The `lagging_follower` fault, which gives a node stale ZooKeeper reads.
 
-Evidence: the follower lacks a logged transaction, so something must write during the fault.
+Evidence: the follower lacks a logged transaction. On the simulator, something must write during the fault.
 """
 
 from __future__ import annotations
@@ -13,11 +13,13 @@ from typing import Self
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._hold_points import WORKLOAD
-from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import SIMULATOR_FAULTS
-from pytest_kcontroller.errors import EnvironmentFailure
+from kcontroller_chaos.faults._lag import EnsembleLag, SimulatedLag
+from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
+from pytest_kcontroller.cluster.capabilities import SIMULATOR_FAULTS, ZOOKEEPER_LAG
+from pytest_kcontroller.infra.zookeeper.ports import SYNC_LIMIT_MS
 
-POLL_US = 5_000
+MAX_ENSEMBLE_LAG_MS = SYNC_LIMIT_MS * 3 // 4
+"""Leaves a margin for a busy machine."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,31 +38,33 @@ duration_s = 2
     claims = (PROCESS, SESSION)
     may_miss = True
     needs_workload = True
-    needs = (SIMULATOR_FAULTS,)
+    needs = (ZOOKEEPER_LAG,)
 
     lag_ms: int = parameter(300, "delay before the server applies a transaction", unit="ms", least=1, most=60_000)
 
     def declared_effects(self) -> Sequence[effects.Effect]:
-        return (effects.LinkDelay(link=effects.ZOOKEEPER, delay_ms=self.lag_ms / 2),)
+        return (effects.ZooKeeperLag(delay_ms=self.lag_ms / 2),)
+
+    def check_placement(self, at: Placement) -> KeyProblem | None:
+        if at.zookeeper_servers > 1 and self.lag_ms > MAX_ENSEMBLE_LAG_MS:
+            what = f"the leader of a real ensemble may drop a follower that lags by {self.lag_ms} ms"
+            return "lag_ms", what, f"use at most {MAX_ENSEMBLE_LAG_MS}, or the fault zookeeper_isolate_server"
+        return Fault.check_placement(self, at)
 
     async def inject(self, on: Injection) -> None:
-        on.cluster.capability(SIMULATOR_FAULTS).lag(on.node, self.lag_ms)
+        await self._steps(on).inject(on)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Waits until the node's server is missing a transaction that is in ZooKeeper's log."""
-        while True:
-            lag_ms, behind = on.cluster.capability(SIMULATOR_FAULTS).lag_of(on.node)
-            if lag_ms and behind:
-                return {"behind": behind, "zxid": on.feed.zxid, "t_us": on.clock.now_us()}
-            await on.clock.sleep_us(POLL_US)
+        return await self._steps(on).observe(on)
 
     async def verify_active(self, on: Injection) -> None:
-        lag_ms, _ = on.cluster.capability(SIMULATOR_FAULTS).lag_of(on.node)
-        if lag_ms < self.lag_ms:
-            raise EnvironmentFailure(f"node {on.node}'s ZooKeeper server lags by {lag_ms} ms, not {self.lag_ms} ms")
+        await self._steps(on).verify_active(on)
 
     async def heal(self, on: Injection) -> None:
-        on.cluster.capability(SIMULATOR_FAULTS).lag(on.node, 0)
+        await self._steps(on).heal(on)
+
+    def _steps(self, on: Injection) -> SimulatedLag | EnsembleLag:
+        return SimulatedLag(self.lag_ms) if on.cluster.has(SIMULATOR_FAULTS) else EnsembleLag(self.lag_ms)
 
     def within_s(self, on: Injection) -> float:
         return self.lag_ms / 1000 + 5

@@ -17,6 +17,7 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.catalogue.invariants import to_entries
 from kcontroller_chaos.catalogue.loading import MUTANTS
+from kcontroller_chaos.catalogue.placement import needs_peer_proxies
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.compat.names import current_noop
 from kcontroller_chaos.evaluation.documents import Verdicts
@@ -104,6 +105,9 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
     if (invalid := backend.unsupported_setting(campaign)) is not None:
         raise NotOnThisBackend(invalid.what, where=str(campaign.file), hint=invalid.hint)
     backend.check_measures(campaign)
+    if settings.peer_proxies and settings.zookeeper_image is not None:
+        what = "faults between ZooKeeper's servers need embedded servers, not containers"
+        raise NotOnThisBackend(what, where=str(campaign.file), hint="use --zookeeper embedded")
     if campaign.program is not None:
         backend.check_runs_programs(in_image=bool(campaign.program.image), where=f"{campaign.file}: `system`")
         _check_program_options(options, source)
@@ -135,6 +139,7 @@ def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
         program=campaign.program,
         zookeeper_image=options.zookeeper_image,
         kafka_release=campaign.cluster.kafka_release if options.kafka_release is None else options.kafka_release,
+        peer_proxies=campaign.cluster.zookeeper > 1 and any(map(needs_peer_proxies, campaign.fault_classes)),
     )
 
 

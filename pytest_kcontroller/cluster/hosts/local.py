@@ -138,7 +138,12 @@ class LocalHost(Host):
         settings, logs, environment = config.settings, config.logs, infra_environment()
         self._work = work = new_directory(short_temp_dir())
         self._zookeeper = zookeeper = await Ensemble.start(
-            settings.zookeeper, settings.zookeeper_image, work / "zookeeper", logs=logs, txn_log=config.zookeeper_log
+            settings.zookeeper,
+            settings.zookeeper_image,
+            work / "zookeeper",
+            logs=logs,
+            txn_log=config.zookeeper_log,
+            peer_proxies=settings.peer_proxies,
         )
         nodes = settings.possible_ids
         nodes += tuple(nodes[-1] + 1 + spare for spare in range(MIN_RELAYED_NODES - settings.nodes))

@@ -10,7 +10,7 @@ on the loopback. FILE receives JSON lines. The first is `{"listening": [[HOST:PO
     {"node": 0, "connection": 7, "refused": true}                                               the session has expired
     {"node": 0, "connection": 7, "closed": true}
 
-A session's line is written before the node receives the response.
+Each line also has the number of its `server`. A session's line is written before the node receives the response.
 """
 
 from __future__ import annotations
@@ -63,7 +63,8 @@ async def serve(zookeeper: list[Address], nodes: list[int], file: Path, host: st
             lines.write(json.dumps(fields) + "\n")
 
         def relay(node: int, server: Address) -> Relay:
-            return Relay(server, lambda: SessionObserver(emit, node, next(connections)), host=host)
+            emit_for_server = partial(emit, server=zookeeper.index(server) + 1)
+            return Relay(server, lambda: SessionObserver(emit_for_server, node, next(connections)), host=host)
 
         relays = [[relay(node, server) for server in zookeeper] for node in nodes]
         emit(listening=[[str(await each.start()) for each in node_relays] for node_relays in relays])

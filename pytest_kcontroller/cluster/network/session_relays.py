@@ -59,6 +59,7 @@ class LinkSessions:
             timeout_ms=event["timeout_ms"],
             connected=True,
             connection=connection,
+            server=event.get("server", 1),
         )
 
     def _closed(self, connection: int) -> None:

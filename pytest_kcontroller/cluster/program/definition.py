@@ -7,7 +7,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pytest_kcontroller.cluster.capabilities import CONTAINERS, MAIN_PROCESSES, PEERS, PROGRAM_CAPABILITIES, Capability
+from pytest_kcontroller.cluster.capabilities import (
+    CONTAINERS,
+    ENSEMBLE_LINK_CAPABILITIES,
+    MAIN_PROCESSES,
+    PEERS,
+    PROGRAM_CAPABILITIES,
+    Capability,
+)
 from pytest_kcontroller.cluster.program.accounts import Account, account_of, can_switch_user, current_user
 from pytest_kcontroller.cluster.program.command import missing_script_hint, shell_syntax_hint
 from pytest_kcontroller.cluster.program.placeholders import NAMED_PORT, Placeholders
@@ -91,9 +98,9 @@ class Program:
     @property
     def capabilities(self) -> tuple[Capability[object], ...]:
         """The capabilities of a cluster that runs this program. Links between nodes need a peer placeholder."""
-        hosted = CONTAINERS if self.image else MAIN_PROCESSES
+        hosted = (CONTAINERS,) if self.image else (MAIN_PROCESSES, *ENSEMBLE_LINK_CAPABILITIES)
         linked = (PEERS,) if self.uses("peers") or self.uses("peer:N") or self.advertises else ()
-        return (*PROGRAM_CAPABILITIES, hosted, *linked)
+        return (*PROGRAM_CAPABILITIES, *hosted, *linked)
 
     @property
     def shell_syntax_hint(self) -> str:

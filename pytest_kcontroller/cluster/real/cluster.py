@@ -21,6 +21,7 @@ from pytest_kcontroller.cluster.nodes.disks import NodeDisks
 from pytest_kcontroller.cluster.nodes.program.kind import ProgramNodes
 from pytest_kcontroller.cluster.nodes.supervised import KILL_S, SupervisedNode
 from pytest_kcontroller.cluster.real.client_ports import ClientPorts
+from pytest_kcontroller.cluster.real.zookeeper_links import EnsembleLinks
 from pytest_kcontroller.cluster.real.zookeepers import ZooKeeperServers
 from pytest_kcontroller.cluster.usage_errors import session_to_close
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -120,7 +121,14 @@ class RealCluster(BaseCluster):
         self.monitor.watch("the session relays have exited", "session-relay.log", host.relays.wait_ended())
         self.monitor.watch("the proxy server has exited", "toxiproxy.log", host.links.wait_ended())
         await kind.start_helpers()
-        self._providers = (self._servers, NodeDisks(kind.nodes), Endpoints(host), *kind.providers(), *host.providers())
+        self._providers = (
+            self._servers,
+            EnsembleLinks(host, self._servers),
+            NodeDisks(kind.nodes),
+            Endpoints(host),
+            *kind.providers(),
+            *host.providers(),
+        )
         await self.unless_failed(self._servers.open_admin())
         for node in self.settings.ids:
             kind.nodes[node] = kind.create(node)
@@ -284,8 +292,10 @@ class RealCluster(BaseCluster):
 
     async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
         session = session_to_close(node, self.session(node), self.sessions(node), session_id)
-        server = await find_serving(self.zookeeper.addresses)
-        await close_session(server, session.session_id, session.password, timeout_s=scaled(5))
+        server = await find_serving(self.zookeeper.up_to_date)
+        peers = self.zookeeper.addresses
+        timeout_s = scaled(10)  # the close may span an election
+        await close_session(server, session.session_id, session.password, timeout_s=timeout_s, peers=peers)
         return session.session_id
 
     async def zookeeper_round_trip_us(self, node: int, *, limit_s: float) -> int | None:

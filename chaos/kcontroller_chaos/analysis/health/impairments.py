@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
-from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.health.servers import exposure
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.checking import node_of, nodes_of_sessions
 from kcontroller_chaos.effects import (
     CONTROL,
@@ -24,6 +25,7 @@ from kcontroller_chaos.effects import (
     SessionEnd,
     Starvation,
     ZooKeeperDown,
+    ZooKeeperLag,
 )
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import (
@@ -91,7 +93,10 @@ def fault_impairments(history: History, session_timeout_us: int) -> Iterator[Imp
         everywhere = whole._replace(end_us=period.end_us + session_timeout_us)
         if not period.declared:
             yield from (everywhere._replace(part=part) for part in Part)
-        if period.has(ZooKeeperDown):
+        exposed = exposure(history, period)
+        if exposed:
+            yield from _of_server(period, exposed, session_timeout_us)
+        elif period.has(ZooKeeperDown):
             yield everywhere._replace(part=Part.ZOOKEEPER)
         for node in period.nodes:
             if period.applied_us > period.asked_us:  # a node at a crash point is frozen until the fault is applied
@@ -99,8 +104,19 @@ def fault_impairments(history: History, session_timeout_us: int) -> Iterator[Imp
             if not period.effects:
                 yield whole._replace(part=Part.TASKS, node=node)
             for effect in period.effects:
-                yield from _of_effect(history, period, effect, whole._replace(node=node))
+                if not (exposed and isinstance(effect, ZooKeeperLag)):
+                    yield from _of_effect(history, period, effect, whole._replace(node=node))
     yield from _holds(history)
+
+
+def _of_server(period: FaultPeriod, exposed: Mapping[int, Sequence[Span]], back_off_us: int) -> Iterator[Impairment]:
+    """A lagging server delays its clients. An isolated one blocks them, and they may still back off after the healing."""
+    lag = next(iter(period.effects_of(ZooKeeperLag)), None)
+    for node, spans in exposed.items():
+        for start_us, end_us in spans:
+            backs_off = lag is None and end_us == period.end_us
+            until_us = end_us + back_off_us if backs_off else end_us
+            yield Impairment(Part.ZOOKEEPER, node, None, start_us, until_us, period.name, period, lag)
 
 
 def _of_effect(history: History, period: FaultPeriod, effect: Effect, whole: Impairment) -> list[Impairment]:

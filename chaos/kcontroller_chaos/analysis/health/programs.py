@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.impairments import Impairment, Part
 from kcontroller_chaos.analysis.health.model import Health
+from kcontroller_chaos.analysis.health.servers import exposure
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Span, Stretches, end_us
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, PROGRAM_WORK
@@ -18,6 +19,8 @@ from kcontroller_chaos.effects import (
     Pause,
     SessionEnd,
     ZooKeeperDown,
+    ZooKeeperIsolation,
+    ZooKeeperLag,
 )
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeStarted, ProcessExited, SessionGranted, ZkState
@@ -64,7 +67,7 @@ def disconnected_since_us(history: History, node: int, session: str, *, possibly
     if possibly:
         first_us = {one["session"]: one["t_us"] for one in reversed(grants)}
         losses += [(t_us, t_us) for t_us in first_us.values()]
-        losses += [one.possible for one in fault_periods(history) if _concerns(one, node)]
+        losses += [one.possible for one in fault_periods(history) if _concerns(history, one, node)]
     signs = (*grants, *history.of(ZkState), *history.txns)
     seen_us = max((one["t_us"] for one in signs if one.get("session") == session and one["t_us"] <= last_us), default=0)
     recent = (a for a, b in losses if seen_us < a and last_us - b < AFTERMATH_TIMEOUTS * timeout_us)
@@ -78,10 +81,13 @@ def able(history: History, node: int) -> Stretches:
     """
     health, blocking, slowdowns = Health(history), list[Impairment](), list[Slowdown]()
     for one in health.impairments(*_NEEDED, *[Part.TASKS] * bool(history.of(NodeStarted))):
-        if (fault := one.fault) is None or not fault.fired or not _concerns(fault, node):
+        if (fault := one.fault) is None or not fault.fired or not _concerns(history, fault, node):
             continue
         from_us, to_us = fault.possible
-        if fault.declared and one.part is Part.ZOOKEEPER and one.node is None and _spares_the_quorum(history, fault):
+        if fault.has(ZooKeeperIsolation, ZooKeeperLag):
+            if one.node in (None, node):
+                blocking.append(one._replace(end_us=min(one.end_us, to_us)))
+        elif fault.declared and one.part is Part.ZOOKEEPER and one.node is None and _spares_the_quorum(history, fault):
             # The node may wait for this follower until it tries another server.
             slowdowns.append(Slowdown(from_us, to_us, session_timeout_us(history, node) or to_us - from_us, one.cause))
         else:
@@ -91,7 +97,9 @@ def able(history: History, node: int) -> Stretches:
     return stretches.blocked(_downtimes(history, node))
 
 
-def _concerns(fault: FaultPeriod, node: int) -> bool:
+def _concerns(history: History, fault: FaultPeriod, node: int) -> bool:
+    if exposed := exposure(history, fault):
+        return bool(exposed.get(node))
     lingers = any(end.linger_ms for end in fault.effects_of(SessionEnd))
     return node in fault.nodes or not fault.nodes or lingers or fault.has(ZooKeeperDown)
 
