@@ -51,19 +51,22 @@ class OneClaimant(ZnodeInvariant):
         return noted(self._check_claims(history), *ignored_values(history, Pattern(self.path)))
 
     def pending(self, history: History) -> bool:
-        undecided = any(any(_open_overlaps(one)) for one in timelines(history, Pattern(self.path)).values())
+        undecided = any(any(_open_overlaps(timeline)) for timeline in timelines(history, Pattern(self.path)).values())
         return undecided and self._check_claims(history).verdict != Outcome.VIOLATED
 
     def _check_claims(self, history: History) -> Verdict:
         pattern = Pattern(self.path)
-        claimed = [one for one in timelines(history, pattern).values() if one.claims]
-        if not (checks := sum(len(one.claims) for one in claimed)):
+        claimed = [timeline for timeline in timelines(history, pattern).values() if timeline.claims]
+        if not (checks := sum(len(timeline.claims) for timeline in claimed)):
             return self._without_claims(history)
         wipes = [int(txn["zxid"]) for txn in history.txns if txn["type"] == WIPE]
-        fenced, doubts, excused = 0, list[str](), list[str]()
+        fenced = 0
+        doubts: list[str] = []
+        excused: list[str] = []
         for timeline in claimed:
-            meetings = [one for one in _meetings(timeline.claims) if not _share(timeline, *one[:2])]
-            for first, second, _ in (one for one in meetings if one[2]):
+            meetings = [meeting for meeting in _meetings(timeline.claims) if not _share(timeline, *meeting[:2])]
+            conflicting = [(first, second) for first, second, conflicts in meetings if conflicts]
+            for first, second in conflicting:
                 paths = (first.path, second.path)
                 if pattern.matches(second.lock) or first.path == second.path or second.lock in paths:
                     return self._violation(timeline, checks, first, second)
@@ -92,13 +95,17 @@ class OneClaimant(ZnodeInvariant):
             f"claims overlapped {times}, in different epochs" if fenced else "",
             next((note for timeline in claimed for note in _lower_claims(timeline.claims)), ""),
         )
-        unclaimed = [lock for lock, one in timelines(history, pattern).items() if one.owners and not one.claims]
+        unclaimed = [
+            lock for lock, timeline in timelines(history, pattern).items() if timeline.owners and not timeline.claims
+        ]
         return unchecked(verdict, "no program claimed it", unclaimed)
 
     def _without_claims(self, history: History) -> Verdict:
         if others := sorted(claimed_paths(history, Pattern(self.path))):
             return Verdict.of(0, f"no program claimed {self.path}; there are claims only for {', '.join(others[:3])}")
-        printed = [f"; node {one['node']}: {printable(one['otherwise'])}" for one in history.of(ProgramPrinted)][:1]
+        printed = [f"; node {event['node']}: {printable(event['otherwise'])}" for event in history.of(ProgramPrinted)][
+            :1
+        ]
         return Verdict.of(0, f"no program printed a leadership claim as a JSON line{''.join(printed)}")
 
     def _fallen(self, checks: int, earlier: Claim, later: Claim) -> Verdict:
@@ -123,7 +130,9 @@ class OneClaimant(ZnodeInvariant):
 
     def _violation(self, timeline: Timeline, checks: int, first: Claim, second: Claim) -> Verdict:
         owner, of_owner = _owner_at(timeline, second.from_us)
-        lost = [one for one in timeline.owners_of.get(first.node, ()) if one.to_us and first.from_us <= one.to_us]
+        lost = [
+            owned for owned in timeline.owners_of.get(first.node, ()) if owned.to_us and first.from_us <= owned.to_us
+        ]
         epochs = f" in epoch {first.epoch}" if first.epoch is not None and first.epoch == second.epoch else ""
         until = "the end" if first.to_us is None else seconds(first.to_us)
         seen = f"node {first.node} (from {seconds(first.from_us)} to {until}) and node {second.node} "
@@ -140,7 +149,7 @@ class OneClaimant(ZnodeInvariant):
 
 def _owner_at(timeline: Timeline, t_us: int) -> tuple[str, dict[str, Any]]:
     """Names the owner for a message and for a witness."""
-    if (owner := next((one for one in timeline.owners if one.covers(t_us)), None)) is None:
+    if (owner := next((owned for owned in timeline.owners if owned.covers(t_us)), None)) is None:
         return "the owner in ZooKeeper was none", {}
     witness = {"zxid": hex(owner.from_zxid), "owner": owner.session, "owner_znode": owner.znode}
     return f"the owner in ZooKeeper was {session_name(owner.session, session_nodes(timeline.history))}", witness
@@ -152,7 +161,9 @@ def _unfounded_claims(timeline: Timeline) -> Iterator[Claim]:
     The history may lack the transaction behind a line of its last moment, and a buffer can hold a whole claim.
     """
     last_us = end_us(timeline.history) - RECORD_SLACK_US
-    for claim in timeline.claims if timeline.owners else ():
+    if not timeline.owners:
+        return
+    for claim in timeline.claims:
         owned = timeline.latest(claim.node, claim.from_us)
         if claim.from_us > last_us or (owned is not None and claim.certain_until_us <= claim.from_us):
             continue
@@ -163,17 +174,22 @@ def _unfounded_claims(timeline: Timeline) -> Iterator[Claim]:
 
 def _share(timeline: Timeline, first: Claim, second: Claim) -> bool:
     """Whether the claimants owned the lock together, as readers or with leases of a semaphore."""
-    one, other = timeline.latest(first.node, second.from_us), timeline.latest(second.node, second.from_us)
+    one = timeline.latest(first.node, second.from_us)
+    other = timeline.latest(second.node, second.from_us)
     return one is not None and other is not None and (one.coexists(other) or (one.reads and other.reads))
 
 
 def _why_not_excused(timeline: Timeline, first: Claim, second: Claim) -> str:
     """Returns what is wrong with an overlap of claims in different epochs, or an empty string."""
-    from_us, to_us = second.from_us, min(first.certain_until_us, second.certain_until_us)
-    for claim, other in ((first, second), (second, first)) if from_us < to_us else ():
+    from_us = second.from_us
+    to_us = min(first.certain_until_us, second.certain_until_us)
+    if from_us >= to_us:
+        return ""
+    for claim, other in ((first, second), (second, first)):
         if timeline.claims_knowingly(claim, from_us, to_us):
             return _describe_stale_claim(timeline, claim, from_us, to_us)
-        lost, successor = timeline.latest(claim.node, from_us), timeline.latest(other.node, from_us)
+        lost = timeline.latest(claim.node, from_us)
+        successor = timeline.latest(other.node, from_us)
         if lost and successor and lost.from_zxid < successor.from_zxid and (claim.epoch or 0) > (other.epoch or 0):
             return f"the epoch {other.epoch} does not fence the former owner's epoch {claim.epoch}"
     return ""
@@ -190,7 +206,7 @@ def _describe_stale_claim(timeline: Timeline, claim: Claim, from_us: int, to_us:
 
 def _open_overlaps(timeline: Timeline) -> Iterator[str]:
     """Describes the former owners that still claim beside another node. Nothing shows yet that they will step down."""
-    current = [one for one in timeline.claims if one.to_us is None]
+    current = [claim for claim in timeline.claims if claim.to_us is None]
     for claim, other in permutations(current, 2):
         lost = timeline.latest(claim.node, end_us(timeline.history))
         if lost is None or lost.to_us is None or _share(timeline, claim, other):
@@ -208,7 +224,7 @@ def _overlap(first: Claim, second: Claim) -> str:
 
 def _shutdown_overlaps(timeline: Timeline) -> Iterator[str]:
     """Describes the claims that began while the process of an earlier claimant was still shutting down."""
-    for first in (one for one in timeline.claims if one.shutdown_us):
+    for first in (claim for claim in timeline.claims if claim.shutdown_us):
         for second in timeline.claims:
             during = 0 <= second.from_us - first.certain_until_us < first.shutdown_us
             if during and second.node != first.node and not _share(timeline, first, second):
@@ -217,17 +233,18 @@ def _shutdown_overlaps(timeline: Timeline) -> Iterator[str]:
 
 def _meetings(all_claims: Sequence[Claim]) -> Iterator[tuple[Claim, Claim, bool]]:
     """Yields (first, second, whether they conflict) for claims of two nodes that overlap or have the same epoch."""
-    active, by_epoch = dict[str, list[Claim]](), dict[tuple[str, int], Claim]()
+    active: dict[str, list[Claim]] = {}
+    by_epoch: dict[tuple[str, int], Claim] = {}
     for second in all_claims:
-        current = [one for one in active.get(second.lock, ()) if one.certain_until_us > second.from_us]
+        current = [claim for claim in active.get(second.lock, ()) if claim.certain_until_us > second.from_us]
         active[second.lock] = [*current, second]
-        overlapping = [one for one in current if one.node != second.node]
+        overlapping = [first for first in current if first.node != second.node]
         if second.certain_until_us > second.from_us:
-            yield from ((one, second, True) for one in overlapping if None in (one.epoch, second.epoch))
+            yield from ((first, second, True) for first in overlapping if None in (first.epoch, second.epoch))
         if second.epoch is not None:
             if (same := by_epoch.setdefault((second.lock, second.epoch), second)).node != second.node:
                 yield same, second, True
-            yield from ((one, second, False) for one in overlapping if one.epoch is not None)
+            yield from ((first, second, False) for first in overlapping if first.epoch is not None)
 
 
 def _lower_claims(all_claims: Sequence[Claim]) -> Iterator[str]:

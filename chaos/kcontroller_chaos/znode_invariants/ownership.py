@@ -38,9 +38,11 @@ class OneOwner(ZnodeInvariant):
     path: str = parameter(..., LEADER_PATH)
 
     def check(self, history: History) -> Verdict:
-        pattern, nodes = Pattern(self.path), session_nodes(history)
-        unowned, checks = unowned_znodes(history, pattern), 0
-        misused = {one.znode for one in unowned if stands_for_a_leader(history, pattern, one)}
+        pattern = Pattern(self.path)
+        nodes = session_nodes(history)
+        unowned = unowned_znodes(history, pattern)
+        checks = 0
+        misused = {directory.znode for directory in unowned if stands_for_a_leader(history, pattern, directory)}
         for znode in lifetimes(history):
             if znode in misused:
                 seen = f"{session_name(znode.session, nodes)} created {znode.path} as a persistent znode, which has no owner"
@@ -65,7 +67,7 @@ class OneOwner(ZnodeInvariant):
                 "used, or a leader's znode that should be ephemeral"
             )
         verdict = Verdict.of(checks, f"{self.path} was never created")
-        return unchecked(verdict, UNUSED_DIRECTORY, {one.znode.path for one in unowned})
+        return unchecked(verdict, UNUSED_DIRECTORY, {directory.znode.path for directory in unowned})
 
 
 def stands_for_a_leader(history: History, pattern: Pattern, unowned: Unowned) -> bool:
@@ -80,4 +82,4 @@ def stands_for_a_leader(history: History, pattern: Pattern, unowned: Unowned) ->
 def owned_paths(entries: Iterable[InvariantEntry]) -> list[str]:
     """Returns the paths of the `one-owner` invariants among these entries."""
     prefix = f"{OneOwner.rule}("
-    return [one["name"][len(prefix) : -1] for one in entries if one["name"].startswith(prefix)]
+    return [entry["name"][len(prefix) : -1] for entry in entries if entry["name"].startswith(prefix)]

@@ -21,7 +21,7 @@ from kcontroller_chaos.history.read import History
 
 REACTION_US = 2_000_000
 """How long a program may take to react to what ZooKeeper tells it."""
-_BACKOFF = 2
+BACKOFF = 2
 """A client that backs off exponentially may wait this many times as long as it was without ZooKeeper."""
 
 
@@ -48,17 +48,17 @@ class Timeline:
     @cached_property
     def shared(self) -> bool:
         """Whether it ever had several owners at once, as a read lock or a semaphore can."""
-        return any(one.coexists(other) for one, other in pairwise(self.owners))
+        return any(owned.coexists(other) for owned, other in pairwise(self.owners))
 
     @cached_property
     def owners_of(self) -> Mapping[int | None, list[Ownership]]:
         """The ownerships of each node. The key None has those of the sessions that belong to no known node."""
-        nodes = dict.fromkeys(one.node for one in self.owners)
-        return {node: [one for one in self.owners if one.node == node] for node in nodes}
+        nodes = dict.fromkeys(owned.node for owned in self.owners)
+        return {node: [owned for owned in self.owners if owned.node == node] for node in nodes}
 
     @cached_property
     def claims_of(self) -> Mapping[int, list[Claim]]:
-        return {node: [one for one in self.claims if one.node == node] for node in sorted(self.reporters)}
+        return {node: [claim for claim in self.claims if claim.node == node] for node in sorted(self.reporters)}
 
     @cached_property
     def leads(self) -> list[Lead]:
@@ -85,7 +85,7 @@ class Timeline:
         """Returns the last ownership that the node can have begun by this time."""
         own = self.owners_of.get(node, [])
         index = bisect_right(own, t_us + CLOCK_SLACK_US, key=lambda one: one.from_us)
-        if self.shared and (held := [one for one in own[:index] if one.covers(t_us)]):
+        if self.shared and (held := [owned for owned in own[:index] if owned.covers(t_us)]):
             return held[-1]
         return own[index - 1] if index else None
 
@@ -109,7 +109,7 @@ class Timeline:
 
         A former owner needs time to react and, unless it has released the lock or left its session, to reconnect.
         """
-        if any(one.covers(t_us) or one.covers(t_us + CLOCK_SLACK_US) for one in self.owners_of.get(None, ())):
+        if any(owned.covers(t_us) or owned.covers(t_us + CLOCK_SLACK_US) for owned in self.owners_of.get(None, ())):
             return False  # that session may be the node's
         if (owned := self.latest(node, t_us)) is None:
             return True
@@ -123,7 +123,7 @@ class Timeline:
             timeout_us = session_timeout_us(self.history, node)
             since_us = max(owned.from_us, owned.to_us - timeout_us)
             cut_off_us = unpaused(self.history, node).free_us(since_us, t_us) - healthy.free_us(since_us, t_us)
-            needed_us += timeout_us + _BACKOFF * cut_off_us
+            needed_us += timeout_us + BACKOFF * cut_off_us
         return healthy.free_us(owned.to_us, t_us) > needed_us
 
     def _knows_from_leaving(self, owned: Ownership, t_us: int) -> bool:
@@ -142,8 +142,8 @@ class Timeline:
         The recipes do not watch their own znode, so an owner need not notice that another client or a wipe removed it,
         until it leaves its session.
         """
-        regained_us = (one.from_us - CLOCK_SLACK_US - 1 for one in self.owners_of.get(claim.node, ()))
-        for t_us in (*(one for one in regained_us if from_us < one < to_us), to_us):
+        regained_us = (owned.from_us - CLOCK_SLACK_US - 1 for owned in self.owners_of.get(claim.node, ()))
+        for t_us in (*(at_us for at_us in regained_us if from_us < at_us < to_us), to_us):
             owned = self.latest(claim.node, t_us)
             if owned and (owned.end == WIPED or owned.removed_by_another):
                 knows = self._knows_from_leaving(owned, t_us)
