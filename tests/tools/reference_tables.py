@@ -77,6 +77,7 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ],
     ("zookeeper", "zookeeper"): [(TestZooKeeper, "", "client connect_string server addresses session_ids expire")],
     ("zookeeper", "ensemble"): [(TestZooKeeper, "", "modes kill restart pause resume")],
+    ("zookeeper", "peers"): [(TestZooKeeper, "", "lag isolate rejoin")],
     ("zookeeper", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
     ("services", "system"): [
         (KSystem, "", "running address owner wait_for_owner messages wait_for_message expire_session wait_until_ready"),

@@ -149,6 +149,18 @@ class Ensemble:
     def isolated(self) -> frozenset[int]:
         return frozenset(self._links.isolated)
 
+    @property
+    def up_to_date(self) -> tuple[Address, ...]:
+        """The running servers that are neither isolated nor lagging. Failing that, the lagging ones, or else all."""
+        connected = self._connected()
+        current = [number for number in connected if not self.lag_ms(number)]
+        return tuple(self.servers[number].address for number in current or connected or self.servers)
+
+    def _connected(self) -> list[int]:
+        """Returns the servers that are not killed, paused or isolated."""
+        running = [number for number, server in self.servers.items() if server.process_state() not in (None, "T")]
+        return [number for number in running if number not in self.isolated]
+
     def lag_ms(self, number: int) -> int:
         return self._links.lags_ms.get(number, 0)
 
@@ -162,8 +174,7 @@ class Ensemble:
         """Reverts `isolate`, and waits as `heal` does. A killed or paused server stays so."""
         self._check_has_proxies(number)
         await self._links.rejoin(number)
-        is_up = self.servers[number].process_state() not in (None, "T")
-        await self._wait_recovered([number] if is_up else [])
+        await self._wait_recovered([number] if number in self._connected() else [])
 
     async def lag(self, number: int, lag_ms: int) -> None:
         """Delays what any leader sends to this server, also after a restart. 0 ends the lag. Raises UsageError."""
@@ -254,8 +265,7 @@ class Ensemble:
         await self._wait_recovered(numbers)
 
     async def _wait_recovered(self, numbers: Sequence[int]) -> None:
-        up = {number for number, server in self.servers.items() if server.process_state() not in (None, "T")}
-        connected = up - self.isolated
+        connected = self._connected()
         if len(connected) > len(self.servers) // 2:
             expected = [self.servers[number] for number in numbers if number not in self.isolated]
             await _run_concurrently([server.wait_serving for server in expected])

@@ -8,7 +8,6 @@ because it can neither rewrite a message (`CallBackRequest`) nor retry a connect
 from __future__ import annotations
 
 import asyncio
-import random
 import struct
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -22,6 +21,7 @@ from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import STREAMS, Stream
 from pytest_kcontroller.runtime.nursery import shielded
+from pytest_kcontroller.runtime.rng import NamedRng
 
 DIAL_ATTEMPTS = 100
 DIAL_RETRY_S = 0.02
@@ -148,7 +148,8 @@ class PeerLinks:
 
 
 def _make_proxy(kind: type[Proxy], port: int) -> Proxy:
-    return kind(f"peer-{port}", "127.0.0.1:0", f"127.0.0.1:{port}", random.Random(0), strict=False)
+    name = f"peer-{port}"
+    return kind(name, "127.0.0.1:0", f"127.0.0.1:{port}", NamedRng(0).stream(name), strict=False)
 
 
 async def _set_toxic(proxy: Proxy, name: str, stream: Stream, toxic: Toxic | None) -> None:

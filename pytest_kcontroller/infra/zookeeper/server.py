@@ -8,6 +8,7 @@ import shutil
 import signal
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -202,11 +203,19 @@ class ZooKeeper(ABC):
 
 
 def _copy_log(directory: Path, to: Path, since: LogPosition | None) -> None:
+    """Copies the log files. A server that truncates its log deletes files, so their earlier copies are deleted too."""
     to.mkdir(parents=True, exist_ok=True)
+    if not directory.exists():  # after `take_log`, the copies are all that is left
+        return
     for file in directory.glob("log.*"):
         if since is None or _first_zxid(file.name) >= _first_zxid(since.file):
-            data, skipped = _without_padding(file), since.offset if since and file.name == since.file else LOG_HEADER
-            (to / file.name).write_bytes(data[:LOG_HEADER] + data[skipped:])
+            skipped = since.offset if since and file.name == since.file else LOG_HEADER
+            with suppress(FileNotFoundError):
+                data = _without_padding(file)
+                (to / file.name).write_bytes(data[:LOG_HEADER] + data[skipped:])
+    for copy in list(to.glob("log.*")):
+        if not (directory / copy.name).exists():
+            copy.unlink()
 
 
 def _without_padding(file: Path) -> bytes:

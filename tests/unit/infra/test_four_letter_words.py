@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pytest_kcontroller.infra.zookeeper.four_letter_words import (
     ClientConnection,
+    ServerStatus,
     read_connections,
     read_dump,
+    read_status,
     read_watches,
 )
 from pytest_kcontroller.model.cluster import Address
@@ -54,3 +58,17 @@ def test_dump() -> None:
 def test_watches() -> None:
     assert read_watches("0x1\n\t/b\n\t/a\n0x2\n\t/c\n\n") == {1: ("/a", "/b"), 2: ("/c",)}
     assert read_watches("\n") == {}
+
+
+def test_status_needs_a_server_that_serves():
+    srvr = "Outstanding: 0\nZxid: 0x10000000a\nMode: leader\n"
+    assert read_status(srvr, "zk_synced_followers\t1\n") == ServerStatus("leader", 0x10000000A, 1)
+    assert read_status("This ZooKeeper instance is not currently serving requests\n", "") is None
+
+
+@pytest.mark.parametrize(
+    ("leader_zxid", "expected"), [(0x100000007, 2), (0x100000004, 0), (0x200000000, 0), (0x200000003, 3)]
+)
+def test_follower_is_behind_by_transactions_not_by_epochs(leader_zxid, expected):
+    follower = ServerStatus("follower", 0x100000005, None)
+    assert follower.behind(ServerStatus("leader", leader_zxid, 2)) == expected

@@ -3,6 +3,7 @@
 import pytest
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.zookeeper.ensemble import check_peer_proxies
 from pytest_kcontroller.infra.zookeeper.user_config import parse_config
 
 
@@ -28,3 +29,18 @@ def test_reserved_settings_are_rejected(name):
 def test_text_that_is_not_one_setting_is_rejected(settings):
     with pytest.raises(UsageError):
         parse_config(settings)
+
+
+@pytest.mark.parametrize("name", ["reconfigEnabled", "sslQuorum", "quorum.auth.enableSasl"])
+def test_peer_proxies_exclude_settings_that_need_direct_links(name):
+    check_peer_proxies(3, embedded=True, config=parse_config({name: False}))
+    with pytest.raises(UsageError, match=f"does not work with {name}=true"):
+        check_peer_proxies(3, embedded=True, config=parse_config({name: True}))
+
+
+@pytest.mark.parametrize(
+    ("count", "embedded", "message"), [(1, True, "needs an ensemble"), (3, False, "not containers")]
+)
+def test_peer_proxies_need_an_embedded_ensemble(count, embedded, message):
+    with pytest.raises(UsageError, match=message):
+        check_peer_proxies(count, embedded=embedded, config=parse_config({}))
