@@ -24,7 +24,7 @@ LEADER = "/leader"
 class Service:
     def __init__(self) -> None:
         self._events: list[tuple[float, dict[str, Any]]] = [(0, engine("run.started")), (20, engine("run.ended"))]
-        self._events += [(0, engine("session.granted", node=n, session=f"0x{n}", timeout_ms=1000)) for n in range(3)]
+        self._events += [(0.01, engine("session.granted", node=n, session=f"0x{n}", timeout_ms=1000)) for n in range(3)]
         self._steps: list[dict[str, Any]] = []
         self.owns(0, 0)
 

@@ -33,6 +33,8 @@ class Obligation(NamedTuple):
     signs: tuple[str, ...] = ()
     nodes: tuple[int, ...] | None = None
     """As in `Violation`, like the two before."""
+    cumulative: bool = False
+    """Whether the bound applies to the free time of all stretches together, instead of starting anew in each."""
 
 
 class Ruling(NamedTuple):
@@ -56,13 +58,28 @@ def decide(obligation: Obligation, end_us: int = FOREVER) -> Ruling:
     (since_us, until_us), needs, bound_us = obligation[:3]
     if until_us - since_us <= bound_us:
         return _MET
-    if (missed := needs.overdue(since_us, until_us, bound_us, obligation.resume_us)) is not None:
+    if (missed := _missed(obligation, end_us)) is not None:
         return Ruling(VIOLATED, missed=missed)
     # Health is a cautious estimate, so work is often done just before a stretch begins.
     done = until_us <= end_us and needs.covers(until_us - 1, bound_us)
     if min(until_us, end_us) - since_us > bound_us and (fault := needs.hindrance(since_us, min(until_us, end_us))):
         return Ruling(WAIVED, fault, enforced=done)
     return _MET if done else _UNDECIDED
+
+
+def _missed(obligation: Obligation, end_us: int) -> Overdue | None:
+    since_us, until_us = obligation.span
+    if not obligation.cumulative:
+        return obligation.needs.overdue(since_us, until_us, obligation.bound_us, obligation.resume_us)
+    until_us = min(until_us, end_us)
+    excess_us = obligation.needs.free_us(since_us, until_us) - obligation.bound_us
+    return Overdue(since_us, until_us - excess_us) if excess_us > 0 else None
+
+
+def worst(rulings: Iterable[Ruling]) -> Ruling:
+    """Returns the ruling on a piece of work that has several deadlines."""
+    order = (MET, WAIVED, UNDECIDED, VIOLATED)
+    return max(rulings, key=lambda ruling: order.index(ruling.status))
 
 
 def count(rulings: Iterable[Ruling]) -> ObligationCounts:

@@ -23,6 +23,7 @@ from kcontroller_chaos.evaluation.recovery import elapsed_us
 from kcontroller_chaos.evaluation.service_figures import write_figures
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.znode_invariants.invariant import RUN_LONGER, unchecked
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import RunStarted
 
@@ -175,20 +176,40 @@ def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> V
 def _check_failovers(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     """Checks each failover, including the unfinished ones, which the figure lacks."""
     entries = [entry for entry in measured.failovers if entry["outcome"] != "kept"]
-    slowest = max(entries, key=lambda entry: entry["elapsed_us"], default=None)
-    if slowest is not None and (value := slowest["elapsed_us"] / 1000) > maximum:
+    slowest = max(entries, key=_counted_ms, default=None)
+    if slowest is not None and _counted_ms(slowest) > maximum:
+        value = slowest["elapsed_us"] / 1000
         took = "had not finished after" if slowest["outcome"] == "unfinished" else "took"
-        seen = f"the failover of {slowest['path']} after {_label(slowest)} {took} {_amount(value, limit)}"
+        seen = f"the failover of {slowest['path']} after {_cause(slowest)} {took} {_amount(value, limit)}"
+        if slowest.get("excused_us"):
+            seen += f", and another node could lead for {_amount(_counted_ms(slowest), limit)}"
         witness = {"fault": slowest["fault"], "path": slowest["path"], "node": slowest["node"]}
         return Verdict.violated(
             len(entries),
             seen=f"{seen}; the limit is {_amount(maximum, limit)}",
-            where=f"fault {slowest['fault']}",
+            where=f"fault {slowest['fault']}" if slowest["fault"] else f"{seconds(slowest['start_us'])} into the run",
             witness={**witness, "value": value, "limit": maximum, "t_us": slowest["start_us"]},
         )
-    if unfinished := [_label(entry) for entry in entries if entry["outcome"] == "unfinished"]:
-        return Verdict.unknown(f"the run ended before the failover after {', '.join(unfinished)} finished")
-    return Verdict.of(len(entries), "no fault cost a node a znode that `owner-of:` or an ownership invariant names")
+    if unfinished := [_cause(entry) for entry in entries if entry["outcome"] == "unfinished"]:
+        return Verdict.unknown(
+            f"the run ended before the failover after {', '.join(unfinished)} finished: {RUN_LONGER}"
+        )
+    if not entries:
+        return Verdict.of(0, "no fault cost a node a znode that `owner-of:` or an ownership invariant names")
+    why = "no other node could lead for as long as the limit"
+    waived = [entry for entry in entries if entry["elapsed_us"] / 1000 > maximum]
+    verdict = Verdict.of(len(entries) - len(waived), why)
+    return unchecked(verdict, why, [f"the failover of {entry['path']} after {_cause(entry)}" for entry in waived])
+
+
+def _counted_ms(entry: Failover) -> float:
+    return (entry["elapsed_us"] - entry.get("excused_us", 0)) / 1000
+
+
+def _cause(entry: Failover) -> str:
+    if entry["fault"] is not None:
+        return _label(entry)
+    return f"node {entry['node']} {'exited' if entry['kind'] == 'exit' else 'lost the leadership'}"
 
 
 _CHECKS = {"recovery_ms": _check_recoveries, "failover_ms": _check_failovers}

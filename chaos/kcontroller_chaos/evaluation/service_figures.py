@@ -29,13 +29,13 @@ def leader_failovers(history: History, run: Mapping[str, Any]) -> list[Failover]
 
 def failover_figures(entries: Sequence[Failover]) -> Figures:
     """There is no figure if a failover is unfinished, because that one may be the longest."""
-    times_us = [one["elapsed_us"] for one in entries if one["outcome"] != "kept"]
-    finished = times_us and all(one["outcome"] != "unfinished" for one in entries)
+    times_us = [entry["elapsed_us"] for entry in entries if entry["outcome"] != "kept"]
+    finished = times_us and all(entry["outcome"] != "unfinished" for entry in entries)
     return {"failover_ms": max(times_us) / 1000 if finished else None}
 
 
 def respawn_figures(entries: Sequence[Respawn]) -> Figures:
-    return {"respawns": len(entries), "unexplained_respawns": sum(one["fault"] is None for one in entries)}
+    return {"respawns": len(entries), "unexplained_respawns": sum(entry["fault"] is None for entry in entries)}
 
 
 def write_figures(history: History) -> Figures:

@@ -58,7 +58,7 @@ from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run, kcontroller_invariants
 from kcontroller_chaos.znode_invariants.claimants import OneClaimant
-from kcontroller_chaos.znode_invariants.deadlines import FailoverWithin
+from kcontroller_chaos.znode_invariants.failover import FailoverWithin
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import (

@@ -208,7 +208,7 @@ def _failover_line(entry: Failover) -> str:
         "kept": f"{node} kept {path}",
         "unfinished": f"no node had taken {path} over from {node} {after}",
     }
-    return f"{plain_name(entry['fault'])} ({entry['kind']}): {outcomes[entry['outcome']]}"
+    return f"{plain_name(entry['fault'] or 'no fault')} ({entry['kind']}): {outcomes[entry['outcome']]}"
 
 
 def never_exercised_notes(run: RunSummary) -> list[str]:

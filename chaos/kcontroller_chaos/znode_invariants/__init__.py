@@ -14,11 +14,12 @@ from typing import Any
 from kcontroller_chaos.znode_invariants.after_healing import ExistsAfterHealing, OwnedAfterHealing
 from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from kcontroller_chaos.znode_invariants.client_writes import MAX_GAP_S, NoLostWrites, OneWriter
-from kcontroller_chaos.znode_invariants.deadlines import FailoverWithin, StepsDownWithin
+from kcontroller_chaos.znode_invariants.failover import FailoverWithin
 from kcontroller_chaos.znode_invariants.fencing import OnlyOwnerWrites
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant
 from kcontroller_chaos.znode_invariants.ownership import OneOwner
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ValueNeverDecreases
+from kcontroller_chaos.znode_invariants.step_down import StepsDownWithin
 from pytest_kcontroller.errors import UsageError
 
 __all__ = [

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.health.programs import able
-from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Span, Stretches, end_us, seconds
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Span, Stretches, end_us, seconds
+from kcontroller_chaos.analysis.judge import Obligation, Ruling, count, decide
 from kcontroller_chaos.analysis.ownership.znodes import (
     CLOSED,
     DELETED,
@@ -22,6 +23,7 @@ from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessi
 from kcontroller_chaos.effects import CLIENT, LinkEffect
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import (
+    RUN_LONGER,
     US_PER_S,
     ZnodeInvariant,
     parameter,
@@ -124,35 +126,35 @@ class EphemeralBackWithin(ZnodeInvariant):
     )
 
     def check(self, history: History) -> Verdict:
-        nodes, checks, absent = session_nodes(history), 0, list(self._absences(history))
-        for znode, back_us, took_us, _ in absent:
-            if took_us > self.within_s * US_PER_S:
-                how = "not recreated" if back_us is None else f"recreated after {seconds(took_us)} without faults"
-                owner = session_name(znode.session, nodes)
-                seen = f"{znode.path} of {owner}, whose session ended at {seconds(znode.to_us or 0)}, was {how}"
-                times = {"took_us": took_us, "back_us": back_us}
-                return violation_at(checks + 1, seen, znode.to_zxid, session=znode.session, path=znode.path, **times)
-            checks += back_us is not None
-        if checks:
-            missing = {znode.path for znode, back_us, _, _ in absent if back_us is None}
-            return unchecked(Verdict.of(checks), "the run ended, or the node was down", missing)
-        if absent:
-            return Verdict.of(checks, "the run ended, or the node was down, before a znode had to be recreated")
-        if any(znode.ephemeral and Pattern(self.path).matches(znode.path) for znode in lifetimes(history)):
-            return Verdict.of(0, "no session that owned such a znode has ended")
-        return Verdict.of(0, f"no ephemeral znode {self.path} was created")
+        absences = list(self._absences(history))
+        counts = count(absence.ruling for absence in absences)
+        return replace(self._verdict(history, absences), obligations=counts)
 
     def pending(self, history: History) -> bool:
-        return any(back is None and not down for _, back, _, down in self._absences(history))
+        return any(absence.is_open for absence in self._absences(history))
 
     @property
     def min_wait_s(self) -> float:
         return self.within_s
 
-    def _absences(self, history: History) -> Iterator[tuple[Lifetime, int | None, int, bool]]:
-        """Yields (znode, recreation time, time missing outside faults, node down at the end) per znode lost with its
-        session.
-        """
+    def _verdict(self, history: History, absences: Sequence[_Absence]) -> Verdict:
+        checks = 0
+        for absence in absences:
+            if absence.ruling.missed:
+                return _late_znode(history, checks + 1, absence)
+            if absence.back_us is not None:
+                checks += 1
+        if checks:
+            missing = {absence.znode.path for absence in absences if absence.back_us is None}
+            return unchecked(Verdict.of(checks), "the run ended, or the node was down", missing)
+        if absences:
+            why = "the run ended, or the node was down, before a znode had to be recreated"
+            return Verdict.of(0, f"{why}: {RUN_LONGER}" if any(absence.is_open for absence in absences) else why)
+        if any(znode.ephemeral and Pattern(self.path).matches(znode.path) for znode in lifetimes(history)):
+            return Verdict.of(0, "no session that owned such a znode has ended")
+        return Verdict.of(0, f"no ephemeral znode {self.path} was created")
+
+    def _absences(self, history: History) -> Iterator[_Absence]:
         pattern, nodes, last_us = Pattern(self.path), nodes_of_sessions(history), end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
         lost = [(znode, znode.to_us) for znode in matching if znode.to_us is not None and znode.end != DELETED]
@@ -168,8 +170,40 @@ class EphemeralBackWithin(ZnodeInvariant):
                 if new is not None and znode.sequence is None:  # a retry can leave a session two sequential znodes
                     renamed.remove(new)
             back_us = None if new is None else max(new.from_us, lost_us)
-            took_us = healthy.free_us(lost_us, last_us if back_us is None else back_us)
-            yield znode, back_us, took_us, any(one.end_us >= last_us for one in healthy.blocks)
+            span = (lost_us, back_us or FOREVER)
+            obligation = Obligation(span, healthy, round(self.within_s * US_PER_S), cumulative=True)
+            yield _Absence(
+                znode=znode,
+                back_us=back_us,
+                took_us=healthy.free_us(lost_us, back_us or last_us),
+                ruling=decide(obligation, back_us or last_us),
+                node_is_down=any(block.end_us >= last_us for block in healthy.blocks),
+            )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Absence:
+    """A znode that was lost with its session. `took_us` is for how long it was missing outside faults."""
+
+    znode: Lifetime
+    back_us: int | None
+    took_us: int
+    ruling: Ruling
+    node_is_down: bool
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the znode can still come back in time."""
+        return self.back_us is None and not self.node_is_down and not self.ruling.missed
+
+
+def _late_znode(history: History, checks: int, absence: _Absence) -> Verdict:
+    znode = absence.znode
+    how = "not recreated" if absence.back_us is None else f"recreated after {seconds(absence.took_us)} without faults"
+    owner = session_name(znode.session, session_nodes(history))
+    seen = f"{znode.path} of {owner}, whose session ended at {seconds(znode.to_us or 0)}, was {how}"
+    times = {"took_us": absence.took_us, "back_us": absence.back_us}
+    return violation_at(checks, seen, znode.to_zxid, session=znode.session, path=znode.path, **times)
 
 
 def _able(history: History, node: int | None) -> Stretches:

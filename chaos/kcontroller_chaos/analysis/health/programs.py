@@ -35,8 +35,12 @@ def session_timeout_us(history: History, node: int) -> int:
 
 def unpaused(history: History, node: int, *, any_process: bool = False) -> Stretches:
     """Returns when the node was certainly not paused. With `any_process`, a pause of only its main process is none."""
-    found = ((one, pause) for one in fault_periods(history) if node in one.nodes for pause in one.effects_of(Pause))
-    return unstalled(history).without(one.possible for one, pause in found if not (any_process and pause.main_only))
+    blocks = []
+    for fault in fault_periods(history):
+        for pause in fault.effects_of(Pause):
+            if node in fault.nodes and not (any_process and pause.main_only):
+                blocks.append(Block(*fault.possible, fault.name))
+    return unstalled(history).blocked(blocks)
 
 
 def without_zookeeper(history: History, node: int) -> list[Span]:
