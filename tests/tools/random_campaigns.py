@@ -369,7 +369,12 @@ class Draft:
                 "field": "leader_epoch",
             },
             {"kind": "owned_after_healing", "path": "/controller"},
-            {"kind": "exists_after_healing", "path": "/brokers/ids/*", "count": len(self.ids)},
+            {
+                "kind": "exists_after_healing",
+                "path": "/brokers/ids/*",
+                "count": len(self.ids),
+                "max_count": len(self.ids),
+            },
             {"kind": "ephemeral_back_within", "path": "/brokers/ids/*", "within_s": 10 + 2 * self.session_ms / 1000},
             {"kind": "only_owner_writes", "path": "/controller", "written_path": "/controller_epoch"},
             *[{"kind": "one_owner", "path": "/controller"}] * (not deposes),
