@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from pathlib import Path
 from typing import Any, Self, TypeVar
@@ -34,7 +34,7 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
-from pytest_kcontroller.zookeeper.session import ZkSession
+from pytest_kcontroller.zookeeper.session import Exists, ZkSession
 
 T = TypeVar("T")
 
@@ -177,6 +177,11 @@ class RealCluster(BaseCluster):
     async def renew_admin(self) -> None:
         self.monitor.check()
         await started(self._servers.admin, "ZooKeeper session").renew()
+
+    async def write(self, what: str, work: Callable[[ZkSession], Awaitable[T]]) -> T:
+        if self.settings.peer_proxies:  # the session may be moving to another server, and only reads are retried
+            await self.read(lambda session: session.submit(Exists("/")))
+        return await super().write(what, work)
 
     async def unless_failed(self, work: Coroutine[Any, Any, T]) -> T:
         """Runs `work`. If the infrastructure fails, cancels it and raises EnvironmentFailure."""

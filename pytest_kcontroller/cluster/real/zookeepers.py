@@ -23,7 +23,8 @@ class ZooKeeperServers(ZooKeepers):
     """Controls the ZooKeeper servers and owns the admin session.
 
     The session's timeout is long, so it would wait a long time for a paused server. It therefore reaches an ensemble through
-    relays. The relay of a paused server rejects connections, which makes the client try another server.
+    relays. The relay of a paused server rejects connections, which makes the client try another server. So does the
+    relay of an isolated or lagging server, whose data may be stale.
     """
 
     def __init__(self, host: Host) -> None:
@@ -42,6 +43,21 @@ class ZooKeeperServers(ZooKeepers):
             self._relays = {number: Relay(server.address) for number, server in zookeeper.servers.items()}
             servers = ",".join([str(await relay.start()) for relay in self._relays.values()])
         self.admin = await AdminSession.open(servers, SUPERUSER)
+
+    def route_admin(self) -> None:
+        """Keeps the admin session on servers that respond and are up to date. Call it when a fault begins or ends."""
+        for number, relay in self._relays.items():
+            if number in self._paused or self._is_stale(number):
+                relay.reject_connections()
+            else:
+                relay.heal()
+
+    def _is_stale(self, server: int) -> bool:
+        """Whether the server is isolated, or lags while another one is up to date."""
+        zookeeper = self._host.zookeeper
+        if zookeeper.lag_ms(server) and zookeeper.server(server).address not in zookeeper.up_to_date:
+            return True
+        return server in zookeeper.isolated
 
     async def close_admin(self) -> None:
         if self.admin is not None:
@@ -85,20 +101,18 @@ class ZooKeeperServers(ZooKeepers):
 
     async def kill_zookeeper(self, server: int) -> None:
         await self._host.zookeeper.kill(server)
+        self.route_admin()
 
     async def pause_zookeeper(self, server: int) -> None:
         self._host.zookeeper.server(server)  # raises UsageError for an unknown server
         self._paused.add(server)
         await self._host.zookeeper.pause(server)
-        if server in self._relays:
-            self._relays[server].reject_connections()
+        self.route_admin()
 
     async def recover_zookeeper(self, servers: Sequence[int]) -> None:
         await self._host.zookeeper.heal(servers)
         self._paused -= {*servers}
-        for server in servers:
-            if server in self._relays:
-                self._relays[server].heal()
+        self.route_admin()
         if self.admin is not None and self._admin_wipes != self.zookeeper_wipes:
             await self.admin.replace()
             self._admin_wipes = self.zookeeper_wipes

@@ -272,7 +272,9 @@ class ProxiedZooKeeper:
     async def _close_session(self, session: RelayedSession) -> None:
         server, timeout_s = await find_serving(self.view.members, access=self._access), scaled(EXPIRE_TIMEOUT_S)
         credentials = session.session_id, session.password
-        await close_session(server, *credentials, timeout_s=timeout_s, access=self._tracked_access)
+        await close_session(
+            server, *credentials, timeout_s=timeout_s, access=self._tracked_access, peers=self.view.members
+        )
         try:
             await self.wait_expired(session)
         except WordNotAllowedError:

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Sequence
 
 from kazoo.protocol.serialization import CloseInstance, Connect, int_int_struct
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access, connect_request, frame, read_frame
+from pytest_kcontroller.infra.zookeeper.server import find_serving
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -21,13 +23,21 @@ RETRY_S = 0.01
 
 
 async def close_session(
-    server: Address, session_id: int, password: bytes, *, timeout_s: float, access: Access = PLAIN
+    server: Address,
+    session_id: int,
+    password: bytes,
+    *,
+    timeout_s: float,
+    access: Access = PLAIN,
+    peers: Sequence[Address] = (),
 ) -> None:
     """Closes a session. Raises EnvironmentFailure if it has already ended, or after `timeout_s`.
 
     Resuming a session makes ZooKeeper close its previous connection (ZooKeeperServer.processConnectRequest,
     CLIENT_RECONNECT). The owner then resumes it too, and may be faster than the closeSession. In that case this
     connection closes without a response, and the attempt is repeated.
+
+    A server that is cut off from its ensemble also closes the connection. A repeated attempt may use one of `peers`.
     """
     where = f"session {session_id:#x} at {server}"
     retried = False
@@ -39,6 +49,8 @@ async def close_session(
                 except asyncio.IncompleteReadError:
                     retried = True
                     await asyncio.tasks.sleep(RETRY_S)
+                    others = [peer for peer in peers if peer != server]
+                    server = await find_serving([server, *others], access=access)
                     continue
                 if not resumed and not retried:
                     raise EnvironmentFailure("the session had already ended", where=where)
