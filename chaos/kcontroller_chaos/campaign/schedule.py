@@ -15,6 +15,7 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.generator import generate, no_fault_reason
 from kcontroller_chaos.campaign.keys import MANY_TOPICS
 from kcontroller_chaos.campaign.ordering import admin_id, during, follows
+from kcontroller_chaos.campaign.pacing import paced
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec, WorkloadSpec
 from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError, writing
@@ -97,13 +98,14 @@ class Schedule:
         )
 
 
-def build_schedule(campaign: Campaign, seed: int) -> Schedule:
-    """Returns the schedule of this campaign for one seed."""
+def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | None = None) -> Schedule:
+    """Returns the schedule of this campaign for one seed. `session_timeout_ms` is the negotiated one, once known."""
     campaign, rng = campaign.for_seed(seed), NamedRng(seed)
     actions = _workload(campaign.workload, rng)
     actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
     if campaign.generator is not None:
-        actions += generate(campaign, campaign.generator, rng)
+        generator = paced(campaign, campaign.generator, session_timeout_ms or campaign.cluster.session_timeout_ms)
+        actions += generate(campaign, generator, rng)
     timed = sorted((action for action in actions if action.at_us is not None), key=_time)
     untimed = (action for action in actions if action.at_us is None)
     concurrent_topics = campaign.concurrent_topics

@@ -48,6 +48,11 @@ def run(args: argparse.Namespace) -> int:
     campaign = spec.load_campaign()
     schedule = build_schedule(campaign, spec.seed)
     remarks = [*filter(None, [schedule.no_fault_reason]), *campaign.remarks]
+    if campaign.generator is not None and campaign.generator.stretchable:
+        remarks.append(
+            "the generated faults assume that the service negotiates a session timeout of "
+            f"{campaign.cluster.session_timeout_ms} ms; if it does not, set `session_timeout_ms` to see those of the run"
+        )
     if args.json:
         head: dict[str, object]
         head = {"campaign": campaign.name, "file": campaign.file, "seed": spec.seed, "duration_s": campaign.duration_s}

@@ -1,0 +1,48 @@
+"""The generator's default timing follows a service's session timeout."""
+
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.campaign.file import parse_campaign
+from kcontroller_chaos.campaign.pacing import paced
+from kcontroller_chaos.campaign.schedule import build_schedule
+
+SERVICE = '[system]\ncommand = "{python} -m service {zk}"\n'
+GENERATOR = '[generator]\nfaults = ["kill"]\ntargets = ["random"]\n'
+
+
+def campaign_of(duration_s, tables):
+    text = f'[campaign]\nname = "paced"\nduration_s = {duration_s}\n{tables}'
+    return parse_campaign(text.encode(), Path("paced.toml"))
+
+
+@pytest.mark.parametrize(
+    ("duration_s", "timeout_ms", "keys", "every_s", "lasting_s"),
+    [
+        (300, 30_000, "", (10, 30), (5, 30)),
+        (300, 1000, "", (1, 3), (0.5, 3)),
+        (41, 30_000, "", (4, 12), (2, 12)),
+        (10, 30_000, "", (1, 3), (0.5, 3)),
+        (300, 30_000, "every_s = [1, 3]", (1, 3), (0.5, 3)),
+        (300, 30_000, "lasting_s = [0.5, 3]", (10, 30), (0.5, 3)),
+        (185, 30_000, "[thresholds]\nfaults_applied = 10", (2, 6), (1, 6)),
+    ],
+)
+def test_defaults_are_stretched_as_far_as_the_run_has_room(duration_s, timeout_ms, keys, every_s, lasting_s):
+    campaign = campaign_of(duration_s, SERVICE + GENERATOR + keys)
+    spec = paced(campaign, campaign.generator, timeout_ms)
+    assert spec.every_s == every_s
+    assert spec.lasting_s == lasting_s
+
+
+def test_the_requested_timeout_stands_in_until_one_is_negotiated():
+    requested = campaign_of(300, f"[cluster]\nsession_timeout_ms = 30000\n{SERVICE}{GENERATOR}")
+    default = campaign_of(300, SERVICE + GENERATOR)
+    assert build_schedule(requested, 1) == build_schedule(default, 1, session_timeout_ms=30_000)
+    assert build_schedule(requested, 1) != build_schedule(default, 1)
+
+
+def test_builtin_nodes_keep_their_pace():
+    slow = campaign_of(60, f"[cluster]\nsession_timeout_ms = 30000\n{GENERATOR}")
+    assert build_schedule(slow, 1) == build_schedule(campaign_of(60, GENERATOR), 1)
