@@ -9,6 +9,7 @@ from typing import Any
 
 from kcontroller_chaos.admin import AdminAction, ExecutePlan
 from kcontroller_chaos.admin.execute_plan import STALL_S
+from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
@@ -16,10 +17,10 @@ from kcontroller_chaos.catalogue.placement import interrupts, is_crash_point, is
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.operations import OperationLog
-from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
 from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
+from kcontroller_chaos.runner.final_wait import wait_until_decided
 from kcontroller_chaos.runner.initial_topics import create_initial_topics
 from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import Order
@@ -61,7 +62,8 @@ AFTERMATH_S = 1.0
 """How long a user's programs keep running once ready again. Clients now send queued writes, which fencing must reject."""
 UNTIL_S = 10.0
 """How long a fault waits for its `until` trigger before it is healed anyway."""
-SETTLE_POLL_US = 100_000
+FINAL_STATE_S = 15.0
+"""The time that a service's final wait leaves before the run's limit, to record the state and stop the nodes."""
 
 
 @dataclass(slots=True)
@@ -79,6 +81,8 @@ class Engine:
     """Znode invariants that get time to become true at the end of the run."""
     operations: OperationLog = field(default_factory=lambda: OperationLog(None))
     """Receives the operations of the client workloads."""
+    limit_us: int = FOREVER
+    """The run time at which a service's run is stopped for taking too long."""
     _unfinished: int = field(init=False, default=0)
     """The number of actions that have not ended, other than plans."""
     _order: Order = field(init=False)
@@ -296,11 +300,5 @@ class Engine:
         """Waits until no `awaited` invariant is pending, or until the timeout."""
         if not self.awaited:
             return
-        timeout_s = max(CONVERGE_S, *(invariant.min_wait_s for invariant in self.awaited))
-        deadline_us = self.clock.now_us() + round(scaled(timeout_s) * 1e6)
-        while self.clock.now_us() < deadline_us:
-            self.feed.poll()
-            history = build_history(self.feed.events)
-            if not any(invariant.pending(history) for invariant in self.awaited):
-                return
-            await self.clock.sleep_us(SETTLE_POLL_US)
+        until_us = 0 if self.cluster.has(BROKERS) else self.limit_us - round(scaled(FINAL_STATE_S) * 1e6)
+        await wait_until_decided(self.awaited, self.feed, self.clock, least_s=CONVERGE_S, extend_until_us=until_us)

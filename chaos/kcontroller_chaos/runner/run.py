@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
@@ -26,6 +27,7 @@ from kcontroller_chaos.evaluation.verdict import evaluate_run, noting_write_erro
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.runner.engine import Engine
+from kcontroller_chaos.runner.final_wait import awaited_in
 from kcontroller_chaos.runner.provenance import provenance
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller import __version__
@@ -182,6 +184,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     """
     campaign = campaign.for_seed(seed)
     settings = replace(check(campaign, options), seed=seed)
+    may_stretch = schedule is None and campaign.generator is not None and bool(campaign.generator.stretchable)
     schedule = schedule or build_schedule(campaign, seed)
     backend, start = backends.backend(options.backend).load(), RunStart.now()
     clock = RealClock(start)
@@ -189,13 +192,17 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     directory = RunDirectory.create(options.out, text=campaign.text, **facts)
     schedule.save(directory.schedule)
     invariants = campaign.invariants
+    limit_s = scale_timeout(campaign.duration_s + campaign.overtime_s)
 
     async def work(run: Run) -> None:
         if DATA_LINKS in campaign.needs and not run.cluster.has(DATA_LINKS):  # an image or a command shows it only now
             what, hint = support.no_data_links(settings.kafka_release)
             raise EnvironmentFailure(what, where=str(campaign.file), hint=hint)
+        final = _reschedule(campaign, seed, run, directory) if may_stretch else schedule
+        noop = options.noop_in(campaign)
+        awaited = awaited_in(campaign, final)
         with closing(OperationLog(directory.operations)) as log:
-            await run_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited, log)
+            await run_schedule(run, final, noop, campaign.duration_s, awaited, log, round(limit_s * 1e6))
 
     def evaluate() -> Verdicts:
         """Evaluates the run. A violation in the history stands, however the run ended."""
@@ -206,7 +213,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
 
     grace_s = scale_timeout(EVALUATION_GRACE_S)
     try:
-        await backend.execute(settings, directory, work, scale_timeout(campaign.duration_s + campaign.overtime_s))
+        await backend.execute(settings, directory, work, limit_s)
     except asyncio.CancelledError:
         await run_in_thread(evaluate, grace_s=grace_s)  # unknown, unless a violation was proven before
         raise
@@ -216,6 +223,14 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
         return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, reported, str(error))
     details = await run_in_thread(evaluate, grace_s=grace_s)
     return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details)
+
+
+def _reschedule(campaign: Campaign, seed: int, run: Run, directory: RunDirectory) -> Schedule:
+    """Generates and stores the schedule for the session timeout that the started nodes have negotiated."""
+    schedule = build_schedule(campaign, seed, session_timeout_ms=run.cluster.session_timeout_ms)
+    schedule.save(directory.schedule)
+    directory.write_run(directory.read_run() | {"schedule": schedule.facts})
+    return schedule
 
 
 def run_facts(
@@ -260,8 +275,9 @@ async def run_schedule(
     duration_s: float,
     awaited: tuple[ZnodeInvariant, ...] = (),
     operations: OperationLog | None = None,
+    limit_us: int = FOREVER,
 ) -> None:
     """Runs a schedule on a started cluster. See `Engine` for the other arguments."""
     log = operations or OperationLog(None)
-    engine = Engine(run.cluster, run.feed(), run.clock, run.record, noop, duration_s, awaited, log)
+    engine = Engine(run.cluster, run.feed(), run.clock, run.record, noop, duration_s, awaited, log, limit_us)
     await engine.run(schedule)

@@ -11,7 +11,6 @@ from pathlib import Path
 from kcontroller_chaos import backends
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
@@ -74,11 +73,11 @@ class _Runner:
 
     def run_placements(self, spec: RunSpec) -> RunSummary:
         """Runs the spec, and again with the former default placement if its schedule may have been found with that."""
-        first = self.run(spec, schedule_of(spec, self.campaign))
+        first = self.run(spec)
         known = spec.schedule is None or spec.recorded or not cluster_settings(self.campaign, spec).rack_aware_default
         if known or first.exit_code == ExitCode.VIOLATED:
             return first
-        second = self.run(replace(spec, assignment="striped"), schedule_of(spec, self.campaign))
+        second = self.run(replace(spec, assignment="striped"))
         worst = worst_exit_code([run.exit_code for run in (first, second) if _fits(run)] or [first.exit_code])
         if max(first, second, key=lambda run: (run.exit_code == worst, bool(run.violated))) is first:
             return first
@@ -86,8 +85,9 @@ class _Runner:
             second.details["notes"] = [*second.notes, _FORMER_PLACEMENT]
         return replace(second, spec=spec)
 
-    def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
-        result = run_interruptibly(run_once(self.campaign, spec.seed, spec, schedule))
+    def run(self, spec: RunSpec) -> RunSummary:
+        stored = None if spec.schedule is None else schedule_of(spec, self.campaign)
+        result = run_interruptibly(run_once(self.campaign, spec.seed, spec, stored))
         return RunSummary(
             spec=spec,
             verdict=Outcome(result.verdict),
@@ -120,9 +120,10 @@ class _InMemoryRunner(_Runner):
         self._plugins = load_plugins(template.plugins)
         self._mutant, self._compat_mutants = mutant_of(settings), compat_mutants_of(settings)
 
-    def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
+    def run(self, spec: RunSpec) -> RunSummary:
         from kcontroller_chaos.backends.sim import Simulation, as_stored, simulate_within
 
+        schedule = schedule_of(spec, self.campaign)
         campaign, start, elapsed_s = self.campaign, RunStart.now(), stopwatch()
         log = OperationLog(None)
 
