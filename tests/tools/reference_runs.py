@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import shlex
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from random import Random  # noqa: TID251 - seeded, and outside any run
 from typing import Any
@@ -13,13 +13,16 @@ from kcontroller_chaos.campaign import load_campaign
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.key import parameters
-from pytest_kcontroller.cluster.capabilities import PEERS, PROGRAM_CAPABILITIES
+from pytest_kcontroller.cluster.capabilities import ENSEMBLE_LINK_CAPABILITIES, PEERS, PROGRAM_CAPABILITIES
 from pytest_kcontroller.errors import UsageError
 
 Table = dict[str, Any]
 
 SERVICE = Path(__file__).parents[1] / "data/programs/reference_service.py"
-PATH, DATA = "/app/leader", "/app/data"
+PATH = "/app/leader"
+DATA = "/app/data"
+MEMBERS = "/app/members/*"
+LEADER = f"owner-of:{PATH}"
 WORK = "work.jsonl"
 
 CATALOGUE = load_catalogue(installed=False)
@@ -27,39 +30,47 @@ FAULTS = {
     kind.name if fault.mode is None else f"{kind.name}:{fault.mode}": fault
     for kind in CATALOGUE.kinds.values()
     for fault in kind.classes
-    if all(needed in (*PROGRAM_CAPABILITIES, PEERS) for needed in fault.needs)
+    if all(needed in (*PROGRAM_CAPABILITIES, *ENSEMBLE_LINK_CAPABILITIES, PEERS) for needed in fault.needs)
 }
 """Every fault that a service supports outside containers."""
 WIPE = "zookeeper_wipe"
 DEPOSING = ("session_expiry:server", "session_expiry:natural", "pause", "partition:zookeeper", "kill", "restart")
+ISOLATE = "zookeeper_isolate_server"
+BETWEEN_SERVERS = ("lagging_follower", ISOLATE)
+NUMBERS = {"delay_ms": (200, 900), "lag_ms": (600, 1200)}
+"""The values to draw for numeric keys of faults, besides their defaults."""
 
 SWITCHES = {
     "recipe": ("znode", "lock", "election", "semaphore", "sequence"),
     "epochs": ("yes", "no"),
     "sessions": ("1", "2"),
     "on_loss": ("wait", "step-down", "new-session", "exit"),
+    "claims": ("yes", "yes", "no"),
+    "first_leader": ("stays", "stays", "exits"),
+    "rejoins": ("promptly", "slowly"),
 }
+"""A value that is listed twice is drawn twice as often."""
 
 
 @dataclass(frozen=True)
 class Bug:
-    """`design` has the switches that the bug needs, and `faults` those that provoke it."""
+    """`design` has the switches that the bug needs to occur and to be visible. `faults` provoke it."""
 
     design: dict[str, str]
     faults: tuple[str, ...] = ("session_expiry:server",)
-    target: str = f"owner-of:{PATH}"
+    target: str = LEADER
 
 
 BUGS = {
-    "hasty": Bug({"recipe": "sequence"}, ("restart", "restart"), "random"),
+    "hasty": Bug({"recipe": "sequence", "claims": "yes"}, ("restart", "restart"), "random"),
     "stands-once": Bug({"recipe": "znode", "on_loss": "step-down"}, ("session_expiry:server",) * 3),
-    "leaks-its-znode": Bug({"recipe": "sequence", "on_loss": "step-down"}, ("reset:zookeeper",)),
-    "never-steps-down": Bug({"on_loss": "wait"}),
-    "same-epoch": Bug({"epochs": "yes", "on_loss": "wait"}, ("session_expiry:natural",)),
+    "leaks-its-znode": Bug({"recipe": "sequence", "on_loss": "step-down", "claims": "yes"}, ("reset:zookeeper",)),
+    "never-steps-down": Bug({"on_loss": "wait", "claims": "yes"}),
+    "same-epoch": Bug({"epochs": "yes", "on_loss": "wait", "claims": "yes"}, ("session_expiry:natural",)),
     "persistent-znode": Bug({"recipe": "znode"}, ("restart",) * 2, "random"),
     "deletes-the-leader": Bug({"recipe": "znode", "on_loss": "wait"}, ("reset:zookeeper",), "random"),
     "unchecked-write": Bug({"on_loss": "wait", "sessions": "2"}),
-    "not-respawned": Bug({"on_loss": "exit"}, ("reset:zookeeper",) * 3),
+    "not-respawned": Bug({"on_loss": "exit", "first_leader": "stays"}, ("reset:zookeeper",) * 3),
 }
 
 
@@ -70,24 +81,26 @@ class Scenario:
     bug: str | None
     cluster: Table
     faults: list[Table]
+    limits: dict[str, float] = field(default_factory=dict)
+    """`within_s` by kind of invariant, for deadlines that the design may miss. The work file shows whether it did."""
 
     @property
     def fault_names(self) -> list[str]:
         return [":".join(filter(None, (fault["kind"], fault.get("mode")))) for fault in self.faults]
 
     def invariants(self) -> list[Table]:
-        """Returns what the design promises. `may_claim_twice` is the exception."""
+        """Returns what the design promises. `limits` and `may_claim_twice` are the exceptions."""
         timeout_s = self.cluster["session_timeout_ms"] / 1000
-        entries: list[Table] = [
-            {"kind": "one_owner"},
-            {"kind": "owned_after_healing"},
-            {"kind": "failover_within", "within_s": 4 * timeout_s + 2},
-        ]
-        if self.design["on_loss"] != "wait":
-            entries.append({"kind": "steps_down_within", "within_s": timeout_s + 1})
+        promised = {"failover_within": 4 * timeout_s + 2, "ephemeral_back_within": 4 * timeout_s + 2}
+        if self.design["on_loss"] != "wait" and self.design["claims"] == "yes":
+            promised["steps_down_within"] = timeout_s + 1
+        entries: list[Table] = [{"kind": "one_owner"}, {"kind": "owned_after_healing"}]
+        for kind, within_s in (promised | self.limits).items():
+            path = MEMBERS if kind == "ephemeral_back_within" else PATH
+            entries.append({"kind": kind, "path": path, "within_s": within_s})
         if self.design["recipe"] != "znode":  # a write cannot check whose znode it is if all leaders use one name
             entries.append({"kind": "only_owner_writes", "written_path": f"{DATA}/*"})
-        return [entry | {"path": PATH} for entry in entries]
+        return [{"path": PATH} | entry for entry in entries]
 
     def may_claim_twice(self, *, overlapped: bool) -> bool:
         """Returns whether `one-claimed-leader` is beyond the design's promise.
@@ -100,10 +113,11 @@ class Scenario:
     def write(self, directory: Path) -> Path:
         """Writes the campaign, and returns its file."""
         switches = {**self.design, "bug": self.bug or "", "work": str(directory.resolve() / WORK)}
+        exits = self.design["on_loss"] == "exit" or self.design["first_leader"] == "exits"
         system = {
             "command": f"{{python}} {shlex.quote(str(SERVICE))} {{zk}} {{id}} {{session_timeout_ms}} {{peers}} {{dir}}",
             "env": {name.upper(): value for name, value in switches.items()},
-            "respawn": self.design["on_loss"] == "exit" and self.bug != "not-respawned",
+            "respawn": exits and self.bug != "not-respawned",
         }
         duration_s = round(max(fault["at_s"] + fault["duration_s"] for fault in self.faults) + 3, 1)
         document = {
@@ -134,11 +148,34 @@ def write_scenario(seed: int, directory: Path) -> tuple[Scenario, Path]:
 
 
 def draw_scenario(seed: int) -> Scenario:
-    """Consecutive seeds take turns through FAULTS, and add faults that matter to an election."""
+    """Of four consecutive seeds, the first tests deadlines, and the second has a fault between ZooKeeper's servers."""
     draw = Random(seed)
     design = {name: draw.choice(values) for name, values in SWITCHES.items()}
+    if seed % 4 == 0:
+        return draw_deadline_scenario(seed, draw, design)
+    return draw_fault_scenario(seed, draw, design)
+
+
+def draw_deadline_scenario(seed: int, draw: Random, design: dict[str, str]) -> Scenario:
+    """Draws limits on both sides of the real delays, and a fault on the leader that extends no limit."""
+    timeout_s = 3
+    limits: dict[str, float] = {"failover_within": draw.choice((1.5, 5)), "ephemeral_back_within": draw.choice((1, 4))}
+    if design["claims"] == "yes":
+        limits["steps_down_within"] = draw.choice((1, 3))
+    fault = draw_fault(draw, draw.choice((*DEPOSING, "partition:zookeeper")), LEADER)
+    fault["at_s"] = first_fault_s(design, timeout_s)
+    fault["duration_s"] = draw.choice((0.5, 5, 5))
+    cluster = {"session_timeout_ms": timeout_s * 1000, "zookeeper": 1}
+    return Scenario(seed, design, None, cluster, [fault], limits)
+
+
+def draw_fault_scenario(seed: int, draw: Random, design: dict[str, str]) -> Scenario:
+    """The seeds take turns through FAULTS, and add faults that matter to an election."""
     bug = draw.choice(list(BUGS)) if draw.random() < 0.35 else None
-    planned = [(list(FAULTS)[seed % len(FAULTS)], "")]
+    turn = seed - seed // 4
+    planned = [(list(FAULTS)[turn % len(FAULTS)], "")]
+    if seed % 4 == 1:
+        planned.append((draw.choice(BETWEEN_SERVERS), ""))
     if bug:
         design |= BUGS[bug].design
         planned += [(name, BUGS[bug].target) for name in BUGS[bug].faults]
@@ -148,14 +185,22 @@ def draw_scenario(seed: int) -> Scenario:
     draw.shuffle(planned)
     planned.sort(key=lambda each: each[0] == WIPE)  # a fault on a session that a wipe has lost cannot be observed
     timeout_ms = 3000 if ("bounce", "") in planned else draw.choice((2000, 2000, 3000))
-    cluster = {"session_timeout_ms": timeout_ms, "zookeeper": 3 if draw.random() < 0.15 else 1}
-    return Scenario(seed, design, bug, cluster, draw_schedule(draw, planned, timeout_ms / 1000))
+    ensemble = draw.random() < 0.15 or any(name in BETWEEN_SERVERS for name, _ in planned)
+    cluster = {"session_timeout_ms": timeout_ms, "zookeeper": 3 if ensemble else 1}
+    timeout_s = timeout_ms / 1000
+    faults = draw_schedule(draw, planned, timeout_s, first_fault_s(design, timeout_s))
+    return Scenario(seed, design, bug, cluster, faults)
 
 
-def draw_schedule(draw: Random, planned: list[tuple[str, str]], timeout_s: float) -> list[Table]:
+def first_fault_s(design: dict[str, str], timeout_s: float) -> float:
+    """Leaves time to replace a leader that exits, so that no fault explains that failover."""
+    return timeout_s + 3 if design["first_leader"] == "exits" else 1
+
+
+def draw_schedule(draw: Random, planned: list[tuple[str, str]], timeout_s: float, start_s: float) -> list[Table]:
     """`planned` has each fault's name, and its target if that is fixed. A fault that overlaps another is optional."""
     entries: list[Table] = []
-    free_s = 1.0
+    free_s = start_s
     for name, target in planned:
         entry = draw_fault(draw, name, target)
         entry["duration_s"] = round(timeout_s * draw.choice((0.25,) if target else (0.25, 0.8, 1.8)), 1)
@@ -171,10 +216,12 @@ def draw_schedule(draw: Random, planned: list[tuple[str, str]], timeout_s: float
 def draw_fault(draw: Random, name: str, target: str) -> Table:
     fault = FAULTS[name]
     entry: Table = {"kind": fault.kind, **({"mode": fault.mode} if fault.mode else {})}
+    if name == ISOLATE and draw.random() < 0.5:
+        return entry | {"target": f"server-of:{LEADER}"}
     if not fault.kind.startswith("zookeeper_"):
-        entry["target"] = target or draw.choice((f"owner-of:{PATH}", f"owner-of:{PATH}", "random"))
+        entry["target"] = target or draw.choice((LEADER, LEADER, "random"))
     for key in parameters(fault):
-        values = (True, False) if key.type == "boolean" else (200, 900) if key.name == "delay_ms" else key.choices
+        values = (True, False) if key.type == "boolean" else NUMBERS.get(key.name, key.choices)
         if values and draw.random() < 0.5:
             chosen = {key.name: draw.choice(values)}
             try:

@@ -2,15 +2,14 @@
 
     python -m tests.tools.service_truth 1..120 [--out DIRECTORY] [--jobs N]
 
-A verdict is wrong if harm held, or if a design without a bug violated an invariant that it promises. Harm is computed
-from a file that the harness does not read. Each seed's files stay in DIRECTORY/SEED. The exit status is 1 if a verdict
-was wrong.
+A verdict is wrong if harm or a missed deadline held, or if a design without a bug violated an invariant that it promises
+or a deadline that it met. The truth comes from a file that the harness does not read. Each seed's files stay in
+DIRECTORY/SEED. The exit status is 1 if a verdict was wrong.
 """
 
 from __future__ import annotations
 
 import argparse
-import itertools
 import json
 import shutil
 import sys
@@ -23,41 +22,9 @@ from kcontroller_chaos.campaign.seeds import parse_seeds
 from kcontroller_chaos.checking import plain_name
 from tests.tools.programs import run_kcontroller
 from tests.tools.reference_runs import WORK, Scenario, write_scenario
+from tests.tools.reference_work import NO_WORK, OVERLAP, Delay, find_harm, measure_delays, read_work
 
 VERDICTS = {0: "held", 1: "violated", 4: "unknown", 6: "environment"}
-OVERLAP, TWO_LEADERS, NO_WORK = "unfenced overlap", "two leaders at the end", "no work at the end"
-STOPPING_S = 0.5
-"""A term that worked this close to the end lasted until the nodes were stopped."""
-IDLE_S = 3
-
-
-@dataclass
-class Term:
-    node: int
-    epoch: int | None
-    first_s: float
-    last_s: float
-
-
-def find_harm(lines: list[list]) -> list[str]:
-    """Returns the kinds of harm in the lines of a work file. An epoch fences only a leader that stops in the end."""
-    terms: dict[str, Term] = {}
-    for time_s, node, term, epoch in (line for line in lines if len(line) == 4):
-        if term is not None:
-            terms.setdefault(term, Term(node, epoch, time_s, time_s)).last_s = time_s
-    end_s = max((line[0] for line in lines), default=0)
-    all_exited = all(len(last) == 2 for last in {line[1]: line for line in lines}.values())
-    overlaps = [
-        (one, other)
-        for one, other in itertools.combinations(terms.values(), 2)
-        if one.node != other.node and max(one.first_s, other.first_s) < min(one.last_s, other.last_s)
-    ]
-    found = {
-        OVERLAP: any(one.epoch == other.epoch for one, other in overlaps),
-        TWO_LEADERS: any(min(one.last_s, other.last_s) > end_s - STOPPING_S for one, other in overlaps),
-        NO_WORK: all_exited or all(term.last_s < end_s - IDLE_S for term in terms.values()),
-    }
-    return [harm for harm, happened in found.items() if happened]
 
 
 @dataclass(frozen=True)
@@ -66,18 +33,45 @@ class Result:
 
     scenario: Scenario
     harm: list[str]
+    delays: dict[str, Delay]
     verdict: str
     violated: list[str]
     output: str
 
     @property
+    def decided(self) -> bool:
+        return self.verdict in ("held", "violated")
+
+    @property
     def wrong(self) -> bool:
-        if self.verdict == "held":
-            return bool(self.harm)
-        if self.verdict != "violated" or self.scenario.bug:
+        if not self.decided:
             return self.verdict not in VERDICTS.values()
-        unpromised = ["one-claimed-leader"] * self.scenario.may_claim_twice(overlapped=OVERLAP in self.harm)
-        return self.violated != unpromised
+        if self.verdict == "held" and self.visible_harm:
+            return True
+        if self.scenario.bug:
+            return False
+        required = set()
+        allowed = set()
+        if self.scenario.may_claim_twice(overlapped=OVERLAP in self.harm):
+            allowed.add("one-claimed-leader")
+            if OVERLAP in self.visible_harm:
+                required.add("one-claimed-leader")
+        for kind, limit_s in self.scenario.limits.items():
+            name = kind.replace("_", "-")
+            if self.delays[kind].least_s > limit_s:
+                required.add(name)
+            if self.delays[kind].most_s > limit_s:
+                allowed.add(name)
+        return not required <= set(self.violated) <= allowed
+
+    @property
+    def visible_harm(self) -> list[str]:
+        """Without claims, nothing shows the harness that a former leader still works."""
+        return [harm for harm in self.harm if harm == NO_WORK or self.scenario.design["claims"] == "yes"]
+
+    def describe_deadline(self, kind: str) -> str:
+        delay = self.delays[kind]
+        return f"{kind} {self.scenario.limits[kind]} s took {delay.least_s:.1f} to {delay.most_s:.1f} s"
 
     def __str__(self) -> str:
         scenario = self.scenario
@@ -86,11 +80,14 @@ class Result:
             f"zookeeper={scenario.cluster['zookeeper']} bug={scenario.bug or 'none'}",
             " ".join(scenario.fault_names),
             ", ".join(self.harm) or "no harm",
+            *map(self.describe_deadline, scenario.limits),
             " ".join((self.verdict, *self.violated)),
         )
-        line = f"seed {scenario.seed}: {'WRONG' if self.wrong else 'right'} | {' | '.join(fields)}"
-        explained = self.wrong or self.verdict not in ("held", "violated")
-        return "\n    ".join((line, *self.output.splitlines())) if explained else line
+        summary = " | ".join(fields)
+        if self.decided and not self.wrong:
+            return f"seed {scenario.seed}: right | {summary}"
+        rating = "WRONG" if self.wrong else "undecided"
+        return "\n    ".join((f"seed {scenario.seed}: {rating} | {summary}", *self.output.splitlines()))
 
 
 def run_seed(seed: int, directory: Path) -> Result:
@@ -104,9 +101,9 @@ def run_seed(seed: int, directory: Path) -> Result:
         for entry in json.loads(verdicts.read_text())["invariants"]
         if entry["verdict"] == "violated"
     ]
-    harm = find_harm([json.loads(line) for line in (directory / WORK).read_text().splitlines()])
+    work = read_work(directory / WORK)
     verdict = VERDICTS.get(done.returncode, f"status {done.returncode}")
-    return Result(scenario, harm, verdict, violated, done.stdout + done.stderr)
+    return Result(scenario, find_harm(work), measure_delays(work), verdict, violated, done.stdout + done.stderr)
 
 
 def main() -> int:

@@ -2,9 +2,8 @@
 
     reference_service.py ZOOKEEPER ID TIMEOUT_MS PEERS DIRECTORY
 
-The environment has the switches RECIPE, EPOCHS, SESSIONS, ON_LOSS and BUG. Several times a second, each node appends
-`[TIME_S, NODE, TERM, EPOCH]` to the file WORK. A line with a term is work done as leader. A node that exits by itself
-appends a last line with only the time and the node.
+The switches are in the environment. Several times a second, each node appends a line to the file WORK. `Record` in
+tests/tools/reference_work.py describes its fields.
 """
 
 import contextlib
@@ -24,8 +23,20 @@ from kazoo.recipe import election, lock
 from kazoo.retry import KazooRetry
 
 ZOOKEEPER, NODE, TIMEOUT_MS, PEERS, DIRECTORY = sys.argv[1:]
-RECIPE, EPOCHS, SESSIONS, ON_LOSS, BUG = (os.environ[key] for key in ("RECIPE", "EPOCHS", "SESSIONS", "ON_LOSS", "BUG"))
-PATH, DATA = "/app/leader", "/app/data"
+RECIPE = os.environ["RECIPE"]
+EPOCHS = os.environ["EPOCHS"]
+SESSIONS = os.environ["SESSIONS"]
+ON_LOSS = os.environ["ON_LOSS"]
+CLAIMS = os.environ["CLAIMS"]
+FIRST_LEADER = os.environ["FIRST_LEADER"]
+REJOINS = os.environ["REJOINS"]
+BUG = os.environ["BUG"]
+WORK = os.environ["WORK"]
+PATH = "/app/leader"
+DATA = "/app/data"
+MEMBER = f"/app/members/{NODE}"
+EXIT_AFTER_S = 2
+SLOW_REJOIN_S = 2
 STEP_S = 0.1
 TIMEOUT_S = int(TIMEOUT_MS) / 1000
 PATIENCE_S = 2 * TIMEOUT_S
@@ -39,11 +50,18 @@ class Role:
     def __init__(self):
         self.mutex = threading.Lock()
         self.term = self.epoch = self.znode = None
-        self.file = os.open(os.environ["WORK"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+        self.leads_since_s = None
+        self.contact_s = 0
+        self.registered = False
+        self.was_registered = False
+        self.file = os.open(WORK, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 
     def lead(self, znode, czxid):
         if self.term is None:
-            self.term, self.znode = uuid.uuid4().hex[:8], znode
+            self.term = uuid.uuid4().hex[:8]
+            self.znode = znode
+            self.leads_since_s = time.monotonic()
+            self.contact_s = self.leads_since_s
             self.epoch = None if EPOCHS == "no" else 1 if BUG == "same-epoch" else czxid
             self.say(leads=PATH, **({} if self.epoch is None else {"epoch": self.epoch}))
             self.work()
@@ -55,13 +73,26 @@ class Role:
             self.say(follows=PATH)
 
     def work(self):
-        self.record(self.term, self.epoch)
+        self.record(term=self.term, epoch=self.epoch, contact_s=self.contact_s, registered=self.registered)
 
-    def record(self, *fields):
-        os.write(self.file, json.dumps([time.monotonic(), int(NODE), *fields]).encode() + b"\n")
+    def exit(self):
+        """Exits like a crash: the node prints nothing, and leaves its sessions to expire."""
+        self.record(exits=True)
+        os._exit(1)
+
+    def exit_if_first_leader(self):
+        if self.term and time.monotonic() - self.leads_since_s > EXIT_AFTER_S:
+            with contextlib.suppress(FileExistsError):
+                Path(WORK).with_name("leader-exited").touch(exist_ok=False)
+                self.exit()
+
+    def record(self, **fields):
+        line = json.dumps({"time_s": time.monotonic(), "node": int(NODE), **fields})
+        os.write(self.file, f"{line}\n".encode())
 
     def say(self, **fields):
-        print(json.dumps({**fields, "at_ns": time.monotonic_ns()}), flush=True)
+        if CLAIMS == "yes":
+            print(json.dumps({**fields, "at_ns": time.monotonic_ns()}), flush=True)
 
 
 class PromptLock(lock.Lock):
@@ -104,8 +135,7 @@ class Candidate:
             if ON_LOSS != "wait" or state == KazooState.LOST:
                 self.role.follow()
             if ON_LOSS == "exit":
-                self.role.record()
-                os._exit(1)
+                self.role.exit()
 
     def gives_up(self):
         if ON_LOSS == "new-session" and self.losses:
@@ -121,10 +151,28 @@ class Candidate:
     def run(self):
         for client in self.clients:
             client.start_async().wait()
+        in_background(self.stay_registered)
         while not self.closed and not (BUG == "stands-once" and self.expired):
             with contextlib.suppress(KazooException):
                 self.client.ensure_path(DATA)
                 getattr(self, f"stand_with_{RECIPE}")()
+            time.sleep(STEP_S)
+
+    def stay_registered(self):
+        """Polls the node's member znode, and creates it if it is missing."""
+        missing_since_s = None
+        while not self.closed:
+            with contextlib.suppress(KazooException):
+                sent_s = time.monotonic()
+                registered = self.client.exists(MEMBER) is not None
+                with self.role.mutex:
+                    self.role.contact_s = sent_s
+                    self.role.registered = registered
+                    self.role.was_registered |= registered
+                missing_since_s = None if registered else missing_since_s or sent_s
+                delay_s = SLOW_REJOIN_S if REJOINS == "slowly" and self.role.was_registered else 0
+                if missing_since_s and sent_s - missing_since_s >= delay_s:
+                    self.client.create(MEMBER, ephemeral=True, makepath=True)
             time.sleep(STEP_S)
 
     def stand_with_znode(self):
@@ -234,6 +282,8 @@ def main():
     while not stopping:
         with role.mutex:
             role.work()
+            if FIRST_LEADER == "exits":
+                role.exit_if_first_leader()
             candidate.write()
             if candidate.gives_up():
                 candidate.close()
