@@ -24,6 +24,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.catalogue.placement import needs_peer_proxies
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
@@ -99,7 +100,8 @@ def unsupported(backend: Backend) -> dict[str, str]:
 
 def cluster_for(name: str, backend: Backend, ensemble: bool = False) -> tuple[int, int]:
     """Returns the number of ZooKeeper servers and the session timeout in milliseconds for this fault."""
-    servers = 3 if ensemble or ZOOKEEPERS in FAULTS[name].needs else 1
+    needs_peers = needs_peer_proxies(FAULTS[name]) and not backend.simulated
+    servers = 3 if ensemble or needs_peers or ZOOKEEPERS in FAULTS[name].needs else 1
     if name == "bounce" and backend.containers:
         return servers, min(round(scaled(BOUNCED_MS)), MAX_SESSION_MS)
     return servers, SESSION_MS[backend.name]

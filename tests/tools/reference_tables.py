@@ -46,7 +46,7 @@ FAULT_GROUPS = {
     "Disk": "log_dir_failure disk_full disk_wipe power_failure",
     "Threads and requests": "hold hold_request stall drop_reply",
     "ZooKeeper servers": "zookeeper_pause zookeeper_restart zookeeper_kill_leader zookeeper_lose_quorum zookeeper_wipe "
-    "lagging_follower",
+    "zookeeper_isolate_server lagging_follower",
 }
 """The index of the faults. It lists any other fault under "Other"."""
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {

@@ -65,6 +65,8 @@ class EnsembleLag:
                 server = await _wait_for_server(on, other_than=server)
         on.kept.append(_Follower(server, moved))
         await links.add_lag(server, self.lag_ms)
+        with suppress(EnvironmentFailure):  # the admin session leaves that server, and admin actions may be waiting
+            await on.cluster.owner_of(ABSENT_ZNODE)
 
     async def observe(self, on: Injection) -> Evidence:
         while not on.kept or (evidence := await self._probe(on)) is None:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from random import Random  # noqa: TID251 - the type only; streams come from the runtime
+from typing import Self
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
@@ -72,3 +74,7 @@ duration_s = 4
     def within_s(self, on: Injection) -> float:
         """The servers first have to notice the cut, and may then need an election."""
         return 2 * ELECTION_S
+
+    @classmethod
+    def generate_random(cls, draw: Random) -> Self:
+        return cls(server=draw.choice((FOLLOWER, LEADER)))

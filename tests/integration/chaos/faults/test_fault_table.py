@@ -20,16 +20,17 @@ BYTES = ("bandwidth", "limit_data", "slicer", "slow_close", "timeout")
 CONTAINER_ONLY = ("disconnect", "memory_limit")
 SERVERS = ("zookeeper_kill_leader", "zookeeper_lose_quorum", "zookeeper_pause", "zookeeper_restart")
 POWER_FAILURES = ("power_failure:lost", "power_failure:torn")
-SIM_ONLY = ("lagging_follower", "late_ephemerals", *POWER_FAILURES)
+BETWEEN_SERVERS = ("lagging_follower", "zookeeper_isolate_server")
+SIM_ONLY = ("late_ephemerals", *POWER_FAILURES)
 SIZED = ("disk_full",)
 BUILTIN_ONLY = ("clock_jump", "drop_reply", "hold", "hold_request", "session_expiry:client")
 STALLS = ("stall:controller-events", "stall:sender")
 PROGRAMS_ONLY = ("zookeeper_wipe",)
 UNSUPPORTED = {
-    "sim": (*(f"{kind}:zookeeper" for kind in BYTES), *CONTAINER_ONLY, *SERVERS),
+    "sim": (*(f"{kind}:zookeeper" for kind in BYTES), *CONTAINER_ONLY, *SERVERS, "zookeeper_isolate_server"),
     "process": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY),
-    "kafka": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY, *BUILTIN_ONLY, *STALLS),
-    "docker": SIM_ONLY,
+    "kafka": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY, *BUILTIN_ONLY, *STALLS, *BETWEEN_SERVERS),
+    "docker": (*SIM_ONLY, *BETWEEN_SERVERS),
 }
 
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.catalogue.placement import needs_peer_proxies
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.faults._zookeeper import ServerFault
 from pytest_kcontroller import Chaos, KCluster
@@ -23,7 +24,7 @@ CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 KINDS = [
     kind.classes[0]
     for kind in load_catalogue(installed=False).kinds.values()
-    if issubclass(kind.classes[0], ServerFault)
+    if issubclass(kind.classes[0], ServerFault) and not needs_peer_proxies(kind.classes[0])
 ]
 
 
@@ -167,6 +168,7 @@ def test_fault_without_effect_is_not_observed(
             "zookeeper_restart affects ZooKeeper's servers, not 'contr",
         ),
         ("kill", {"target": "zookeeper"}, "kill affects a node, not `zookeeper`"),
+        ("lagging_follower", {}, "set zookeeper=3 and peer_proxies=True"),
         ("zookeeper_pause", {"server": "one"}, "'one' is not known"),
     ],
 )
