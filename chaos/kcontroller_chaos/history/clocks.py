@@ -4,7 +4,7 @@ The harness polls both clocks and records `clock.stepped` when their offset chan
 constant. Transactions are ordered by zxid alone; their times serve only for display and durations.
 
 ZooKeeper stamps a transaction when the leader proposes it. If the commit comes much later, the harness records
-`zk.commit_delayed`, and the transaction gets the time of the last poll before its commit. No client saw it earlier.
+`zk.commit-delayed`, and the transaction gets the time of the last poll before its commit. No client saw it earlier.
 """
 
 from __future__ import annotations

@@ -220,7 +220,7 @@ def describe_clock_step(step_us: Any) -> str:
 class ZkCommitDelayed(EngineEvent):
     """A transaction waited for a majority of ZooKeeper's servers. Its run time is corrected to the end of the wait."""
 
-    kind = "zk.commit_delayed"
+    kind = "zk.commit-delayed"
     rank = Rank.HIDDEN
     text = "ZooKeeper commits a transaction late"
     zxid: Annotated[int, About("the transaction id, which orders all transactions")]

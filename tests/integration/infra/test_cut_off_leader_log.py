@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from itertools import chain
 
 import pytest
@@ -11,16 +10,10 @@ from kcontroller_chaos.history.committed import read_all, reader_of
 from kcontroller_chaos.history.txnlog import TxnLogReader
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import can_resume, close_session
+from tests.tools.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.kcontroller(zookeeper=3, peer_proxies=True)]
 LIMIT_S = 30
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + scaled(LIMIT_S)
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def leaders(zookeeper):
@@ -62,6 +55,25 @@ def test_proposal_counts_only_if_it_takes_effect(zookeeper, tmp_path, outcome):
     assert exists == (outcome == "reelection")
     assert (path in paths(live.poll())) == exists
     assert (path in paths(read_all(tmp_path))) == exists
+
+
+def test_expiry_by_the_cut_off_leader_does_not_count(zookeeper):
+    ensemble = zookeeper._managed
+    [leader] = leaders(zookeeper)
+    follower = leader % 3 + 1
+    own_log = TxnLogReader(ensemble.server(leader).txn_log_directory)
+    session, _ = zookeeper.client(1, server=follower).client_id
+
+    def expiries(reader):
+        return [txn for txn in reader.poll() if txn.session == session and txn.type == "close-session"]
+
+    zookeeper.isolate(leader)
+    [proposed] = wait_until(lambda: expiries(own_log))
+    wait_until(lambda: leaders(zookeeper) - {leader})
+    zookeeper.client(20, server=follower)
+    zookeeper.rejoin(leader)
+
+    assert proposed not in expiries(reader_of(ensemble.txn_log_directories))
 
 
 def test_session_is_closed_once_although_the_cut_off_leader_got_the_request(zookeeper, _kc_loop):
