@@ -319,7 +319,7 @@ def check_peer_proxies(count: int, *, embedded: bool, config: UserConfig) -> Non
     """Raises UsageError unless these servers can have proxies between them."""
     if not embedded:
         what = "peer_proxies=True needs embedded ZooKeeper servers, not containers or an external server"
-        raise UsageError(what, hint="use --kc-zookeeper=embedded and the backend process")
+        raise UsageError(what, hint="use --kc-zookeeper=embedded and a backend without containers")
     if count == 1:
         raise UsageError("peer_proxies=True needs an ensemble", hint="add zookeeper=3")
     config.check_allows_peer_proxies()
