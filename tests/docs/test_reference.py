@@ -137,8 +137,8 @@ def _is_for_a_program(name: str, file: Path) -> bool:
     kind, _, mode = name.partition(":")
     listed = [f'kind = "{kind}"', "at_s = 1", "duration_s = 1", *([f'mode = "{mode}"'] if mode else [])]
     listed += [] if kind.startswith("zookeeper") else ['target = "random"']
-    servers = 3 if kind.startswith("zookeeper") else 1
-    system = f"[cluster]\nzookeeper = {servers}\n[system]\nimage = 'x'\ncommand = '{{zk}}'\n"
+    image = "image = 'x'" if capabilities.CONTAINERS in CATALOGUE.named(name).needs else ""
+    system = f"[cluster]\nzookeeper = 3\n[system]\n{image}\ncommand = '{{python}} {{zk}}'\n"
     file.write_text(f"[campaign]\nname = 'x'\nduration_s = 5\n{system}[[faults]]\n" + "\n".join(listed))
     try:
         load_campaign(file, CATALOGUE)

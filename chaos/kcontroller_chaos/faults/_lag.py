@@ -74,17 +74,21 @@ class EnsembleLag:
         return evidence
 
     async def _probe(self, on: Injection) -> Evidence | None:
-        """Checks that the follower lacks a transaction for half the lag after another server has applied it."""
+        """Checks that the follower still lacks a committed transaction after a third of the lag."""
         (follower,) = on.kept
         links = on.cluster.capability(ZOOKEEPER_LINKS)
-        with suppress(EnvironmentFailure):  # the admin session is reconnecting
-            await on.cluster.write("the lag was measured", _advance_zxid)
         before = await links.zxids(PROBE_TIMEOUT_S)
-        await on.clock.sleep_us(self.lag_ms * 1000 // 2)
+        try:
+            await on.cluster.write("the lag was measured", _advance_zxid)
+        except EnvironmentFailure:  # the admin session is reconnecting
+            return None
+        await on.clock.sleep_us(self.lag_ms * 1000 // 3)
         after = await links.zxids(PROBE_TIMEOUT_S)
-        newest = max(before.values(), default=0)
-        behind = newest - after.get(follower.server, newest)
-        if behind <= 0:
+        if follower.server not in after:
+            return None
+        lacks_the_write = after[follower.server] <= max(before.values(), default=0)
+        behind = max(after.values()) - after[follower.server]
+        if not (lacks_the_write and behind):
             return None
         return {
             "behind": behind,

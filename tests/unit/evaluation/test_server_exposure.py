@@ -92,6 +92,11 @@ def test_a_lag_slows_a_node_from_when_it_joins_the_server():
     assert slowed(run(*lag(), move(20, 2, 1)), 2) == [(20, 30.3)]
 
 
+def test_a_lag_that_was_skipped_for_lack_of_evidence_may_have_slowed_any_node():
+    events = run(*fault(10, 30, ZooKeeperLag(delay_ms=150), node=0, end="skipped"))
+    assert slowed(events, 2) == [(10, 30.3)]
+
+
 def test_two_lagging_followers_slow_every_node():
     assert slowed(run(*lag(servers=[1, 3])), 2) == [(10, 30.3)]
 

@@ -85,7 +85,9 @@ def able(history: History, node: int) -> Stretches:
     """
     health, blocking, slowdowns = Health(history), list[Impairment](), list[Slowdown]()
     for one in health.impairments(*_NEEDED, *[Part.TASKS] * bool(history.of(NodeStarted))):
-        if (fault := one.fault) is None or not fault.fired or not _concerns(history, fault, node):
+        if (fault := one.fault) is None or not _concerns(history, fault, node):
+            continue
+        if not fault.fired and not fault.has(ZooKeeperLag):  # a lag that was too short to observe has still acted
             continue
         from_us, to_us = fault.possible
         if fault.has(ZooKeeperIsolation, ZooKeeperLag):
