@@ -69,7 +69,7 @@ def test_waits_until_a_failover_ends_or_exceeds_its_threshold(limit_ms, expected
     kill = f'[[faults]]\nkind = "kill"\ntarget = "owner-of:{LEADER}"\nat_s = 5\n'
     campaign = campaign_of(10, f"{SERVICE}{kill}[thresholds]\nmax_failover_ms = {limit_ms}")
     awaited = final_wait.awaited_in(campaign, build_schedule(campaign, 1))
-    events = [OWNS, *fault("kill", 5, 6), *ends(5), *moves(35, 36)]
+    events = [OWNS, *ends(5), *moves(35, 36)]
     assert end_s(awaited, events, 30) == expected_s
 
 
