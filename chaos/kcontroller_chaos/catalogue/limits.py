@@ -54,7 +54,7 @@ LIMITS = (
     ),
     Limit(
         "failover_ms",
-        "the time from a fault on a leader znode's owner until the next owner",
+        "the time from the failure of a leader until the next owner",
         "ms",
         (Need.FAULT, Need.LEADER_ZNODE),
         system=True,

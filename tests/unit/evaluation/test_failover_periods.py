@@ -79,8 +79,18 @@ def test_failover_of_an_owner(events, verdict, periods):
 def test_a_candidate_that_has_exited_does_not_end_a_failover(expires_s, verdict):
     sessions = ("0xa", "0xb", "0xd")
     queue = [create(1 + index / 10, session, f"{LEADER}/n-{index:010d}") for index, session in enumerate(sessions)]
-    second_exits = [exited(5, 1), granted(5.5, 1, "0xe"), expired(expires_s, "0xb")]
+    second_exits = [*fault("kill", 4.9, 5.2, 1), exited(5, 1), granted(5.5, 1, "0xe"), expired(expires_s, "0xb")]
     check([*SESSIONS, THIRD, *queue, *KILL, expired(6, "0xa"), *second_exits], verdict, [(2, expires_s - 2)])
+
+
+@pytest.mark.parametrize("exits_s", [5.9, 6.1], ids=["before its turn", "on taking over"])
+@pytest.mark.parametrize(("slow_node", "verdict"), [(1, "held"), (0, "violated")])
+def test_the_exit_of_the_next_in_line_is_excused_only_after_a_fault_on_it(exits_s, slow_node, verdict):
+    sessions = ("0xa", "0xb", "0xd")
+    queue = [create(1 + index / 10, session, f"{LEADER}/n-{index:010d}") for index, session in enumerate(sessions)]
+    first = [leads(0, 1.5), *KILL, expired(6, "0xa")]
+    second = [*fault("latency:zookeeper", 5, 5.5, slow_node), exited(exits_s, 1), expired(10, "0xb")]
+    check([*SESSIONS, THIRD, *queue, *first, *second, leads(2, 10)], verdict, [(2, 8)])
 
 
 RESIGNS = printed(0, 6, follows=LEADER)

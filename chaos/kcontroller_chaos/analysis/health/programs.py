@@ -103,6 +103,17 @@ def able(history: History, node: int) -> Stretches:
     return stretches.blocked(_downtimes(history, node))
 
 
+def unprovoked_exits_us(history: History, node: int) -> set[int]:
+    """Returns the times of the node's exits that no fault on it or on ZooKeeper can have caused."""
+    timeout_us = session_timeout_us(history, node)
+    faults = [fault for fault in fault_periods(history) if not fault.declared or _concerns(history, fault, node)]
+    result = set()
+    for event in history.of(ProcessExited):
+        if event["node"] == node and not any(fault.reaches(event["t_us"], timeout_us) for fault in faults):
+            result.add(event["t_us"])
+    return result
+
+
 def _concerns(history: History, fault: FaultPeriod, node: int) -> bool:
     if exposed := exposure(history, fault):
         return bool(exposed.get(node))

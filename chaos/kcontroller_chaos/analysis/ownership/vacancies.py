@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
+from kcontroller_chaos.analysis.health.programs import unprovoked_exits_us
 from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Stretches, end_us
 from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on
 from kcontroller_chaos.analysis.ownership.owners import Ownership
@@ -58,7 +59,7 @@ class Vacancy:
         return max(chances, key=lambda chance: chance.free_us)
 
     def _obstacles(self) -> Stretches:
-        """While a node that holds the lock is hindered itself, no other node can take over."""
+        """While a node that holds the lock is hindered, no other node can take over. Its own crash is no excuse."""
         blocks = list(self._further_failures())
         slowdowns = []
         for node, since_us, until_us in self._holders():
@@ -66,7 +67,10 @@ class Vacancy:
                 blocks.append(Block(since_us, until_us, "an owner that is no node"))
                 continue
             able = self.term.timeline.able(node)
+            crashes_us = unprovoked_exits_us(self.term.timeline.history, node)
             for block in able.blocks:
+                if block.start_us in crashes_us:
+                    continue
                 if block.end_us > since_us and block.start_us <= until_us:
                     blocks.append(Block(max(block.start_us, since_us), min(block.end_us, until_us), block.cause))
             for slow in able.slowdowns:
@@ -92,11 +96,13 @@ class Vacancy:
         return [owned for owned in later if owned.from_us < self.to_us]
 
     def _further_failures(self) -> Iterator[Block]:
-        """The time restarts if the next in line fails too, because its session has to expire as well."""
+        """The time restarts if a fault ends the next in line too, because its session has to expire as well."""
         history = self.term.timeline.history
         for owned in self._later_owners():
             exited_us = exit_before_turn_us(history, owned)
-            if exited_us is not None:
+            if owned.node is None or exited_us is None:
+                continue
+            if exited_us not in unprovoked_exits_us(history, owned.node):
                 yield Block(exited_us, exited_us, f"the exit of node {owned.node}")
         if self.term.owned is None:  # any node may be the next in line
             for fault in fault_periods(history):
