@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
 
+from pytest_kcontroller.infra.zookeeper import end_session
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
 from pytest_kcontroller.sim.zookeeper.server import SimZooKeeper
@@ -389,6 +390,8 @@ def _logged(txn: Txn, base: int, owners: dict[int, str], counted: bool) -> str:
     closed = sorted(_below_root(path) or "" for path in txn.closed)
     details = [*ops, *closed, *(part for part in (txn.error, txn.timeout_ms) if part is not None)]
     cxid = txn.cxid if counted else ""
+    if cxid == end_session.XID:  # the closing client chooses this number, and the simulated one uses 1
+        cxid = 1
     return f"{txn.zxid - base} {owners.get(txn.session, '-')} {cxid} {txn.type} {' '.join(map(str, details))}"
 
 

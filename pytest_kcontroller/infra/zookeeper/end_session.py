@@ -18,7 +18,8 @@ from pytest_kcontroller.infra.zookeeper.server import find_serving
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 
-XID = 1
+XID = 2**31 - 1
+"""A server matches a commit to a pending request by session and xid, so the close must not share one with the owner."""
 RETRY_S = 0.01
 
 
