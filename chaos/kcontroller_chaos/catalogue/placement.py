@@ -118,7 +118,10 @@ def check_target_kind(fault: Fault, target: str) -> tuple[str, str] | None:
             return f"both `server` and the target {target!r} choose the server", "remove one of them"
         return None
     if fault.on_zookeeper and target != ZOOKEEPER:
-        return f"{fault.kind} affects ZooKeeper's servers, not {target!r}", f"remove the target, or use `{ZOOKEEPER}`"
+        hint = f"remove the target, or use `{ZOOKEEPER}`"
+        if isinstance(fault, RoleFault):
+            hint = f"remove the target and set `server`, or name a node's server, as in `{SERVER_OF}node:0`"
+        return f"{fault.kind} affects ZooKeeper's servers, not {target!r}", hint
     if target == ZOOKEEPER and not fault.on_zookeeper:
         return f"{fault.kind} affects a node, not `{ZOOKEEPER}`", "name a node, or use one of the zookeeper_* faults"
     return None

@@ -8,12 +8,13 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._reactions import session_now
 from kcontroller_chaos.injection import EVERYTHING, NO_NODE, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS, ZooKeepers
+from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS, Capability, ZooKeepers
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 
@@ -30,7 +31,7 @@ class ServerFault(Fault):
 
     on_zookeeper = True
     ends_session = True
-    needs = (ZOOKEEPERS,)
+    needs: ClassVar[tuple[Capability[object], ...]] = (ZOOKEEPERS,)
     claims = (EVERYTHING,)
 
     async def inject(self, on: Injection) -> None:
