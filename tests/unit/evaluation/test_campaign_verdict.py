@@ -94,7 +94,7 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
             6,
             "set `zookeeper = 3` in [cluster]",
         ),
-        (HEAD + '[[faults]]\nkind = "zookeeper_pause"\nat_s = 1\ntarget = "controller"\n', 7, "or use `zookeeper`"),
+        (HEAD + '[[faults]]\nkind = "zookeeper_pause"\nat_s = 1\ntarget = "controller"\n', 7, "`server-of:node:0`"),
         (
             HEAD + '[[faults]]\nkind = "pause"\nat_s = 1\ntarget = "zookeeper"\n',
             7,
