@@ -22,6 +22,7 @@ from tests.unit.evaluation.test_deadline_invariants import (
     granted,
     moves,
 )
+from tests.unit.evaluation.test_server_exposure import isolation, move
 from tests.unit.evaluation.test_service_figures import limit, summary
 from tests.unit.evaluation.test_write_invariants import history
 from tests.unit.evaluation.test_znode_invariants import LEADER, create, delete, exited, expired, printed
@@ -91,6 +92,22 @@ def test_the_exit_of_the_next_in_line_is_excused_only_after_a_fault_on_it(exits_
     first = [leads(0, 1.5), *KILL, expired(6, "0xa")]
     second = [*fault("latency:zookeeper", 5, 5.5, slow_node), exited(exits_s, 1), expired(10, "0xb")]
     check([*SESSIONS, THIRD, *queue, *first, *second, leads(2, 10)], verdict, [(2, 8)])
+
+
+ISOLATED = {
+    "replaced in time": (1, moves(14, 14), "held", [(10, 4)]),
+    "replaced late": (1, moves(17, 17), "violated", [(10, 7)]),
+    "steps down, replaced late": (1, [CLAIM, *follows(12), *moves(17, 17), leads(1, 17)], "violated", [(10, 7)]),
+    "reaches another server": (1, [move(13, 0, 2, "0xa"), *moves(17, 17)], "held", [(17, 0)]),
+    "was on another server": (2, moves(17, 17), "held", [(17, 0)]),
+}
+
+
+@pytest.mark.parametrize(("server", "events", "verdict", "periods"), ISOLATED.values(), ids=ISOLATED)
+def test_failover_of_an_owner_whose_server_is_isolated(server, events, verdict, periods):
+    connections = [move(0.2, 0, server, "0xa"), move(0.2, 1, 2, "0xb"), move(12, 0, None, "0xa")]
+    recorded = [{"writer": "engine", "seq": 0, **event} for event in (*connections, *isolation(), *events)]
+    check([*LEADING, *recorded], verdict, periods)
 
 
 RESIGNS = printed(0, 6, follows=LEADER)

@@ -9,10 +9,11 @@ from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.programs import session_timeout_us
 from kcontroller_chaos.analysis.ownership.terms import Term
 from kcontroller_chaos.analysis.ownership.timelines import REACTION_US
-from kcontroller_chaos.analysis.ownership.znodes import CLOSED, DELETED, lifetimes
+from kcontroller_chaos.analysis.ownership.znodes import CLOSED, DELETED, EXPIRED, lifetimes
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
 from kcontroller_chaos.checking import nodes_of_sessions
-from kcontroller_chaos.effects import LinkCut, LinkReset, SessionEnd, ZooKeeperDown, ZooKeeperWipe
+from kcontroller_chaos.effects import LinkCut, LinkReset, SessionEnd, ZooKeeperDown, ZooKeeperIsolation, ZooKeeperWipe
+from pytest_kcontroller.model.history import SessionMoved
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +34,10 @@ def departure(term: Term) -> Departure | None:
     if term.owned is None and forced_us is None:
         return None
     cause = _cause_on_leader(term, lost_us)
+    if cause is None or not _deposes(cause, term.node):
+        for fault in fault_periods(term.timeline.history):
+            if isolates(fault, term):
+                return Departure(fault.applied_us, fault)
     if cause is not None:
         return Departure(_start_us(term, cause), cause)
     if forced_us is None or not term.led:
@@ -45,6 +50,24 @@ def departure(term: Term) -> Departure | None:
 def faults_on(term: Term) -> list[FaultPeriod]:
     """Returns the faults and test actions that targeted the leader during its term."""
     return [fault for fault in fault_periods(term.timeline.history) if _targets(fault, term)]
+
+
+def isolates(fault: FaultPeriod, term: Term) -> bool:
+    """Whether the fault cut off the leader's server, and its session expired without reaching a server again."""
+    owned = term.owned
+    if not fault.has(ZooKeeperIsolation) or fault.evidence is None or not term.covers(fault.applied_us):
+        return False
+    if owned is None or owned.end != EXPIRED:
+        return False
+    server = None
+    for move in term.timeline.history.of(SessionMoved):
+        if move["session"] != owned.session:
+            continue
+        if move["t_us"] <= fault.applied_us:
+            server = move["server"]
+        elif move["server"] is not None:
+            return False
+    return server in fault.evidence.get("servers", ())
 
 
 def _targets(fault: FaultPeriod, term: Term) -> bool:

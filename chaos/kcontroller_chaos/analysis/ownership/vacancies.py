@@ -10,7 +10,7 @@ from typing import NamedTuple
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.programs import unprovoked_exits_us
 from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Stretches, end_us
-from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on
+from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on, isolates
 from kcontroller_chaos.analysis.ownership.owners import Ownership
 from kcontroller_chaos.analysis.ownership.terms import Term, exit_before_turn_us
 from kcontroller_chaos.analysis.ownership.znodes import DELETED
@@ -149,7 +149,9 @@ def _until_successor(term: Term) -> Vacancy:
 
 def _stopped_by(term: Term, left: Departure | None) -> FaultPeriod | None:
     """Returns the fault that ended the term by stopping the leader."""
-    if left is None or left.cause is None or not left.cause.stops(term.node):
+    if left is None or left.cause is None:
+        return None
+    if not left.cause.stops(term.node) and not isolates(left.cause, term):
         return None
     if term.owned is not None and term.owned.end == DELETED and (term.to_us or 0) > left.cause.to_us:
         return None  # the leader outlived the fault and resigned later
