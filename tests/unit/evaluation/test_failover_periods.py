@@ -32,6 +32,7 @@ THIRD = granted(0.1, 2, "0xd")
 OUTAGE = fault("zookeeper_restart", 2, 8, None)
 SLOW = fault("latency:zookeeper", 2, 15)
 KILL = [*fault("kill", 2, 15), exited(2.1, 0)]
+RELEASE = [delete(9, "0xa", LEADER), create(10, "0xb", LEADER)]
 (BACK,) = ephemeral_back_within(LEADER, "3s")
 
 
@@ -68,6 +69,8 @@ OWNERS = {
     "expiry without a fault": (moves(2, 3), "held", [(2, 1)]),
     "znode deleted by another": ([delete(2, "0xf", LEADER), create(3, "0xb", LEADER)], "held", [(2, 1)]),
     "resignation": ([delete(2, "0xa", LEADER), create(3, "0xb", LEADER)], "held", []),
+    "resignation after an outage": ([*OUTAGE, *RELEASE], "held", []),
+    "steps down in an outage": ([CLAIM, *OUTAGE, *follows(5), *RELEASE, leads(1, 10)], "held", [(5, 5)]),
 }
 
 

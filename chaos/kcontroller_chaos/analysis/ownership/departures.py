@@ -40,7 +40,7 @@ def departure(term: Term) -> Departure | None:
                 return Departure(fault.applied_us, fault)
     if cause is not None:
         return Departure(_start_us(term, cause), cause)
-    if forced_us is None or not term.led:
+    if forced_us is None or not term.led or _resigned(term, forced_us):
         return None
     timeout_us = session_timeout_us(term.timeline.history, term.node)
     recent = [fault for fault in _disruptions(term) if fault.reaches(forced_us, timeout_us)]
@@ -112,6 +112,14 @@ def _start_us(term: Term, cause: FaultPeriod) -> int:
     if not _deposes(cause, term.node) and led_until_us > start_us + REACTION_US:
         return led_until_us  # it went on leading despite the fault
     return start_us
+
+
+def _resigned(term: Term, stopped_us: int) -> bool:
+    """Whether the owner released its znode when it stopped. Its work may be done, so the lock may stay idle."""
+    owned = term.owned
+    if owned is None or owned.to_us is None or owned.removed_by_another:
+        return False
+    return owned.end in (DELETED, CLOSED) and owned.to_us <= stopped_us + REACTION_US
 
 
 def _forced_out_us(term: Term) -> int | None:
