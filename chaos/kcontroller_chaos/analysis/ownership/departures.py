@@ -119,7 +119,8 @@ def _resigned(term: Term, stopped_us: int) -> bool:
     owned = term.owned
     if owned is None or owned.to_us is None or owned.removed_by_another:
         return False
-    return owned.end in (DELETED, CLOSED) and owned.to_us <= stopped_us + REACTION_US
+    released = owned.end in (DELETED, CLOSED) and term.exited_us is None
+    return released and owned.to_us <= stopped_us + REACTION_US
 
 
 def _forced_out_us(term: Term) -> int | None:
