@@ -15,10 +15,12 @@ from urllib.parse import quote, urlsplit
 
 from kcontroller_chaos.history.rundir import utc_timestamp
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text import printable
 
 COMMIT_VARIABLE = "KC_COMMIT"
 #: A run records the first digits of its nearest ancestors. Reports reach older ones through other tested commits.
 ABBREVIATED, MAX_ANCESTORS = 10, 200
+_NO_GIT = "git is not on the PATH; install it before the checkout"
 _HASH = re.compile(r"[0-9a-f]{4,64}")
 #: The path from a repository's page to its commits. The layout of other hosts is not known.
 _COMMIT_PATHS = {
@@ -95,9 +97,9 @@ def provenance() -> dict[str, str | None]:
         commits_url = web_url(_fill(service.commits_url)) or _commits_url(_fill(service.remote))
         branch = _fill(service.branch).removeprefix("refs/heads/").removeprefix("origin/")
     if committed and not branch and commit == _resolve(directory, "HEAD")[0]:
-        branch = _git(directory, "branch", "--show-current")
+        branch = _git(directory, "branch", "--show-current").output
     if committed and not commits_url:
-        commits_url = _commits_url(_git(directory, "config", "--get", "remote.origin.url"))
+        commits_url = _commits_url(_git(directory, "config", "--get", "remote.origin.url").output)
     return {
         "commit": commit,
         "committed": committed,
@@ -108,14 +110,36 @@ def provenance() -> dict[str, str | None]:
 
 
 def missing_commit_warning() -> str:
-    """Returns a warning if this is a CI job or a checkout, but no commit was found. Raises as `provenance`."""
-    if provenance()["commit"]:
+    """Returns a warning if a CI job or a checkout yields no commit or no history. Raises as `provenance`."""
+    problems = []
+    if not provenance()["commit"] and (_in_checkout() or _in_ci()):
+        problems.append(
+            f"git found no commit, so reports will group these runs by day; set {COMMIT_VARIABLE} to its hash"
+        )
+    if note := unreadable_history_note():
+        problems.append(note)
+    return "\n".join(f"warning: {problem}" for problem in problems)
+
+
+def unreadable_history_note() -> str:
+    """Returns a note with the reason if git is missing or cannot read the checkout, and otherwise ""."""
+    reason = _list_commits(_working_directory(), "HEAD").error
+    # Without git, a CI service may unpack an archive, which has no .git.
+    expects_history = _in_checkout() or (reason == _NO_GIT and _in_ci())
+    if not reason or not expects_history:
         return ""
+    return f"runs will not record their commit's ancestors, which reports need to show what was fixed: {reason}"
+
+
+def _in_checkout() -> bool:
     directory = _working_directory()
-    checkout = directory and any(os.path.lexists(one / ".git") for one in (directory, *directory.parents))
-    if not checkout and not any(map(os.environ.get, MARKERS)):
-        return ""
-    return f"warning: git found no commit, so reports will group these runs by day; set {COMMIT_VARIABLE} to its hash"
+    if directory is None:
+        return False
+    return any(os.path.lexists(folder / ".git") for folder in (directory, *directory.parents))
+
+
+def _in_ci() -> bool:
+    return any(map(os.environ.get, MARKERS))
 
 
 def web_url(text: str | None) -> str | None:
@@ -156,19 +180,38 @@ def _working_directory() -> Path | None:
 
 def _resolve(directory: Path | None, name: str) -> tuple[str | None, str | None, str]:
     """Returns a commit's hash, its time, and those of its nearest ancestors that the clone has."""
-    words = _git(directory, "rev-list", "--timestamp", f"-n{MAX_ANCESTORS + 1}", name, "--").split()
+    words = _list_commits(directory, name).output.split()
     if len(words) < 2 or not re.fullmatch(r"[0-9]{1,10}", words[0]):
         return None, None, ""
     return words[1], utc_timestamp(int(words[0]) * 10**9), " ".join(commit[:ABBREVIATED] for commit in words[3::2])
 
 
+def _list_commits(directory: Path | None, name: str) -> _GitResult:
+    """An unknown name, such as the HEAD of a new repository, gives no output and no error."""
+    return _git(directory, "rev-list", "--ignore-missing", "--timestamp", f"-n{MAX_ANCESTORS + 1}", name, "--")
+
+
+@dataclass(frozen=True, slots=True)
+class _GitResult:
+    """The output of a git command or, in one line, why it failed."""
+
+    output: str = ""
+    error: str = ""
+
+
 @cache
-def _git(directory: Path | None, *arguments: str) -> str:
-    """Returns the output of a git command, or "" if it fails."""
+def _git(directory: Path | None, *arguments: str) -> _GitResult:
     try:
         result = subprocess.run(
             ["git", *arguments], cwd=directory, capture_output=True, text=True, errors="replace", timeout=5, check=False
         )
-    except (OSError, subprocess.TimeoutExpired):
-        return ""
-    return result.stdout.strip() if result.returncode == 0 else ""
+    except FileNotFoundError:
+        return _GitResult(error=_NO_GIT)
+    except OSError as error:
+        return _GitResult(error=f"cannot run git: {error.strerror}")
+    except subprocess.TimeoutExpired as error:
+        return _GitResult(error=f"git did not finish within {error.timeout:.0f} s")
+    if result.returncode != 0:
+        message = printable(" ".join(result.stderr.split()))
+        return _GitResult(error=f"git exited with status {result.returncode}: {message}")
+    return _GitResult(output=result.stdout.strip())

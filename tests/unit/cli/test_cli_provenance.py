@@ -68,6 +68,29 @@ def test_variables_give_the_commit_without_git(
     assert not missing_commit_warning()
 
 
+@pytest.mark.parametrize("commit", [SHA, ""])
+def test_warning_quotes_git_if_it_refuses_the_checkout(commit, monkeypatch):
+    git("init")
+    git("config", "core.repositoryformatversion", "987")
+    monkeypatch.setenv("GITHUB_SHA", commit)
+    warning = missing_commit_warning()
+    assert "ancestors" in warning
+    assert "987" in warning
+
+
+@pytest.mark.parametrize("in_ci", [True, False])
+def test_missing_git_is_named_only_where_a_history_is_expected(in_ci, tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("GITHUB_SHA", SHA if in_ci else "")
+    assert ("git is not on the PATH" in missing_commit_warning()) == in_ci
+
+
+def test_new_repository_is_not_called_unreadable(monkeypatch):
+    git("init")
+    monkeypatch.setenv("KC_COMMIT", SHA)
+    assert not missing_commit_warning()
+
+
 def test_git_precedes_the_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GITHUB_SHA", SHA)
     monkeypatch.setenv("GIT_COMMITTER_DATE", "2026-03-01T02:00:00Z")
