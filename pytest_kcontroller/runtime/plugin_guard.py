@@ -155,10 +155,11 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
     """Runs `call` to completion in a thread while the loop keeps handling signals, and returns its result.
 
     A cancellation is deferred to the caller's next await, so the result is not lost. The call is aborted only if it is
-    still running `grace_s` after a cancellation.
+    still running `grace_s` after a cancellation, or after its start if the caller is already cleaning up after one.
     """
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
-    cancelled, limit = False, within(None)
+    cancelled = False
+    limit = within(grace_s if _task().cancelling() else None)
     running = ThreadedCall(call, on_done=threadsafe_setter(ended))
     running.start()
     try:
@@ -172,9 +173,9 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
                     if grace_s is not None and not cancelled:
                         limit.reschedule(loop.time() + grace_s)
                     cancelled = True
-    except asyncio.CancelledError:
+    except (asyncio.CancelledError, TimeoutError):
         running.abort()
-        raise
+        raise asyncio.CancelledError from None
     if cancelled and (task := asyncio.current_task()) is not None:
         task.cancel()
     return running.result()

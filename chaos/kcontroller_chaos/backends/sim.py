@@ -232,7 +232,12 @@ def simulate_within(limit_s: float, simulation: Simulation) -> tuple[RunStats | 
     """Runs the simulation for at most `limit_s` of real time. Returns its statistics (None on failure) and its history."""
     running = ThreadedCall(simulation.execute)
     running.start()
-    if not any(map(running.wait, wait_slices(limit_s))):
+    try:
+        in_time = any(map(running.wait, wait_slices(limit_s)))
+    except BaseException:
+        simulation.abort(running)
+        raise
+    if not in_time:
         return None, simulation.history(simulation.abort_on_timeout(running, limit_s))
     try:
         return running.result(), simulation.history()

@@ -46,7 +46,7 @@ from pytest_kcontroller.seams import MutantDoesNotApplyError, check_applies
 NODE_MODULE = "pytest_kcontroller.node.main"
 """Importing this module registers every function (seam) that a mutant can replace."""
 EVALUATION_GRACE_S = 5.0
-"""How long an interrupted run waits for its verdict, which a plugin's invariant can delay."""
+"""How long an interrupted run waits for its verdict, which a long history or a plugin's invariant can delay."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -283,6 +283,24 @@ def test_run_in_thread_aborts_after_the_grace_period() -> None:
     assert ended.wait(LONG_S)
 
 
+def test_grace_also_limits_a_call_that_starts_after_the_cancellation():
+    may_end = threading.Event()
+    results = []
+
+    async def clean_up_after_cancellation():
+        asyncio.current_task().cancel()
+        try:
+            await asyncio.sleep(LONG_S)
+        finally:
+            results.append(await run_in_thread(lambda: "quick", grace_s=LONG_S))
+            results.append(await run_in_thread(lambda: may_end.wait(LONG_S), grace_s=SHORT_S))
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(clean_up_after_cancellation())
+    may_end.set()
+    assert results == ["quick"]
+
+
 def test_watchdog_aborts_code_that_blocks_the_loop() -> None:
     turns: list[str] = []
 

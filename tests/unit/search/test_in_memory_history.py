@@ -49,6 +49,24 @@ def recorded() -> list[Event]:
     return events
 
 
+def test_interrupt_also_stops_the_thread_of_the_simulation(monkeypatch):
+    calls = []
+    threaded_call = sim.ThreadedCall
+
+    def spy(work):
+        calls.append(threaded_call(work))
+        return calls[-1]
+
+    def interrupt(limit_s):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(sim, "ThreadedCall", spy)
+    monkeypatch.setattr(sim, "wait_slices", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        run(RunSpec(campaign=CAMPAIGN, backend="sim", keep=False), executor=InProcessExecutor())
+    assert calls[0].wait(0)
+
+
 def test_events_equal_those_read_from_files(recorded: list[Event]) -> None:
     assert {event["kind"] for event in recorded} >= sim._ONLY_JSON_TYPES
     # Unlike `==`, `repr` tells an enum from its value.
