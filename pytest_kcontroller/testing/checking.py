@@ -76,7 +76,7 @@ def _run(job: Job, limit_s: float) -> Findings:
         try:
             in_time = _watch(worker, directory / FINDINGS, progress, limit_s)
         finally:
-            with contextlib.suppress(ProcessLookupError):
+            with contextlib.suppress(ProcessLookupError, PermissionError):  # the latter for a zombie on macOS
                 os.killpg(worker.pid, signal.SIGKILL)
             worker.wait()
         if in_time and (directory / FINDINGS).exists():
