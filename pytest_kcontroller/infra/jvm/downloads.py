@@ -13,17 +13,15 @@ import itertools
 import os
 import re
 import shutil
-import zipfile
-import zlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cache import cache_directory
-from pytest_kcontroller.infra.jvm.fetchers import JARS, Jgo, Maven, find_fetcher
-from pytest_kcontroller.infra.jvm.mirror import MIRROR_VARIABLE, Mirror
-from pytest_kcontroller.infra.jvm.network import CA_VARIABLE
+from pytest_kcontroller.infra.jvm.fetchers import JARS, Jgo, Maven, find_fetcher, find_jgo, is_damaged
+from pytest_kcontroller.infra.jvm.maven_settings import central_restriction
+from pytest_kcontroller.infra.jvm.mirror import CERTIFICATE_FAILURE, MIRROR_VARIABLE, Mirror
 from pytest_kcontroller.infra.progress import report_progress
 from pytest_kcontroller.infra.supervision.directories import temporary_name
 from pytest_kcontroller.infra.supervision.processes import Supervised
@@ -36,6 +34,7 @@ FETCH_TIMEOUT_S = 900.0
 POLL_S = 0.2
 STOP_S = 5.0
 LAST_LINES = 8
+LINE_CHARACTERS = 1000  # Maven puts the cause at the end of a long line
 PROGRESS_S = 5.0
 
 _PROBLEM = re.compile(r"^\[ERROR\] +\S|Exception")
@@ -90,7 +89,7 @@ class Download:
             try:
                 async with self._lock():
                     if not self.is_complete():
-                        await self._fetch(fetcher)
+                        await self._fetch_with_fallback(fetcher)
             except OSError as error:
                 raise EnvironmentFailure(
                     f"cannot write {self} to the cache of downloads: {error}",
@@ -117,17 +116,40 @@ class Download:
         """Names the lock and the log. For Kafka it is the version alone, as in older releases that share the cache."""
         return self.directory.name.removeprefix("kafka-")
 
+    async def _fetch_with_fallback(self, fetcher: Maven | Jgo) -> None:
+        """Uses jgo if Maven fails, unless that would bypass Maven's settings."""
+        try:
+            await self._fetch(fetcher)
+        except EnvironmentFailure as failure:
+            jgo = find_jgo()
+            if jgo is None or isinstance(fetcher, Jgo):
+                raise
+            if Mirror.configured() is None and (restriction := central_restriction(fetcher.path)):
+                message = f"{failure.what}\n  jgo was not tried, because {restriction}"
+                hint = f"repair Maven; or set {MIRROR_VARIABLE} to your Maven repository, or {self._alternative}"
+                raise EnvironmentFailure(message, where=failure.where, hint=hint) from None
+            report_progress(f"Maven could not fetch {self}")
+            try:
+                await self._fetch(jgo)
+            except EnvironmentFailure as error:
+                message = f"{error.what}\n  before that, with Maven: {failure.what}"
+                raise EnvironmentFailure(message, where=error.where, hint=error.hint) from None
+
     async def _fetch(self, fetcher: Maven | Jgo) -> None:
         for stale in self.cache.glob(f".{self._key}.part-*"):  # left by a dead process, since this one holds the lock
             shutil.rmtree(stale, ignore_errors=True)
         mirror = Mirror.configured()
         report_progress(f"fetching {self} with {fetcher.name}{f' from {mirror.url}' if mirror else ''}, once")
         if mirror is not None and isinstance(fetcher, Maven):
-            await mirror.probe(str(self), self.artifacts[0])
+            # jgo retries more kinds of failure than Maven, so it takes over from an unreliable start.
+            await mirror.probe(str(self), self.artifacts[0], ignore_transient=find_jgo() is None)
         part, log = self.cache / f".{self._key}.part-{temporary_name()}", self.cache / f"{self._key}.log"
+        verified = self.cache / f".{self._key}.verified"
         part.mkdir(mode=0o700)
         try:
             command, env = fetcher.prepare(self.artifacts, part, mirror)
+            if isinstance(fetcher, Jgo):
+                command += ["--keep", str(verified)]
             log.write_bytes(b"")
             process = await Supervised.start(fetcher.name, command, log=log, cwd=part, env=env, cleanup=[part])
             progress = asyncio.create_task(self._report_progress(log), name="report downloads")
@@ -141,10 +163,11 @@ class Download:
                 await process.stop(STOP_S)
             if status != 0 or not (part / JARS / self._main_jar).exists():
                 raise self._error(f"{fetcher.name} exited with status {status}", log)
+            shutil.rmtree(verified, ignore_errors=True)
             for jar in sorted((part / JARS).glob("*.jar")):
                 if jar.name.startswith(self.unused):
                     jar.unlink()
-                elif _is_damaged(jar):
+                elif is_damaged(jar):
                     hint = "try again; if that fails too, delete the file from the mirror or from Maven's repository"
                     raise EnvironmentFailure(f"cannot fetch {self}: {jar.name} is damaged", hint=hint)
             shutil.rmtree(self.directory, ignore_errors=True)  # what remains of jars that were partly deleted
@@ -167,11 +190,13 @@ class Download:
             return OSError(errno.ENOSPC, full)
         lines = [line.strip() for line in text.splitlines() if line.strip()]
         problems = list(dict.fromkeys(filter(_PROBLEM.search, lines)))
-        output = "".join(f"\n    {line[:400]}" for line in problems[:LAST_LINES] or lines[-LAST_LINES:])
-        hint = (
-            f"check the release, the network, https_proxy and {CA_VARIABLE}; or set {MIRROR_VARIABLE} to a Maven "
-            f"repository, or {self._alternative}"
-        )
+        output = "".join(f"\n    {line[:LINE_CHARACTERS]}" for line in problems[:LAST_LINES] or lines[-LAST_LINES:])
+        remedy = "check the release, the network and https_proxy"
+        if CERTIFICATE_FAILURE in text:
+            remedy = "correct the certificate problem above"
+        elif "PKIX path building failed" in text:
+            remedy = "add the certificate authority of the server or proxy to Java's trust store"
+        hint = f"{remedy}; or set {MIRROR_VARIABLE} to a Maven repository, or {self._alternative}"
         message = f"cannot fetch {self}: {outcome}; output:{output or ' none'}"
         return EnvironmentFailure(message, where=str(log), hint=hint)
 
@@ -182,12 +207,3 @@ def _try_lock(file: int) -> bool:
     except BlockingIOError:
         return False
     return True
-
-
-def _is_damaged(jar: Path) -> bool:
-    """A repository need not publish checksums, and Maven only warns about a wrong one."""
-    try:
-        with zipfile.ZipFile(jar) as archive:
-            return archive.testzip() is not None
-    except (zipfile.BadZipFile, zlib.error, EOFError, OSError):
-        return True

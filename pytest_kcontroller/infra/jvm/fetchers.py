@@ -6,9 +6,12 @@ import importlib.util
 import os
 import shutil
 import sys
+import zipfile
+import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import BinaryIO
 from urllib.parse import unquote
 from xml.sax.saxutils import escape
 
@@ -55,7 +58,7 @@ class Maven:
 
 @dataclass(frozen=True, slots=True)
 class Jgo:
-    """Runs resolver.py, which writes only to its working directory and reads the mirror from the environment."""
+    """Runs resolver.py, which reads the mirror from the environment."""
 
     path: Path
     name = "jgo"
@@ -80,12 +83,28 @@ def pom(artifacts: Sequence[str]) -> str:
     )
 
 
+def is_damaged(jar: Path | BinaryIO) -> bool:
+    """A repository need not publish checksums, and Maven only warns about a wrong one."""
+    try:
+        with zipfile.ZipFile(jar) as archive:
+            return archive.testzip() is not None
+    except (zipfile.BadZipFile, zlib.error, EOFError, OSError, ValueError):
+        return True
+
+
+def find_jgo() -> Jgo | None:
+    spec = importlib.util.find_spec("jgo")
+    if spec is None or spec.origin is None:
+        return None
+    return Jgo(Path(spec.origin).parent)
+
+
 def find_fetcher(title: str, alternative: str = "install Maven") -> Maven | Jgo:
     """Returns the program that fetches jars. Raises EnvironmentFailure, which names `title`, if there is none."""
     if (maven := shutil.which("mvn")) is not None:
         return Maven(Path(maven).absolute())
-    if (jgo := importlib.util.find_spec("jgo")) is not None and jgo.origin is not None:
-        return Jgo(Path(jgo.origin).parent)
+    if (jgo := find_jgo()) is not None:
+        return jgo
     raise EnvironmentFailure(
         f"cannot fetch {title}: neither Maven nor the package jgo is installed",
         hint=f"{install_hint('process')}, or {alternative}",

@@ -8,16 +8,19 @@ import ssl
 from dataclasses import dataclass, field
 from functools import cached_property
 from http.client import HTTPException
-from urllib.error import HTTPError
+from urllib.error import HTTPError, URLError
 from urllib.parse import unquote, urlsplit
 from urllib.request import HTTPSHandler, OpenerDirector, Request, build_opener
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.infra.jvm.network import certificate_remedy, tls_context
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 
 MIRROR_VARIABLE = "KCONTROLLER_MAVEN_MIRROR"
 CONNECT_S = 10.0
+READ_ERRORS = (OSError, HTTPException, ValueError)
+CERTIFICATE_FAILURE = "certificate verify failed"
 
 
 @dataclass(frozen=True)
@@ -46,7 +49,7 @@ class Mirror:
 
     @cached_property
     def _opener(self) -> OpenerDirector:
-        return build_opener(HTTPSHandler(context=ssl.create_default_context()))  # loads the certificates only once
+        return build_opener(HTTPSHandler(context=tls_context()))  # loads the certificates only once
 
     def read(self, path: str, timeout_s: float) -> bytes:
         """Returns a file of the repository. Raises OSError, HTTPException or ValueError."""
@@ -61,7 +64,7 @@ class Mirror:
             error.close()
             raise
 
-    async def probe(self, title: str, artifact: str) -> None:
+    async def probe(self, title: str, artifact: str, *, ignore_transient: bool = False) -> None:
         """Checks that the mirror has `group:artifact:version`, because Maven is slow to fail, and vague.
 
         Raises EnvironmentFailure, which names `title`.
@@ -70,7 +73,9 @@ class Mirror:
         path = f"{group.replace('.', '/')}/{name}/{version}/{name}-{version}.pom"
         try:
             await run_in_thread(lambda: self.read(path, CONNECT_S), grace_s=0)
-        except (OSError, HTTPException, ValueError) as error:
+        except READ_ERRORS as error:
+            if ignore_transient and is_transient(error) and not isinstance(_cause(error), TimeoutError):
+                return
             raise EnvironmentFailure(
                 f"cannot fetch {title} from the mirror: {reason_of(error)}",
                 where=f"{self.url}{path}",
@@ -80,4 +85,25 @@ class Mirror:
 
 def reason_of(error: Exception) -> object:
     """Returns the informative part of an error from `Mirror.read`."""
-    return error if isinstance(error, HTTPError) else getattr(error, "reason", error)
+    cause = _cause(error)
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        return f"{CERTIFICATE_FAILURE}: {cause.verify_message.rstrip('.')}; {certificate_remedy(cause)}"
+    return cause
+
+
+def is_transient(error: Exception, *, reached_before: bool = False) -> bool:
+    """Whether `Mirror.read` may succeed if repeated. A server that was never reached probably has another address."""
+    cause = _cause(error)
+    if isinstance(cause, HTTPError):
+        return cause.code in (408, 429) or cause.code >= 500
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        return False
+    if isinstance(cause, (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, HTTPException)):
+        return True
+    if isinstance(error, URLError):  # no connection was made
+        return reached_before
+    return isinstance(error, OSError)
+
+
+def _cause(error: Exception) -> object:
+    return error.reason if type(error) is URLError else error

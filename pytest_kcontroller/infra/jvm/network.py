@@ -1,4 +1,4 @@
-"""Gives Maven the proxies and certificate authorities of the environment, which Java ignores."""
+"""The proxies and certificate authorities of the environment, for Python and for Maven, which would ignore them."""
 
 from __future__ import annotations
 
@@ -16,6 +16,36 @@ from pytest_kcontroller.errors import EnvironmentFailure
 CA_VARIABLE = "SSL_CERT_FILE"
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 _STORE, _STORE_PASSWORD = "trust.jks", "changeit"  # the store holds only public certificates
+
+# OpenSSL's X509_V_ERR codes
+_OUTSIDE_VALIDITY = (9, 10)
+_UNKNOWN_AUTHORITY = (2, 18, 19, 20, 21)
+_WRONG_HOST = (62, 64)
+
+
+def tls_context() -> ssl.SSLContext:
+    """Returns a context that verifies the chain, the dates and the host name.
+
+    Python 3.13 also demands strict conformance to RFC 5280, which the authorities of common TLS proxies lack.
+    """
+    context = ssl.create_default_context()
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
+def certificate_remedy(error: ssl.SSLCertVerificationError) -> str:
+    if error.verify_code in _OUTSIDE_VALIDITY:
+        return "check this machine's clock, or have the certificate renewed"
+    if error.verify_code in _WRONG_HOST:
+        return "use a host name that the certificate lists"
+    if error.verify_code not in _UNKNOWN_AUTHORITY:
+        return "have the certificate of the server or proxy replaced"
+    authority = "the certificate authority of the server or proxy"
+    if not (file := os.environ.get(CA_VARIABLE)):
+        return f"set {CA_VARIABLE} to a PEM file with {authority}"
+    if not os.access(file, os.R_OK):
+        return f"cannot read {file} (${CA_VARIABLE})"
+    return f"add {authority} to {file} (${CA_VARIABLE}), in PEM format"
 
 
 def trust_options(directory: Path) -> list[str]:

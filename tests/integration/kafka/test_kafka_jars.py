@@ -29,6 +29,7 @@ def maven(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("PATH", f"{program.parent}:/usr/bin:/bin")
     monkeypatch.setenv("KCONTROLLER_KAFKA_CACHE", str(tmp_path / "cache"))
     monkeypatch.delenv("KCONTROLLER_KAFKA_JARS", raising=False)
+    monkeypatch.setitem(sys.modules, "jgo", None)  # it would contact Maven Central when the script fails
     return program
 
 
@@ -101,7 +102,6 @@ def test_errors_without_a_fetcher_or_a_usable_cache(
     maven: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(maven.parent))
-    monkeypatch.setitem(sys.modules, "jgo", None)
     with pytest.raises(
         EnvironmentFailure,
         match=r"cannot fetch Kafka 3.9.1: neither Maven nor the package jgo is installed\n.*KCONTROLLER_KAFKA_JARS",

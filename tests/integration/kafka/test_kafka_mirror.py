@@ -137,6 +137,47 @@ def test_https_mirror_with_a_private_authority(server: Server, tmp_path: Path, m
     assert fetch() == JARS
 
 
+def install_maven(tmp_path, monkeypatch, script):
+    maven = tmp_path / "bin" / "mvn"
+    maven.parent.mkdir()
+    maven.write_text(script)
+    maven.chmod(0o755)
+    monkeypatch.setenv("PATH", str(maven.parent))
+
+
+@pytest.mark.parametrize("script", ["#!/bin/sh\nexit 1\n", "#!/no/such/shell\n"])
+def test_jgo_replaces_a_broken_maven(script, repository, tmp_path, monkeypatch):
+    install_maven(tmp_path, monkeypatch, script)
+    monkeypatch.setenv(MIRROR_VARIABLE, repository.as_uri())
+    assert fetch() == JARS
+
+
+def test_jgo_does_not_bypass_mavens_mirror(server, tmp_path, monkeypatch):
+    install_maven(tmp_path, monkeypatch, "#!/bin/sh\necho stale JAVA_HOME; exit 1\n")
+    monkeypatch.delenv(MIRROR_VARIABLE, raising=False)
+    monkeypatch.setenv("https_proxy", f"http://{server.address}")  # keeps a wrong request on this machine
+    (tmp_path / "conf").mkdir()
+    mirror = "<mirror><mirrorOf>*</mirrorOf></mirror>"
+    (tmp_path / "conf/settings.xml").write_text(f"<settings><mirrors>{mirror}</mirrors></settings>")
+    with pytest.raises(EnvironmentFailure, match=r"stale JAVA_HOME\n  jgo was not tried, because"):
+        fetch()
+
+
+def test_second_attempt_reuses_verified_files(server, repository, tmp_path, monkeypatch):
+    install_maven(tmp_path, monkeypatch, "#!/bin/sh\necho stale JAVA_HOME; exit 1\n")
+    monkeypatch.setenv(MIRROR_VARIABLE, f"http://{IN_URL}@{server.address}")
+    last_jar = next(repository.rglob("library-1.0.jar"))
+    hidden = last_jar.rename(tmp_path / "hidden")
+    with pytest.raises(EnvironmentFailure, match=r"(?s)404.*stale JAVA_HOME"):
+        fetch()
+    assert KafkaJarPaths.of().installed() == []
+    for file in [*repository.rglob("*.jar"), *repository.rglob("*.pom")]:
+        file.unlink()
+    hidden.rename(last_jar)
+    assert fetch() == JARS
+    assert not list(KafkaJarPaths.of().cache.glob("*.verified"))
+
+
 def test_proxy_with_a_password(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     server.proxy = True
     with socket.socket() as closed:
@@ -176,7 +217,7 @@ def test_interrupted_download_under_pytest(
         run.send_signal(number)
         printed = run.communicate(timeout=scaled(60))[1].decode()
     assert f"fetching Kafka {VERSION} with jgo from http://{server.address}/" in printed
-    wait_until(lambda: not any(path.is_dir() for path in cache.iterdir()))
+    wait_until(lambda: all(path.is_file() or path.suffix == ".verified" for path in cache.iterdir()))
     server.released.set()
     assert fetch() == JARS
 

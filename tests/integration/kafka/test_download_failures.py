@@ -1,0 +1,143 @@
+"""Retries and certificate errors, with a loopback repository that gives scripted responses."""
+
+import asyncio
+import os
+import ssl
+import subprocess
+import threading
+from email.utils import formatdate
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+import pytest
+from jgo.maven import MavenContext
+
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.jvm import retries
+from pytest_kcontroller.infra.jvm.mirror import Mirror
+from pytest_kcontroller.infra.jvm.resolver import CheckedResolver
+
+pytestmark = pytest.mark.simulated
+
+POM = "<project></project>"
+
+
+def response(status, header="Server: test", body=""):
+    return f"HTTP/1.0 {status} Status\r\n{header}\r\n\r\n{body}"
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        if self.server.failures:
+            text = self.server.failures.pop(0)
+        else:
+            text = response(200, body=POM) if self.path.endswith(".pom") else response(404)
+        self.wfile.write(text.encode())
+
+
+@pytest.fixture
+def server(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("no_proxy", "*")
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.failures = []
+        server.pauses = []
+        server.url = f"http://127.0.0.1:{server.server_port}/"
+        monkeypatch.setattr(retries, "sleep", server.pauses.append)
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield server
+        server.shutdown()
+        thread.join()
+
+
+def download(server, directory):
+    resolver = CheckedResolver(Mirror(server.url, "", ""), directory / "verified")
+    context = MavenContext(resolver, directory, local_repos=[], remote_repos={})
+    artifact = context.project("group", "name").at_version("1").artifact(packaging="pom")
+    return resolver.download(artifact).read_text()
+
+
+@pytest.mark.parametrize(
+    ("failure", "pauses"),
+    [
+        pytest.param(response(502), [0, 1], id="5xx"),
+        pytest.param("", [0, 1], id="dropped"),
+        pytest.param(response(200, "Content-Length: 99", "<pro"), [0, 1], id="truncated"),
+        pytest.param(response(429, "Retry-After: 7"), [7, 7], id="seconds"),
+        pytest.param(response(429, "Retry-After: soon"), [0, 1], id="invalid"),
+        pytest.param(response(503, f"Retry-After: {formatdate(0)}"), [0, 1], id="past"),
+        pytest.param(response(503, f"Retry-After: {formatdate(2**33)}"), [30, 30], id="future"),
+    ],
+)
+def test_recovers(server, tmp_path, failure, pauses):
+    server.failures = [failure] * 2
+    assert download(server, tmp_path) == POM
+    assert server.pauses == pauses
+
+
+def test_truncation_without_length_or_checksum(server, tmp_path):
+    server.failures = [response(200, body="<project>")]
+    assert download(server, tmp_path) == POM
+
+
+@pytest.mark.parametrize(
+    ("status", "retry_after", "pauses"),
+    [(503, 0, [0, 1, 2, 4, 8]), (429, 10**20, [30, 30]), (404, 1, []), (401, 1, [])],
+)
+def test_gives_up(server, tmp_path, status, retry_after, pauses):
+    server.failures = [response(status, f"Retry-After: {retry_after}")] * 10
+    with pytest.raises(SystemExit, match=f"name-1.pom: HTTP Error {status}"):
+        download(server, tmp_path)
+    assert server.pauses == pauses
+
+
+def test_probe_can_leave_a_transient_failure_to_maven(server):
+    server.failures = [response(429), response(404)]
+    mirror = Mirror(server.url, "", "")
+    asyncio.run(mirror.probe("Kafka", "group:name:1", ignore_transient=True))
+    with pytest.raises(EnvironmentFailure, match="404"):
+        asyncio.run(mirror.probe("Kafka", "group:name:1", ignore_transient=True))
+
+
+def enable_tls(server, directory, address="127.0.0.1", days=1):
+    """Writes ca.pem, an authority whose basic constraints are not critical, and other.pem, an unrelated one."""
+    (directory / "config").write_text("[req]\ndistinguished_name=name\n[name]\n")
+    (directory / "extensions").write_text(f"subjectAltName=IP:{address}")
+    request = "req -config config -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+    for arguments in (
+        f"{request} -x509 -subj /CN=ca -addext basicConstraints=CA:TRUE -keyout ca.key -out ca.pem",
+        f"{request} -x509 -subj /CN=other -keyout other.key -out other.pem",
+        f"{request} -subj /CN=mirror -keyout key -out request",
+        f"x509 -req -in request -CA ca.pem -CAkey ca.key -set_serial 1 -days {days} -extfile extensions -out leaf",
+    ):
+        subprocess.run(["openssl", *arguments.split()], check=True, cwd=directory, env={"PATH": os.defpath})
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(directory / "leaf", directory / "key")
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    server.url = server.url.replace("http:", "https:")
+
+
+@pytest.mark.parametrize(
+    ("trusted", "certificate", "expected"),
+    [
+        ("", {}, "issuer certificate; set SSL_CERT_FILE"),
+        ("other.pem", {}, "add the certificate authority .* to other.pem"),
+        ("missing.pem", {}, "cannot read missing.pem"),
+        ("ca.pem", {"days": 0}, "has expired; check this machine's clock"),
+        ("ca.pem", {"address": "127.0.0.2"}, "mismatch.*use a host name"),
+    ],
+)
+def test_certificate_error_names_its_cause(server, tmp_path, monkeypatch, trusted, certificate, expected):
+    enable_tls(server, tmp_path, **certificate)
+    monkeypatch.setenv("SSL_CERT_FILE", trusted)
+    with pytest.raises(SystemExit, match=expected):
+        download(server, tmp_path)
+    assert server.pauses == []
+
+
+def test_authority_of_a_tls_proxy_is_accepted_despite_strict_defaults(server, tmp_path, monkeypatch):
+    enable_tls(server, tmp_path)
+    strict = ssl.create_default_context(cafile="ca.pem")
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+    monkeypatch.setattr(ssl, "create_default_context", lambda: strict)
+    assert download(server, tmp_path) == POM
