@@ -20,7 +20,7 @@ from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
 
 OK, MISSING, NOTE = "ok", "missing", "note"
-"""The statuses of a probe. `note` means not ideal, but everything still works."""
+"""The statuses of a probe. `note` means not ideal, but nothing is known to fail."""
 
 MIN_DESCRIPTORS = 512
 """The descriptors needed: nine nodes have 180 proxies in one process, each with a listener and two per connection."""
@@ -133,11 +133,16 @@ def _external_server(name: str, url: str) -> Finding:
 
 def _docker_engine(name: str) -> Finding:
     from pytest_kcontroller.infra.docker.containers import engine, engine_url
+    from pytest_kcontroller.infra.docker.diagnosis import WITHOUT_CONTAINERS, engine_limits
 
     if importlib.util.find_spec("docker") is None:
         return Finding(name, MISSING, "not checked: the docker client is missing")
     with engine() as client:
-        return Finding(name, OK, f"{client.version()['Version']} at {engine_url()}")
+        found = f"{client.version()['Version']} at {engine_url()}"
+        limits = engine_limits(client)
+    if limits:
+        return Finding(name, NOTE, "; ".join([found, *limits]), f"if containers fail, {WITHOUT_CONTAINERS}")
+    return Finding(name, OK, found)
 
 
 def _kafka(name: str) -> Finding:

@@ -5,7 +5,8 @@
 The ContainerSpec is in the environment variable SPEC_VARIABLE. OWNER_FD is the read end of a pipe whose write end only
 the owner holds. A byte on it stops the container; end of file means that the owner died, and also removes the spec's
 `cleanup` directories. STATUS_FD gets JSON lines: `phase`; then `pid`, `local`, `port` and `published` (on 127.0.0.1),
-or `error` and `hint`; and `status` when the container exits. The container's output is copied to this process's.
+and `status` when the container exits; or, at any point, `error` and `hint`. The container's output is copied to this
+process's.
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ import shutil
 import signal
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -32,6 +34,9 @@ from pytest_kcontroller.infra.docker.containers import (
     labels,
     pull,
 )
+from pytest_kcontroller.infra.docker.diagnosis import REMEDY, denial_note, engine_failure
+from pytest_kcontroller.infra.docker.reachability import is_unreachable, listens
+from pytest_kcontroller.infra.docker.supervised_container import SIGNAL_BASE
 from pytest_kcontroller.infra.supervision.supervisor import ready
 
 LOG_FLUSH_S = 5.0
@@ -64,7 +69,8 @@ def supervising(status: int) -> Iterator[None]:
     except (EnvironmentFailure, UsageError) as error:
         report_to(status, error=error.what, hint=error.hint)
     except (DockerException, OSError) as error:
-        report_to(status, error=f"the Docker engine failed: {getattr(error, 'explanation', None) or error}", hint="")
+        failure = engine_failure(error)
+        report_to(status, error=failure.what, hint=failure.hint)
 
 
 def get_image(client: Any, spec: ContainerSpec, status: int) -> None:
@@ -104,7 +110,11 @@ def run(client: Any, spec: ContainerSpec, owner: int, status: int) -> None:
         ports = {port: found for port in (spec.port, *spec.more_ports) if (found := _published(container, spec, port))}
         if pid and (spec.port in ports or not spec.port):  # a container that has already exited has neither
             local = is_local(pid, container.id)
-            report_to(status, pid=pid, local=local, port=ports.pop(spec.port, 0), published=list(ports.items()))
+            published = ports.pop(spec.port, 0)
+            report_to(status, pid=pid, local=local, port=published, published=list(ports.items()))
+            if published:
+                is_listening = partial(listens, container, spec.port, pid if local else None)
+                threading.Thread(target=watch_port, args=(published, is_listening, owner, status), daemon=True).start()
         if owner in ready(owner, wake_read):
             container.stop(timeout=STOP_S)
         for thread in threads:
@@ -197,10 +207,22 @@ def copy_log(output: Any) -> None:
                 stream.flush()
 
 
+def watch_port(port: int, is_listening: Callable[[], bool], owner: int, status: int) -> None:
+    """Reports an error if the container's server listens, but not on this machine."""
+    if is_unreachable(port, is_listening, owner):
+        error = (
+            f"it listens in its container, but not on 127.0.0.1:{port} here: the Docker engine has its own network, "
+            "as with Docker-in-Docker, a mounted socket or rootless Docker"
+        )
+        report_to(status, error=error, hint=REMEDY)
+
+
 def wait_exit(container: Any, copying: threading.Thread, status: int, wake: int) -> None:
     """Reports the container's exit status once its last output is in the log."""
     code = container.wait()["StatusCode"]
     copying.join(LOG_FLUSH_S)
+    if 0 < code < SIGNAL_BASE and (note := denial_note(container.client, container)):
+        os.write(sys.stderr.fileno(), f"{note}\n".encode())  # a StartError quotes the end of the log
     report_to(status, status=code)
     os.write(wake, b"e")
 

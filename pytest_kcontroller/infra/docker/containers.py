@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
-from pytest_kcontroller.infra.supervision.processes import VARIABLE, host, start_guard, state_of
+from pytest_kcontroller.infra.supervision.processes import VARIABLE, Guard, host, start_guard, state_of
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
@@ -156,7 +156,7 @@ def labels(cluster: str = "") -> dict[str, str]:
 class Container:
     """The owner's handle on a container that container_supervisor runs."""
 
-    def __init__(self, name: str, process: asyncio.subprocess.Process, owner_pipe: int) -> None:
+    def __init__(self, name: str, process: Guard, owner_pipe: int) -> None:
         self.name = name
         self.address = Address("127.0.0.1", 0)
         self.published: dict[int, int] = {}

@@ -144,7 +144,12 @@ async def wait_ready(server: ServerProcess, pid: int | None, api: Address, log: 
         while deadline.remaining_s:
             if server.returncode is not None:
                 phase = f"it exited with status {server.returncode}"
-                raise StartError("toxiproxy", phase=phase, seconds=deadline.elapsed_s, log=log, command=shell_command)
+                hint = ""
+                if isinstance(server, SupervisedContainer) and server.container.error is not None:
+                    phase, hint = server.container.error
+                raise StartError(
+                    "toxiproxy", phase=phase, seconds=deadline.elapsed_s, log=log, command=shell_command, hint=hint
+                )
             if (url := await _ready(log, api)) is not None:
                 return url
             await asyncio.tasks.sleep(POLL_S)

@@ -131,6 +131,11 @@ class ContainerZooKeeper(ZooKeeper):
         status = self._container.returncode
         return None if status is None else f"the container exited with status {status}"
 
+    def _remedy(self) -> str:
+        if self._container is None or self._container.error is None:
+            return ""
+        return self._container.error[1]
+
     async def signal(self, number: signal.Signals) -> None:
         if self._container is not None:
             await self._container.signal(number)

@@ -150,8 +150,17 @@ class ZooKeeper(ABC):
 
     def _start_error(self, phase: str, deadline: Deadline) -> StartError:
         return StartError(
-            "ZooKeeper", phase=phase, seconds=deadline.elapsed_s, log=self.log, command=self._shell_command
+            "ZooKeeper",
+            phase=phase,
+            seconds=deadline.elapsed_s,
+            log=self.log,
+            command=self._shell_command,
+            hint=self._remedy(),
         )
+
+    def _remedy(self) -> str:
+        """Returns the fix for a failed start, if it is known."""
+        return ""
 
     async def mode(self, timeout_s: float = RESPONSE_TIMEOUT_S) -> str | None:
         """Returns `standalone`, `leader` or `follower`, or None if the server does not respond or has no quorum."""

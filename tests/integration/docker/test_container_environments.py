@@ -146,3 +146,21 @@ def test_docker_backend_rejects_another_pid_namespace(in_containers, tmp_path):
     assert done.returncode == 6, done.stdout + done.stderr
     assert "cannot see the processes of its containers" in done.stdout + done.stderr
     assert not list(tmp_path.rglob("node-*.log"))
+
+
+@needs_root
+@pytest.mark.parametrize(
+    ("namespace", "prepare", "cause"),
+    [
+        ("--net", "ip link set lo up", "the Docker engine has its own network"),
+        ("--mount", 'mount -t tmpfs tmpfs "$PWD"', "the Docker engine cannot see"),
+    ],
+    ids=["network", "files"],
+)
+def test_the_error_names_what_the_engine_does_not_share(zookeeper_image, tmp_path, namespace, prepare, cause):
+    if shutil.which("ip") is None:
+        pytest.skip("iproute2 is not installed")
+    isolated = [*OWN_PIDS, namespace, "sh", "-c", f'{prepare} && exec "$@"', "sh"]
+    done = run([*isolated, sys.executable, "-c", PAUSE_AND_KILL, zookeeper_image, str(tmp_path)], tmp_path)
+    assert cause in done.stderr
+    assert "-> use the process backend" in done.stderr
