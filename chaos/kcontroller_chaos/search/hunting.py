@@ -21,7 +21,7 @@ from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.compat.imports import with_former_names
-from pytest_kcontroller.errors import ExitCode, KControllerError
+from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerError
 from pytest_kcontroller.model.text import without_numbers
 from pytest_kcontroller.runtime.plugin_guard import TIMED_OUT
 from pytest_kcontroller.runtime.rng import MAX_SEED
@@ -157,14 +157,17 @@ class Hunt:
     def keep_failures(self, executor: Executor) -> Iterator[RunSummary]:
         """Reruns each failure with a run directory, and yields the rerun.
 
-        After trying all of them, raises KControllerError if one could not be written or gave a different result.
+        After trying all of them, raises KControllerError or OSError if one was not written or gave another result.
         """
-        errors: list[KControllerError] = []
+        errors: list[KControllerError | OSError] = []
         for failure in self.failures:
             try:
                 (rerun,) = executor.run([replace(failure.spec, keep=True)])
-            except KControllerError as error:
+            except (KControllerError, OSError) as error:
                 errors.append(error)
+                continue
+            if f"cannot write {rerun.directory}" in rerun.error:  # a rerun that was cut short cannot be compared
+                errors.append(EnvironmentFailure(rerun.error))
                 continue
             self.kept.append(rerun)
             yield rerun
@@ -201,4 +204,7 @@ def fingerprint(run: RunSummary) -> str:
     """The results that two runs of one seed must share. If a plugin timed out, the details depend on the machine."""
     if not run.details or any(TIMED_OUT in str(entry["seen"]) for entry in run.invariants):
         return run.verdict
-    return json.dumps([run.verdict, run.invariants, run.details["elections"], run.details["recovery"]], sort_keys=True)
+    results = [run.verdict, run.invariants, run.details["elections"], run.details["recovery"]]
+    # A worker's results have passed through JSON, where integer keys become strings and sort differently.
+    with_string_keys = json.loads(json.dumps(results))
+    return json.dumps(with_string_keys, sort_keys=True)
