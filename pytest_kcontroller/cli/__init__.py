@@ -12,14 +12,14 @@ import signal
 import sys
 import threading
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, redirect_stderr
 from types import ModuleType
 
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cli import server_options
 from pytest_kcontroller.cli.output.failures import exit_status_of, print_error, print_note
-from pytest_kcontroller.cli.output.json_output import only_json
-from pytest_kcontroller.cli.output.streams import prepare_streams
+from pytest_kcontroller.cli.output.json_output import only_json, tolerant_stdout
+from pytest_kcontroller.cli.output.streams import prepare_streams, tolerant
 from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.platforms import require_posix
@@ -41,6 +41,9 @@ GROUPS = {
 COMMANDS_OF_VERB = {"run": ("campaign",), "plan": ("campaign",), "new": ("campaign", "plugins")}
 """What to suggest for a verb that is given without its command."""
 
+CHECKING_COMMANDS = ("doctor", "gc", "plugins", "run-selector")
+"""Their exit status is a result, which a failed stdout must not replace. `run_documented` covers the campaign commands."""
+
 COMMON_PATH = """\
 Start here:
   pytest                                  run your tests; fixtures such as kcluster and zk need no setup
@@ -61,13 +64,15 @@ def main(argv: Sequence[str] | None = None) -> int:
     `argv`, the arguments come from `sys.argv` and the process is expected to exit afterwards.
     """
     prepare_streams()
-    try:
-        status = _run(argv)
-    except SystemExit:  # from argparse, which has already printed its message
-        raise
-    except BaseException as error:  # noqa: BLE001 - every error becomes a message and an exit status
-        print_error(error)
-        status = exit_status_of(error)
+    with redirect_stderr(tolerant(sys.stderr)):
+        try:
+            status = _run(argv)
+            sys.stdout.flush()  # at exit, Python would turn a failure into status 120
+        except SystemExit:  # from argparse, which has already printed its message
+            raise
+        except BaseException as error:  # noqa: BLE001 - every error becomes a message and an exit status
+            print_error(error)
+            status = exit_status_of(error)
     return exit_despite_threads(int(status)) if argv is None else int(status)
 
 
@@ -81,8 +86,9 @@ def _run(argv: Sequence[str] | None) -> int:
     args = parser.parse_args(words)
     args.owns_process = argv is None
     output = only_json(permanently=argv is None) if getattr(args, "json", False) else nullcontext()
+    tolerance = tolerant_stdout() if args.command in CHECKING_COMMANDS else nullcontext()
     try:
-        with _interrupt_on_termination(), output, server_options.exported(args):
+        with _interrupt_on_termination(), output, tolerance, server_options.exported(args):
             status: int = commands[args.command].run(args)
             if "plugin" in args:
                 _note_other_copies(args.plugin or ())

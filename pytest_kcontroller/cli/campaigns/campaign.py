@@ -14,7 +14,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.compat.names import current_faults
 from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors, plan
-from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.cli.output.json_output import run_documented, tolerant_stdout
 from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.text import int_or_none
@@ -74,7 +74,8 @@ def run(args: argparse.Namespace) -> int:
     if args.verb == "plan":
         return plan.run(args)
     if args.verb == "new":
-        return new.run(args)
+        with tolerant_stdout():
+            return new.run(args)
     if args.owns_process:
         _preload(args.backend)
     from kcontroller_chaos.search.describe import run_command

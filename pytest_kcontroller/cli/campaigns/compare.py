@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors
+from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.text import columns
-from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model.text import printable, printable_lines
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.seeds import parse_seeds
     from kcontroller_chaos.comparison import storage
-    from kcontroller_chaos.search import RunSpec, compare
+    from kcontroller_chaos.search import RunSpec, compare, describe
     from kcontroller_chaos.search.compared_variants import RELEASE_KEY
 
     a, b = _settings(args.a, "--a"), _settings(args.b, "--b")
@@ -82,23 +83,46 @@ def run(args: argparse.Namespace) -> int:
         storage.prepare_directory(args.out)
     screen, finished = Screen(sys.stdout), 0
     document: dict[str, Any] = {"comparison": None}
+    violation: RunSummary | None = None
 
-    def count(_: RunSummary) -> None:
-        nonlocal finished
+    def count(run: RunSummary) -> None:
+        nonlocal finished, violation
         finished += 1
+        if violation is None and run.exit_code == ExitCode.VIOLATED:
+            violation = run
 
     def work() -> int:
         progress = screen.progress(lambda: f"{spec.campaign_name}: {finished} of {2 * len(seeds)} runs", in_logs=True)
-        with executors.chosen(args, screen, local_jobs=jobs, pack=not args.keep) as executor, progress:
-            comparison = compare(spec, a, b, seeds, keep=keep, executor=executor, on_run=count)
+        try:
+            with executors.chosen(args, screen, local_jobs=jobs, pack=not args.keep) as executor, progress:
+                comparison = compare(spec, a, b, seeds, keep=keep, executor=executor, on_run=count)
+        except OUTPUT_ERRORS as error:
+            if violation is None:
+                raise
+            screen.print(describe.summary_line(violation), describe.detail_lines(violation))
+            print_error(error)
+            return ExitCode.VIOLATED
         document["comparison"] = storage.to_document(comparison)
         _print(comparison, screen)
         if args.out:
-            storage.write_comparison(comparison, args.out)
-            screen.print(f"comparison: {args.out / storage.FILE}")
+            _save(comparison, args.out, screen)
         return comparison.exit_code
 
     return run_documented("compare", args.json, work, lambda: document)
+
+
+def _save(comparison: Comparison, directory: Path, screen: Screen) -> None:
+    """Writes comparison.json. Raises OSError only if there is no failing verdict that it would replace."""
+    from kcontroller_chaos.comparison import storage
+
+    try:
+        storage.write_comparison(comparison, directory)
+    except OSError as error:
+        if comparison.exit_code == ExitCode.OK:
+            raise
+        print_error(error)
+    else:
+        screen.print(f"comparison: {directory / storage.FILE}")
 
 
 def _settings(pairs: list[str], option: str) -> dict[str, Any]:

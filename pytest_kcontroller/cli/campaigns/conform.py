@@ -5,17 +5,18 @@ from __future__ import annotations
 import argparse
 import sys
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
-from pytest_kcontroller.cli.output.failures import print_note
+from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error, print_note
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.text import labelled
-from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
     from kcontroller_chaos.conformance.checking import Controller, Result
@@ -105,8 +106,9 @@ class _Command:
         self._inspect(self._controller)
         systems = ", ".join(dict.fromkeys(recording.system for recording in recordings))
         self._screen.print(f"{self._controller.name} against recordings of {systems}")
-        for recording in recordings:
-            self._report(check_recording(recording, self._controller, self._args.out))
+        with self._keeping_differences():
+            for recording in recordings:
+                self._report(check_recording(recording, self._controller, self._args.out))
         return self._finish()
 
     def generate(self, reference: Controller, seeds: Sequence[int]) -> int:
@@ -116,14 +118,27 @@ class _Command:
         self._inspect(self._controller)
         self._inspect(reference)
         self._screen.print(f"{self._controller.name} against {reference.name}")
-        for scenario in map(generate, seeds):
-            result = check_against(scenario, self._controller, reference, self._args.out)
-            self._coverage.add(coverage_of(result.recording.up_to(result.comparison.steps - 1).scenario))
-            self._report(result, *self._save(result))
+        with self._keeping_differences():
+            for scenario in map(generate, seeds):
+                result = check_against(scenario, self._controller, reference, self._args.out)
+                self._coverage.add(coverage_of(result.recording.up_to(result.comparison.steps - 1).scenario))
+                self._report(result, *self._save(result))
         for title, names in (("reached", self._reached()), ("never reached", self._never_reached())):
             rows = [(kind.replace("_", " "), ", ".join(found)) for kind, found in names.items() if found]
             self._screen.print(f"{title}, in the terms of the built-in controller:", labelled(rows))
         return self._finish()
+
+    @contextmanager
+    def _keeping_differences(self) -> Iterator[None]:
+        """After a difference, an error ends the scenarios but does not replace the exit status."""
+        from kcontroller_chaos.conformance.checking import exit_status
+
+        try:
+            yield
+        except OUTPUT_ERRORS as error:
+            if exit_status(self._results) != ExitCode.VIOLATED:
+                raise
+            print_error(error)
 
     def _inspect(self, controller: Controller) -> None:
         controller.check_available()
@@ -140,7 +155,7 @@ class _Command:
         try:
             path = save_recording(result.recording.up_to(result.comparison.steps - 1), self._args.out)
         except OSError as error:
-            raise EnvironmentFailure(f"cannot be written: {error.strerror}", where=str(self._args.out)) from None
+            return [f"not saved: {self._args.out} cannot be written: {error.strerror}"]
         self._saved[result.recording.name] = path
         return [f"saved: {path}"]
 

@@ -60,7 +60,7 @@ class Finding:
         """Only prints an error, because the violation decides the hunt's exit status."""
         try:
             self._minimize(max_seconds, screen)
-        except KControllerError as error:
+        except (KControllerError, OSError) as error:
             screen.print(f"shrinking failed: {error}")
         except KeyboardInterrupt:
             screen.print(f"shrinking was interrupted; the finding is in {self.run.directory}")

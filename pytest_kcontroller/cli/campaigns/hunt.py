@@ -14,6 +14,7 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns import executors
 from pytest_kcontroller.cli.campaigns.findings import Finding
 from pytest_kcontroller.cli.campaigns.hunt_coverage import coverage_document, coverage_lines
+from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen, duration
 from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
@@ -76,19 +77,12 @@ def run(args: argparse.Namespace) -> int:
 
 def _hunt(hunt: Hunt, findings: list[Finding], args: argparse.Namespace, screen: Screen) -> int:
     from kcontroller_chaos.search import InProcessExecutor, describe
-    from kcontroller_chaos.search.stopwatch import stopwatch
 
-    name, error = hunt.spec.campaign_name, None
+    error = None
     for note in hunt.notes:
         screen.print(printable_lines(f"note: {note}"))
     try:
-        with executors.chosen(args, screen) as executor:
-            elapsed_s = stopwatch()
-            try:
-                with screen.progress(lambda: f"{name}: {_speed(hunt, elapsed_s())}", in_logs=True):
-                    hunt.search(executor, max_seconds=args.max_seconds, max_runs=args.max_runs)
-            finally:
-                screen.print(_speed(hunt, hunt.seconds))
+        _search(hunt, args, screen)
         try:
             for run in hunt.keep_failures(InProcessExecutor()):
                 details = describe.detail_lines(run)
@@ -98,6 +92,8 @@ def _hunt(hunt: Hunt, findings: list[Finding], args: argparse.Namespace, screen:
                     )
                 verdict = screen.coloured(describe.verdict_text(run), run.unexpected)
                 screen.print(f"{run.spec.name}: {verdict}  {run.directory}", details)
+        except OUTPUT_ERRORS as unsaved:
+            print_error(unsaved)
         except KControllerError as raised:
             error = raised
     finally:  # even after Ctrl-C, report every failure that was found
@@ -115,6 +111,24 @@ def _hunt(hunt: Hunt, findings: list[Finding], args: argparse.Namespace, screen:
     if error is not None:
         raise error
     return hunt.exit_code
+
+
+def _search(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> None:
+    from kcontroller_chaos.search.stopwatch import stopwatch
+
+    name = hunt.spec.campaign_name
+    try:
+        with executors.chosen(args, screen) as executor:
+            elapsed_s = stopwatch()
+            try:
+                with screen.progress(lambda: f"{name}: {_speed(hunt, elapsed_s())}", in_logs=True):
+                    hunt.search(executor, max_seconds=args.max_seconds, max_runs=args.max_runs)
+            finally:
+                screen.print(_speed(hunt, hunt.seconds))
+    except OUTPUT_ERRORS as error:  # Spark writes its shard summaries last
+        if hunt.violation is None:
+            raise
+        print_error(error)
 
 
 def _speed(hunt: Hunt, seconds: float) -> str:

@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING, Any
 from kcontroller_chaos.compat.plain_names import plain_name
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns import findings
+from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.new_files import creating
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode
 
 if TYPE_CHECKING:
-    from kcontroller_chaos.search import Attempt, RunSpec, Shrink
+    from kcontroller_chaos.search import Attempt, Executor, RunSpec, Shrink
 
 HELP = "reduce a failing run to the fewest faults that still violate the invariant"
 
@@ -92,15 +93,16 @@ class _Command:
         shrink, spec, executor = self.shrink, self.shrink.spec, InProcessExecutor()
         print(f"{spec.name}: {self.actions} faults and actions, which violate {plain_name(shrink.invariant)}")
         try:
-            shrink.minimize(executor, self._print_attempt)
-            if shrink.schedule is None or shrink.run is None:
+            self._minimize(executor)
+            if shrink.schedule is None:
                 hint = "has the code or a plugin changed?" + ("" if spec.simulated else " If it is rare, raise --tries")
                 print(f"the violation did not reproduce in {_runs(shrink.runs)}: {shrink.stopped or hint}")
                 return ExitCode.UNKNOWN
             if shrink.stopped:
                 print(f"stopped after {_runs(shrink.runs)}: a smaller schedule may exist ({shrink.stopped})")
             print("", *findings.schedule_lines(shrink), "", sep="\n")
-            print(describe.summary_line(shrink.run), *describe.detail_lines(shrink.run), sep="\n    ")
+            if shrink.run is not None:
+                print(describe.summary_line(shrink.run), *describe.detail_lines(shrink.run), sep="\n    ")
             shrink.export(executor, str(self.output))
         except KeyboardInterrupt:
             shrink.stopped = "interrupted"
@@ -108,10 +110,19 @@ class _Command:
         if shrink.exported is None:
             print(shrink.export_error)
         else:
-            self._write(shrink.exported, shrink.run.directory)
+            self._write(shrink.exported)
         file = self.output.with_name(regression.file_name(self.output.stem))
         self.test = findings.write_test(shrink, file, Screen(sys.stdout))
         return ExitCode.OK
+
+    def _minimize(self, executor: Executor) -> None:
+        """Keeps the minimal schedule even if its run directory cannot be written."""
+        try:
+            self.shrink.minimize(executor, self._print_attempt)
+        except OUTPUT_ERRORS as error:
+            if self.shrink.schedule is None:
+                raise
+            print_error(error)
 
     def _print_attempt(self, attempt: Attempt) -> None:
         shrink, subset, tries = self.shrink, f"{attempt.actions} of {self.actions}", len(attempt.verdicts)
@@ -123,13 +134,15 @@ class _Command:
             verdicts = ", ".join(attempt.verdicts)
             print(f"{subset} do not violate it in {_runs(tries)} ({verdicts}), after {_runs(shrink.runs)}", flush=True)
 
-    def _write(self, spec: RunSpec, minimal_run: Path | None) -> None:
+    def _write(self, spec: RunSpec) -> None:
         from kcontroller_chaos.search import describe
 
         try:
             self.output.write_text(spec.campaign, encoding="utf-8")
         except OSError as error:
-            hint = f"you can still replay the minimal run, {minimal_run}"
+            hint = "choose another file with -o"
+            if self.shrink.run is not None:
+                hint = f"you can still replay the minimal run, {self.shrink.run.directory}"
             raise EnvironmentFailure(
                 f"cannot be written: {error.strerror}", where=str(self.output), hint=hint
             ) from None

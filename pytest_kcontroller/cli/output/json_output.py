@@ -8,10 +8,10 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, redirect_stdout, suppress
 from contextvars import ContextVar
-from typing import Any, TextIO, cast
+from typing import Any, TextIO
 
 from pytest_kcontroller.cli.output.failures import exit_status_of
-from pytest_kcontroller.cli.output.streams import TolerantStream
+from pytest_kcontroller.cli.output.streams import tolerant
 
 _stdout: ContextVar[TextIO | None] = ContextVar("_stdout", default=None)
 
@@ -47,6 +47,17 @@ def stdout() -> TextIO:
     return _stdout.get() or sys.stdout
 
 
+@contextmanager
+def tolerant_stdout() -> Iterator[None]:
+    """Keeps text or JSON that cannot be printed from changing the exit status."""
+    token = _stdout.set(tolerant(stdout()))
+    try:
+        with redirect_stdout(tolerant(sys.stdout)):
+            yield
+    finally:
+        _stdout.reset(token)
+
+
 def print_json(value: Any) -> None:
     print(json.dumps(value, indent=2), file=stdout())
 
@@ -64,10 +75,10 @@ def run_documented(command: str, enabled: bool, work: Callable[[], int], fields:
     def print_document(status: int) -> None:
         if enabled:
             document = {"schema": 1, "command": command, "status": status, **fields()}
-            TolerantStream(stdout()).write(json.dumps(document, indent=2) + "\n")
+            tolerant(stdout()).write(json.dumps(document, indent=2) + "\n")
 
     try:
-        with redirect_stdout(cast(TextIO, TolerantStream(sys.stdout))):
+        with tolerant_stdout():
             status = work()
     except BaseException as error:
         print_document(exit_status_of(error))

@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import TextIO
 
-from pytest_kcontroller.cli.output.streams import discard_output
+from pytest_kcontroller.cli.output.streams import tolerant
 
 CLEAR_LINE = "\r\x1b[K"
 TERMINAL_INTERVAL_S, LOG_INTERVAL_S = 1.0, 10.0
@@ -20,7 +20,7 @@ class Screen:
     """Prints lines to a stream. On a terminal, the last line shows progress and is redrawn in place."""
 
     def __init__(self, stream: TextIO) -> None:
-        self._stream = stream
+        self._stream = tolerant(stream)
         self._is_terminal = stream.isatty() and os.environ.get("TERM") != "dumb"
         self._clear = CLEAR_LINE if self._is_terminal else ""
         self._lock = threading.Lock()
@@ -41,9 +41,8 @@ class Screen:
         done = threading.Event()
 
         def refresh() -> None:
-            with suppress(OSError):  # the terminal was closed
-                while not done.wait(TERMINAL_INTERVAL_S if self._is_terminal else LOG_INTERVAL_S):
-                    self._write(describe() + ("" if self._is_terminal else "\n"))
+            while not done.wait(TERMINAL_INTERVAL_S if self._is_terminal else LOG_INTERVAL_S):
+                self._write(describe() + ("" if self._is_terminal else "\n"))
 
         if not (self._is_terminal or in_logs):
             yield
@@ -57,15 +56,11 @@ class Screen:
         finally:
             done.set()
             thread.join()
-            with suppress(OSError):
-                self._write("")
+            self._write("")
 
     def _write(self, text: str) -> None:
         with self._lock:
-            try:
-                print(self._clear + text, end="", file=self._stream, flush=True)
-            except BrokenPipeError:  # the runs continue without a reader, and still decide the exit status
-                discard_output(self._stream)
+            self._stream.write(self._clear + text)
 
 
 def duration(seconds: float) -> str:

@@ -7,7 +7,7 @@ import os
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TextIO
+from typing import Any, TextIO, cast
 
 
 def prepare_streams() -> None:
@@ -52,3 +52,8 @@ class TolerantStream:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._stream, name)
+
+
+def tolerant(stream: TextIO) -> TextIO:
+    """Returns a view of `stream` whose writes never raise OSError."""
+    return cast(TextIO, TolerantStream(stream))

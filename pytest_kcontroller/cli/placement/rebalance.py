@@ -7,12 +7,12 @@ import os
 import sys
 import traceback
 from collections.abc import Mapping, Sequence
-from contextlib import redirect_stdout
+from contextlib import nullcontext, redirect_stdout
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import arguments
-from pytest_kcontroller.cli.output.json_output import print_json
+from pytest_kcontroller.cli.output.json_output import print_json, tolerant_stdout
 from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.errors import ExitCode, UsageError
 
@@ -82,7 +82,8 @@ def run(args: argparse.Namespace) -> int:
                 args, layout.topics, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
             )
     except StrategyFailedError as error:
-        _report_failure(args, error, error.details)
+        with tolerant_stdout():
+            _report_failure(args, error, error.details)
         return ExitCode.VIOLATED
     plan = plan_of(layout.topics, placed)
     figures = figures_of(layout.topics, placed, brokers, racks, sizes, fixed_bytes)
@@ -93,13 +94,14 @@ def run(args: argparse.Namespace) -> int:
     if args.out is not None:
         write_new(args.out, plan_text(plan), OUT_HINT)
     lines = [*summary_lines(name, figures), *(f"note: {note}" for note in notes)]
-    if args.json:
-        print_json({**_header(ExitCode.OK), "assignment": name, **figures, "notes": notes, "plan": plan})
-    elif args.out is None:
-        print(plan_text(plan), end="", flush=True)
-        print("\n".join(lines), file=sys.stderr)
-    else:
-        print("\n".join([*lines, f"wrote {args.out}"]))
+    with nullcontext() if args.out is None else tolerant_stdout():  # without --out, stdout has the only copy
+        if args.json:
+            print_json({**_header(ExitCode.OK), "assignment": name, **figures, "notes": notes, "plan": plan})
+        elif args.out is None:
+            print(plan_text(plan), end="", flush=True)
+            print("\n".join(lines), file=sys.stderr)
+        else:
+            print("\n".join([*lines, f"wrote {args.out}"]))
     return ExitCode.OK
 
 

@@ -395,7 +395,7 @@ def read_remaining(terminal: int) -> str:
 def test_violation_is_reported_even_if_it_cannot_be_saved(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "runs").write_text("no folder")
     zombie = str(CAMPAIGNS / "zombie.toml")
-    assert main(["hunt", zombie, "--mutant", "KAFKA-6082", "--from-seed", "7", "--out", str(tmp_path / "runs")]) == 2
+    assert main(["hunt", zombie, "--mutant", "KAFKA-6082", "--from-seed", "7", "--out", str(tmp_path / "runs")]) == 1
     output = capsys.readouterr()
     assert "zombie seed 7: violated, but no run directory was saved" in output.out
     assert "--seeds 7 --backend sim --mutant KAFKA-6082" in output.out
