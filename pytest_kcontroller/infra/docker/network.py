@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
-from pytest_kcontroller.infra.supervision.processes import session_id, start_guard
+from pytest_kcontroller.infra.supervision.processes import Guard, session_id, start_guard
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -23,9 +23,7 @@ CREATE_TIMEOUT_S = 60.0
 class Network:
     """The owner's handle on a network that network_supervisor maintains."""
 
-    def __init__(
-        self, name: str, process: asyncio.subprocess.Process, owner_pipe: int, reader: asyncio.StreamReader
-    ) -> None:
+    def __init__(self, name: str, process: Guard, owner_pipe: int, reader: asyncio.StreamReader) -> None:
         self.name, self.subnet = name, ""
         self._process, self._owner_pipe, self._reader = process, owner_pipe, reader
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import io
 import os
 import re
 import secrets
@@ -18,6 +19,9 @@ from pathlib import Path
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import SESSION, SUPERVISOR, VARIABLE, session_id, temporary_prefix
 from pytest_kcontroller.infra.supervision.supervisor import remove
+
+EXIT_TIMEOUT_S = 5.0
+"""How long an exiting owner waits for the guard before it removes the directories itself."""
 
 _TEMPORARY = re.compile(rf"kcontroller-({SESSION.pattern})-[0-9a-f]{{8}}")
 
@@ -74,7 +78,9 @@ class _Guard:
 
     def __init__(self) -> None:
         self._owner = os.getpid()
-        read, self._pipe = os.pipe()
+        self._directories: list[str] = []
+        read, write = os.pipe()
+        self._pipe = io.FileIO(write, "w")  # closes at once, whereas gevent defers `os.close`
         try:
             self._process = subprocess.Popen(
                 [sys.executable, "-I", "-S", SUPERVISOR, str(read), "-1", "--"],
@@ -87,7 +93,7 @@ class _Guard:
                 process_group=0,  # survives a signal to the owner's group (Ctrl-C, a CI timeout)
             )
         except OSError:
-            os.close(self._pipe)
+            self._pipe.close()
             raise
         finally:
             os.close(read)
@@ -99,18 +105,28 @@ class _Guard:
             self._stop()
             return False
         try:
-            os.write(self._pipe, os.fsencode(directory) + b"\0")  # short enough to be atomic
+            self._pipe.write(os.fsencode(directory) + b"\0")  # short enough to be atomic
         except OSError:  # the guard was killed, or this process's descriptors were closed
             self._stop()
             return False
+        self._directories.append(str(directory))
         return True
 
     def _stop(self) -> None:
         atexit.unregister(self._stop)
         with contextlib.suppress(OSError):
-            os.close(self._pipe)
+            self._pipe.close()
         if os.getpid() == self._owner:
             self._process.send_signal(signal.SIGCONT)  # in case it was paused
-            self._process.wait()
+            self._wait()
         else:
             self._process.returncode = 0  # the guard is not a child of this fork
+
+    def _wait(self) -> None:
+        try:
+            self._process.wait(EXIT_TIMEOUT_S)
+        except subprocess.TimeoutExpired:  # a fork of this process may hold the pipe open
+            remove(self._directories)
+            self._process.kill()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._process.wait(EXIT_TIMEOUT_S)

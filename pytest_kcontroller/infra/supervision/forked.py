@@ -27,6 +27,7 @@ OWN_PREFIXES = ("KC_", "KCONTROLLER_", "PYTEST_")
 """Prefixes of the variables that only this package and pytest read. Changing them needs no new fork server."""
 PADDING = " " * 4096
 """An argument that makes the fork server's command line long enough for forks to overwrite it with theirs."""
+EXIT_TIMEOUT_S = 5.0
 SEND_TIMEOUT_S = 5.0
 
 _lock = threading.Lock()
@@ -137,7 +138,8 @@ class _ForkServer:
         atexit.unregister(self.close)
         with suppress(ProcessLookupError):
             self._process.kill()
-        self._process.wait()
+        with suppress(subprocess.TimeoutExpired):
+            self._process.wait(EXIT_TIMEOUT_S)
 
 
 def _third_party_env(env: Mapping[str, str]) -> dict[str, str]:

@@ -8,7 +8,9 @@ import os
 import re
 import shlex
 import signal
+import subprocess
 import sys
+import threading
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
@@ -318,6 +320,27 @@ def state_of(pid: int) -> str | None:
     return {psutil.STATUS_STOPPED: "T", psutil.STATUS_ZOMBIE: None}.get(status, "S")
 
 
+class Guard:
+    """A process from `start_guard`, reaped by a thread.
+
+    asyncio's subprocesses need the child watcher of the global event loop policy, and uvloop's policy has none.
+    """
+
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
+        self._process = process
+        self._loop = asyncio.get_running_loop()
+        self._exited = asyncio.Event()
+        threading.Thread(target=self._reap, name=f"kcontroller-reap-{process.pid}", daemon=True).start()
+
+    async def wait(self) -> None:
+        await self._exited.wait()
+
+    def _reap(self) -> None:
+        self._process.wait()
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(self._exited.set)
+
+
 async def start_guard(
     name: str,
     command: Callable[[int, int], Sequence[str | Path]],
@@ -326,44 +349,30 @@ async def start_guard(
     output: Path | None = None,
     cwd: Path | None = None,
     env: Mapping[str, str] | None = None,
-) -> tuple[asyncio.subprocess.Process, int, asyncio.StreamReader]:
+) -> tuple[Guard, int, asyncio.StreamReader]:
     """Starts a guard: a process that cleans up when this one dies.
 
     `command` is called with two descriptors for the guard: the read end of the owner pipe, which reaches end of file
     when this process dies, and the write end of the status pipe. Returns the guard, the owner pipe's write end (the
     caller closes it) and a reader of the status pipe.
     """
-
-    async def start() -> tuple[asyncio.subprocess.Process, int, asyncio.StreamReader]:
-        with (
-            _pipes(name) as (read, write, status_read, status_write),
-            log.open("ab") as errors,
-            (output or log).open("ab") as out,
-        ):
-            process = await asyncio.create_subprocess_exec(
-                *command(read, status_write),
-                stdin=asyncio.subprocess.DEVNULL,
-                stdout=out,
-                stderr=errors,
-                cwd=cwd,
-                env=_environment(env),
-                pass_fds=(read, status_write),
-                process_group=0,  # survives a signal to the owner's group (Ctrl-C, a CI timeout)
-            )
-        return process, write, await _reader(status_read, write, process.wait)
-
-    # asyncio kills a process whose start is cancelled, which would orphan whatever the guard has created by then.
-    starting = asyncio.create_task(start(), name=f"start of {name}")
-    try:
-        return await asyncio.shield(starting)
-    except asyncio.CancelledError:
-        while not starting.done():  # a few loop iterations
-            with contextlib.suppress(asyncio.CancelledError, EnvironmentFailure):
-                await asyncio.shield(starting)
-        if not starting.cancelled() and starting.exception() is None:
-            guard, owner_pipe, reader = starting.result()
-            _abort_start(owner_pipe, reader, guard.wait)
-        raise
+    with (
+        _pipes(name) as (read, write, status_read, status_write),
+        log.open("ab") as errors,
+        (output or log).open("ab") as out,
+    ):
+        process = subprocess.Popen(  # noqa: ASYNC220 - asyncio makes the same call in its loop
+            command(read, status_write),
+            stdin=subprocess.DEVNULL,
+            stdout=out,
+            stderr=errors,
+            cwd=cwd,
+            env=_environment(env),
+            pass_fds=(read, status_write),
+            process_group=0,  # survives a signal to the owner's group (Ctrl-C, a CI timeout)
+        )
+    guard = Guard(process)
+    return guard, write, await _reader(status_read, write, guard.wait)
 
 
 def prestart_fork_server() -> None:
@@ -405,7 +414,11 @@ async def _reader(
     try:
         await asyncio.shield(connecting)
     except asyncio.CancelledError:
-        await connecting
+        while not connecting.done():  # a few loop iterations
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.shield(connecting)
+        if connecting.cancelled():  # the loop is closing
+            reader.feed_eof()
         _abort_start(owner_pipe, reader, reap)
         raise
     return reader
