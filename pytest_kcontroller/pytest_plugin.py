@@ -20,6 +20,7 @@ import pytest
 
 from kcontroller_chaos.backends import backend
 from pytest_kcontroller.errors import InvariantError, KControllerError, UsageError
+from pytest_kcontroller.fixtures import patches
 from pytest_kcontroller.fixtures.campaigns import items as campaign_items
 from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
@@ -429,6 +430,7 @@ def _trim_traceback(failure: BaseException) -> None:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    patch = None if call.excinfo is None else patches.interfering_patch(call.excinfo)
     if call.excinfo is not None and not item.config.getoption("fulltrace", False):  # -p no:terminal has none
         _trim_traceback(call.excinfo.value)
     report = yield
@@ -436,6 +438,8 @@ def pytest_runtest_makereport(
         _mark_failed(item)
         if call.excinfo is not None:
             _shorten_summary(report, call.excinfo.value)
+            if patch is not None:
+                patches.explain(report, patch)
             report.sections += _details_sections(item, call.excinfo.value)
             for name, each in _nearest(item):
                 report.sections[:0] = [(f"{name}: {title}", text) for title, text in _refusal_sections(each.cluster)]
