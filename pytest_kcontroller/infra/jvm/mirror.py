@@ -13,7 +13,7 @@ from urllib.parse import unquote, urlsplit
 from urllib.request import HTTPSHandler, OpenerDirector, Request, build_opener
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
-from pytest_kcontroller.infra.jvm.network import certificate_remedy, tls_context
+from pytest_kcontroller.infra.jvm.network import certificate_remedy
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 
@@ -49,7 +49,7 @@ class Mirror:
 
     @cached_property
     def _opener(self) -> OpenerDirector:
-        return build_opener(HTTPSHandler(context=tls_context()))  # loads the certificates only once
+        return build_opener(HTTPSHandler(context=ssl.create_default_context()))  # loads the certificates only once
 
     def read(self, path: str, timeout_s: float) -> bytes:
         """Returns a file of the repository. Raises OSError, HTTPException or ValueError."""

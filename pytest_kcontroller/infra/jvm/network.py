@@ -21,16 +21,7 @@ _STORE, _STORE_PASSWORD = "trust.jks", "changeit"  # the store holds only public
 _OUTSIDE_VALIDITY = (9, 10)
 _UNKNOWN_AUTHORITY = (2, 18, 19, 20, 21)
 _WRONG_HOST = (62, 64)
-
-
-def tls_context() -> ssl.SSLContext:
-    """Returns a context that verifies the chain, the dates and the host name.
-
-    Python 3.13 also demands strict conformance to RFC 5280, which the authorities of common TLS proxies lack.
-    """
-    context = ssl.create_default_context()
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return context
+_NOT_RFC_5280 = range(78, 95)
 
 
 def certificate_remedy(error: ssl.SSLCertVerificationError) -> str:
@@ -38,6 +29,11 @@ def certificate_remedy(error: ssl.SSLCertVerificationError) -> str:
         return "check this machine's clock, or have the certificate renewed"
     if error.verify_code in _WRONG_HOST:
         return "use a host name that the certificate lists"
+    if error.verify_code in _NOT_RFC_5280:
+        return (
+            "Python 3.13 and later reject certificates that deviate from RFC 5280, as those of some TLS proxies do: "
+            "install Maven, download once with Python 3.12, or have the certificate replaced"
+        )
     if error.verify_code not in _UNKNOWN_AUTHORITY:
         return "have the certificate of the server or proxy replaced"
     authority = "the certificate authority of the server or proxy"

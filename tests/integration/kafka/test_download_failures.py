@@ -135,9 +135,10 @@ def test_certificate_error_names_its_cause(server, tmp_path, monkeypatch, truste
     assert server.pauses == []
 
 
-def test_authority_of_a_tls_proxy_is_accepted_despite_strict_defaults(server, tmp_path, monkeypatch):
+def test_error_names_strict_verification(server, tmp_path, monkeypatch):
     enable_tls(server, tmp_path)
     strict = ssl.create_default_context(cafile="ca.pem")
     strict.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
     monkeypatch.setattr(ssl, "create_default_context", lambda: strict)
-    assert download(server, tmp_path) == POM
+    with pytest.raises(SystemExit, match=r"RFC 5280.*install Maven"):
+        download(server, tmp_path)
