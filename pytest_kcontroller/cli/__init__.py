@@ -41,7 +41,7 @@ GROUPS = {
 COMMANDS_OF_VERB = {"run": ("campaign",), "plan": ("campaign",), "new": ("campaign", "plugins")}
 """What to suggest for a verb that is given without its command."""
 
-CHECKING_COMMANDS = ("doctor", "gc", "plugins", "run-selector")
+CHECKING_COMMANDS = ("doctor", "gc", "run-selector")
 """Their exit status is a result, which a failed stdout must not replace. `run_documented` covers the campaign commands."""
 
 COMMON_PATH = """\

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import argparse
 import dataclasses
+from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from kcontroller_chaos.compat.plain_names import plain_name
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.catalogues import plugin_check
-from pytest_kcontroller.cli.output.json_output import print_json
+from pytest_kcontroller.cli.output.json_output import print_json, tolerant_stdout
 from pytest_kcontroller.cli.output.text import labelled
 from pytest_kcontroller.cli.scaffold import plugin as new
 
@@ -45,7 +46,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     if args.verb in VERBS:
-        status: int = VERBS[args.verb].run(args)
+        with tolerant_stdout():
+            status: int = VERBS[args.verb].run(args)
         return status
     from kcontroller_chaos.catalogue.loading import BUILTIN_PLUGINS, MUTANTS, offers
     from pytest_kcontroller.errors import ExitCode
@@ -53,11 +55,12 @@ def run(args: argparse.Namespace) -> int:
 
     found = survey(args.plugin, builtin=(*BUILTIN_PLUGINS, MUTANTS), more=offers, plain_name=plain_name)
     broken = sum(bool(plugin.problem) for plugin in found)
-    if args.json:
-        print_json({"plugins": [_record(plugin) for plugin in found], "broken": broken})
-    else:
-        print("\n\n".join(_text(plugin) for plugin in found))
-        print(f"\n{len(found)} plugins, {broken} broken")
+    with tolerant_stdout() if broken else nullcontext():  # otherwise the listing is the only result
+        if args.json:
+            print_json({"plugins": [_record(plugin) for plugin in found], "broken": broken})
+        else:
+            print("\n\n".join(_text(plugin) for plugin in found))
+            print(f"\n{len(found)} plugins, {broken} broken")
     return ExitCode.USAGE if broken else ExitCode.OK
 
 

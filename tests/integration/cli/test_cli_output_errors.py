@@ -56,9 +56,10 @@ def test_closed_pipe_keeps_the_status():
         assert kcontroller("plugins list --plugin no_such_plugin") == 2
 
 
-def test_lost_listing_is_an_error():
+@pytest.mark.parametrize("command", ["assignments", "plugins list", "plugins list --json"])
+def test_lost_listing_is_an_error(command):
     with FULL.open("w") as stdout, redirect_stdout(stdout):
-        assert kcontroller("assignments") == 6
+        assert kcontroller(command) == 6
 
 
 @pytest.mark.slow
