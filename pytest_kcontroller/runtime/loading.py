@@ -7,6 +7,7 @@ need a module that this thread is importing, and Ctrl-C must interrupt it as usu
 from __future__ import annotations
 
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -51,7 +52,8 @@ def load_with_timeout(module: str, call: Callable[[], T]) -> T:
         ):
             locations.append(thread_location(thread))
             abort_thread(thread)
-            signal.pthread_kill(thread, WAKE)
+            if thread in sys._current_frames():  # under gevent it is the id of a greenlet, which could crash libc
+                signal.pthread_kill(thread, WAKE)
 
     watcher = threading.Thread(target=watch, name="plugin load watchdog", daemon=True)
     try:
