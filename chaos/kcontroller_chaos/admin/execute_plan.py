@@ -79,7 +79,8 @@ class ExecutePlan(AdminAction):
         self, cluster: Cluster, disturbed: Callable[[], bool] = lambda: False, stall_s: float = STALL_S
     ) -> Sequence[HistoryEvent]:
         """Returns when the plan has completed. Waiting counts towards `stall_s` only while `disturbed()` is false."""
-        batches, execution = self.batches, _Execution(cluster, disturbed, stall_s)
+        batches = self.batches
+        execution = _Execution(cluster, disturbed, stall_s)
         for index, batch in enumerate(batches):
             if (why := await execution.run(batch)) is not None:
                 raise KControllerError(f"{self.table['file']} stopped at batch {index + 1} of {len(batches)}: {why}")
@@ -99,7 +100,10 @@ class _Execution:
     async def run(self, batch: Targets) -> str | None:
         """Requests a batch and waits for it. Returns the reason if it does not complete."""
         now = asyncio.get_running_loop().time
-        requested, last, progress_at, error = False, None, now(), ""
+        requested = False
+        last = None
+        progress_at = now()
+        error = ""
         while True:
             try:
                 state = await self.cluster.write("the progress of the plan was read", partial(_progress, batch=batch))

@@ -27,7 +27,9 @@ from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION, REASSIG
 
 NO_OP, OVERWRITE = 0.3, 0.6
 """The shares of generated plans that keep the current replicas, and that replace a pending plan."""
-REASSIGNMENT, ELECTION, DELETION = "reassignment", "election", "deletion"
+REASSIGNMENT = "reassignment"
+ELECTION = "election"
+DELETION = "deletion"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

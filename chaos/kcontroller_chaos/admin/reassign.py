@@ -90,11 +90,14 @@ class Reassign(_PartitionAction):
         nodes: Sequence[int] = at.ids or range(at.nodes)
         if (before := at.current(cls)) and draw.random() < REPEAT:
             last = cast(Reassign, at.before[before[-1]])
-            topic, partition, whole_topic = last.topic, last.partition, last.whole_topic
+            topic = last.topic
+            partition = last.partition
+            whole_topic = last.whole_topic
             nodes = last.replicas if draw.random() < SAME_NODES else nodes
         else:
             topic = draw.choice(at.names)
-            partition, whole_topic = draw.randrange(at.all_topics[topic]), draw.random() < WHOLE_TOPIC
+            partition = draw.randrange(at.all_topics[topic])
+            whole_topic = draw.random() < WHOLE_TOPIC
         replicas = tuple(draw.sample(nodes, draw.randint(1, min(MAX_REPLICAS, len(nodes)))))
         by_request = draw.random() < BY_REQUEST
         return cls(topic=topic, partition=partition, whole_topic=whole_topic, replicas=replicas, by_request=by_request)

@@ -95,6 +95,7 @@ class SetConfig(AdminAction):
         if isinstance(last := at.latest(SetConfig), SetConfig) and draw.random() < SAME_SETTING:
             same = [(name, value) for name, value in changes if last.setting in (name, TOPIC_KEYS[name].synonym)]
             if same:
-                topic, changes = last.topic, [change for change in same if change[1] != last.value]
+                topic = last.topic
+                changes = [change for change in same if change[1] != last.value]
         name, value = draw.choice(changes)
         return cls(setting=name if topic else TOPIC_KEYS[name].synonym, value=value, topic=topic)

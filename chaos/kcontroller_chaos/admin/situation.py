@@ -61,7 +61,8 @@ class Situation:
 
     def add(self, action: _Action) -> None:
         """Applies an action, which changes no topic other than its own."""
-        topic, index = getattr(action, "topic", ""), len(self.before)
+        topic = getattr(action, "topic", "")
+        index = len(self.before)
         existed = topic in self.topics
         count = action.topics_after({topic: self.topics[topic]} if existed else {}).get(topic)
         if count is not None:
