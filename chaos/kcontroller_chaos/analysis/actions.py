@@ -75,7 +75,8 @@ def _links(call: Event) -> list[_Link]:
 
 def _on_link(call: Event, link: _Link, later: Sequence[Event]) -> Action:
     peer = int(link.target) if link.target.isdigit() else -1
-    nodes, end_us = (int(link.source),), next((one["t_us"] for one in later if _ends(one, call, link)), FOREVER)
+    nodes = (int(link.source),)
+    end_us = next((one["t_us"] for one in later if _ends(one, call, link)), FOREVER)
     if call["action"] == "net.reset":
         return Action(call, nodes, LinkReset(link=link.plane, peer=peer, connections="outbound"), call["t_us"])
     if call["action"] == "net.cut":

@@ -13,10 +13,15 @@ from kcontroller_chaos.analysis.violations import Violation
 STALLED_CONTROLLER = "a stalled controller"
 """As a cause: any violation with a `stall` at that time, whatever its node or partition."""
 
-_ONE_CONTROLLER, _FAILOVERS = "one-controller-after-healing", "failovers-end"
-_LED, _METADATA, _HOSTED = "all-led-after-healing", "metadata-agrees-after-healing", "replicas-hosted-after-healing"
-_REASSIGNMENTS, _ELECTIONS = "reassignments-end-in-target", "preferred-elections-end"
-_DELETED, _REMOVED = "deleted-topics-are-gone", "removed-replicas-are-gone"
+_ONE_CONTROLLER = "one-controller-after-healing"
+_FAILOVERS = "failovers-end"
+_LED = "all-led-after-healing"
+_METADATA = "metadata-agrees-after-healing"
+_HOSTED = "replicas-hosted-after-healing"
+_REASSIGNMENTS = "reassignments-end-in-target"
+_ELECTIONS = "preferred-elections-end"
+_DELETED = "deleted-topics-are-gone"
+_REMOVED = "removed-replicas-are-gone"
 WRONG_WRITES = (
     *("isr-keeps-a-replica", "isr-keeps-last-member", "leader-in-isr", "relieved-stay-out-of-isr"),
     *("no-stale-epoch-write", "one-writer-per-epoch", "state-epochs-grow", "topic-ids-stay"),

@@ -195,7 +195,8 @@ def _lifecycles(history: History) -> Iterator[_Steps]:
 
 
 def _of_fault(steps: _Steps, last_us: int) -> FaultPeriod:
-    request, effects = steps.first, _effects(steps.first)
+    request = steps.first
+    effects = _effects(steps.first)
     ended_us = steps.time_us(FaultHealed.kind, FaultNotApplied.kind, FaultSkipped.kind)
     evidence = steps.by_kind.get(FaultObserved.kind, {}).get("evidence")
     return FaultPeriod(

@@ -103,7 +103,8 @@ class Stretches:
 
     def without(self, spans: Iterable[Span]) -> Stretches:
         """Returns the parts outside `spans`, which may overlap. A span of no length splits a stretch."""
-        gaps, at = list[Span](), -FOREVER
+        gaps = list[Span]()
+        at = -FOREVER
         for start, end in sorted(spans):
             gaps.append((at, start))
             at = max(at, end)
@@ -180,7 +181,8 @@ class Stretches:
     def _deadline(self, start_us: int, bound_us: int) -> int:
         """While slowdowns are active, work advances as if its bound were longer by their `extra_us`."""
         edges = sorted({edge for one in self.slowdowns for edge in one[:2] if edge > start_us})
-        at_us, left_us = start_us, bound_us
+        at_us = start_us
+        left_us = bound_us
         for edge_us in edges:
             stretched_us = bound_us + sum(extra for start, end, extra, _ in self.slowdowns if start <= at_us < end)
             done_us = (edge_us - at_us) * bound_us // stretched_us

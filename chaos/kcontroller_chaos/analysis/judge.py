@@ -12,7 +12,10 @@ from kcontroller_chaos.analysis.intervals import FOREVER, Overdue, Span, Stretch
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import ObligationCounts, Verdict
 
-MET, VIOLATED, UNDECIDED, WAIVED = "met", "violated", "undecided", "waived"
+MET = "met"
+VIOLATED = "violated"
+UNDECIDED = "undecided"
+WAIVED = "waived"
 
 
 class Obligation(NamedTuple):
@@ -46,7 +49,8 @@ class Ruling(NamedTuple):
     """Whether it is evidence. A waived obligation is, if the work was done in time once it could be."""
 
 
-_MET, _UNDECIDED = Ruling(MET), Ruling(UNDECIDED, enforced=False)
+_MET = Ruling(MET)
+_UNDECIDED = Ruling(UNDECIDED, enforced=False)
 
 
 def decide(obligation: Obligation, end_us: int = FOREVER) -> Ruling:
@@ -91,7 +95,8 @@ def count(rulings: Iterable[Ruling]) -> ObligationCounts:
 
 def judge(obligations: Iterable[Obligation], end_us: int) -> Verdict:
     """Returns the verdict of an invariant with these obligations. It reports the earliest deadline that was missed."""
-    rulings, missed = list[Ruling](), list[tuple[int, Obligation, Overdue]]()
+    rulings = list[Ruling]()
+    missed = list[tuple[int, Obligation, Overdue]]()
     for obligation in obligations:
         rulings.append(ruling := decide(obligation, end_us))
         if ruling.missed is not None:
@@ -103,7 +108,8 @@ def judge(obligations: Iterable[Obligation], end_us: int) -> Verdict:
 
 
 def _violation(obligation: Obligation, missed: Overdue, checks: int) -> Violation:
-    (since_us, until_us), (start_us, deadline_us) = obligation.span, missed
+    (since_us, until_us) = obligation.span
+    (start_us, deadline_us) = missed
     stalls = (span for span in obligation.stalls if span[0] <= deadline_us < span[1])
     when = f"at {seconds(deadline_us)}, although no fault had prevented progress since {seconds(start_us)}"
     return Violation(

@@ -111,7 +111,9 @@ class Analysis:
         self.order, self.high_watermark, self.replicas = ledger.order, ledger.high_watermark, self._replicas.tally
         self.survival, self.duplicates, self.values, self.origin = (Tally() for _ in range(4))
         self._of_final_logs = self.survival, self.duplicates, self.values, self.origin, self.replicas
-        self._lost, self._rewritten, self._duplicated = Counter[str](), Counter[str](), 0
+        self._lost = Counter[str]()
+        self._rewritten = Counter[str]()
+        self._duplicated = 0
         kept = {tp: ledger.partitions[tp] for tp in sorted(ledger.partitions) if tp.topic not in causes.deleted_topics}
         written = {tp.topic for tp, partition in kept.items() if partition.produced}
         for tp in sorted(ledger.partitions.keys() - kept.keys()):
@@ -127,7 +129,8 @@ class Analysis:
             elif commands and partition.final.error:  # it may have a record whose partition was not printed
                 self.duplicates.undecided = self.duplicates.undecided or f"the final read of {tp} failed"
         produced = [one for partition in kept.values() for one in partition.produced.values()]
-        outcomes, faults = Counter(one.outcome for one in produced), applied_faults(history)
+        outcomes = Counter(one.outcome for one in produced)
+        faults = applied_faults(history)
         measured = outcomes[OK] > 0 and not self.survival.undecided
         self.clients = ledger.availability.spans()
         self._unobserved = [str(one.fault) for one in faults if ledger.availability.missed(one.applied_us, one.to_us)]
@@ -152,7 +155,8 @@ class Analysis:
             client_unavailable_s=None if self._unobserved and not unavailable_s else unavailable_s,
         )
         if any(one.consumes for one in commands.values()):
-            self.counts["skipped"], self.counts["reprocessed"] = consumers.skipped, consumers.reprocessed
+            self.counts["skipped"] = consumers.skipped
+            self.counts["reprocessed"] = consumers.reprocessed
         if abandoned := sum(message.abandoned for message in produced):
             self.counts["abandoned"] = abandoned
         if any(command.expect for command in commands.values()):
@@ -182,7 +186,8 @@ class Analysis:
         return tally.verdict(idle)
 
     def _check(self, tp: TopicPartition, ledger: Ledger, causes: Causes, *, recorded: bool) -> None:
-        partition, leaders = ledger.partitions[tp], causes.of(tp)
+        partition = ledger.partitions[tp]
+        leaders = causes.of(tp)
         log = partition.final_log()
         self._check_reads(tp, partition, leaders, log)
         self._check_resets(tp, partition, leaders)
@@ -230,7 +235,8 @@ class Analysis:
                 continue
             self.survival.checks += 1
             self.values.checks += 1
-            offset, found = produced.offset, _at(log, produced.offset)
+            offset = produced.offset
+            found = _at(log, produced.offset)
             if value in offsets and (offset < 0 or (found is not None and found.value == value)):
                 continue
             seen = leaders.locate(produced.acknowledgement) if produced.by_command else produced.acknowledgement
@@ -241,7 +247,9 @@ class Analysis:
                 cause = _explain(seen, None, of_topic or {})
             for earlier, number in produced.oks[:-1] if value not in offsets else ():
                 if cause != UNEXPLAINED and _explain(earlier, number, of_topic or {}) == UNEXPLAINED:
-                    cause, seen, offset = UNEXPLAINED, earlier, -1
+                    cause = UNEXPLAINED
+                    seen = earlier
+                    offset = -1
             if value not in offsets:
                 self._lost[cause] += 1
             if cause != UNEXPLAINED:
@@ -283,7 +291,8 @@ class Analysis:
     def _check_resets(self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership) -> None:
         for last, step in partition.resets:
             self.order.checks += 1
-            offset, reset_to = last.record.offset, step["reset_to"]
+            offset = last.record.offset
+            reset_to = step["reset_to"]
             first = partition.reads[offset, last.record.value]
             if reset_to <= offset and leaders.explain(partition.sighting(first)) == UNEXPLAINED:
                 seen = f"a consumer had read offset {offset}, and then found the log truncated to {reset_to}"
@@ -301,7 +310,9 @@ class Analysis:
         self._duplicated += sum(record.value in partition.stray_values for record in log)
         skipped: set[str] = set()
         for value, records in copies.items():
-            produced, first, last = partition.produced[value], records[0], records[-1]
+            produced = partition.produced[value]
+            first = records[0]
+            last = records[-1]
             self._duplicated += len(records) - 1
             if not produced.idempotent and produced.resends is None:
                 if produced.outcome == OK or len(records) > 1:
@@ -325,7 +336,8 @@ class Analysis:
         self, tp: TopicPartition, partition: PartitionLedger, of_topic: list[PartitionLedger] | None, has_commands: bool
     ) -> None:
         """With `of_topic`, a command may have written any value that none of these partitions was sent."""
-        final, skipped = partition.final, set[str]()
+        final = partition.final
+        skipped = set[str]()
         reads = {(one.offset, one.value): Read(one, final.t_us, final.node) for one in final.records} | partition.reads
         for (offset, value), read in reads.items():
             if read.record.leader_epoch == MARKER_EPOCH or offset in partition.uncommitted:

@@ -55,7 +55,8 @@ class Availability:
         """When each completed operation was in progress."""
 
     def add(self, step: Operation, invoked_us: int) -> None:
-        key, t_us = (step["workload"], step["process"], step["topic"], step["partition"]), step["t_us"]
+        key = (step["workload"], step["process"], step["topic"], step["partition"])
+        t_us = step["t_us"]
         wait = self._waits.setdefault(key, _Wait(invoked_us, t_us))
         wait.to_us = t_us
         if step["type"] != INVOKE:
@@ -99,7 +100,8 @@ def client_spans(latencies: Sequence[tuple[int, int]], errors_us: Sequence[int])
     if last_us is None:
         return []
     width_us = (last_us // (MAX_BUCKETS * MIN_BUCKET_US) + 1) * MIN_BUCKET_US
-    errors, by_bucket = Counter(t_us // width_us for t_us in errors_us), defaultdict[int, list[float]](list)
+    errors = Counter(t_us // width_us for t_us in errors_us)
+    by_bucket = defaultdict[int, list[float]](list)
     for t_us, latency_us in latencies:
         by_bucket[t_us // width_us].append(latency_us / 1000)
     return [

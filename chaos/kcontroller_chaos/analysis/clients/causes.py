@@ -115,7 +115,9 @@ class _Partition:
         pairs = pairwise(sorted(ledger.acknowledgements(), key=lambda one: one.t_us))
         rewinds = [one for before, one in pairs if 0 <= one.offset <= before.offset and before.t_us < one.sent_us]
         self.leadership = Leadership(rewinds=rewinds)
-        self._tp, self._ledger, self._run = tp, ledger, run
+        self._tp = tp
+        self._ledger = ledger
+        self._run = run
         self._replicas = defaultdict[int, _Replica](_Replica)
         self._assigned: tuple[int, ...] = ()
         self._fewest_replicas = sys.maxsize
@@ -132,7 +134,9 @@ class _Partition:
         """Applies a loss when its broker registers. A controller removes that broker from the ISR, but a new one cannot
         know that it has restarted.
         """
-        state, broker, replica = self._state, loss.node, self._replicas[loss.node]
+        state = self._state
+        broker = loss.node
+        replica = self._replicas[loss.node]
         had_until_us = min(loss.fault.asked_us, FOREVER if broker in state.isr else replica.left_us) - CLOCK_SLACK_US
         had = (one for one in self._ledger.acknowledgements() if one.committed or one.node == broker)
         damage = Damage(
@@ -160,7 +164,8 @@ class _Partition:
         """Applies a partition state. Returns whether the leader shrank the ISR, which keeps the leader epoch."""
         self._replicate(t_us)
         self._check_min_isr(t_us)
-        before, new_epoch = self._state, state.leader_epoch != self._state.leader_epoch
+        before = self._state
+        new_epoch = state.leader_epoch != self._state.leader_epoch
         isr = before.isr if before.leader_epoch >= 0 else state.isr
         if new_epoch and state.leader != NO_LEADER:
             self._elect(state, isr, t_us)
@@ -169,7 +174,8 @@ class _Partition:
                 self._join(self._replicas[broker], t_us)
         left = [broker for broker in isr if broker not in state.isr]
         for broker in left:
-            self._replicas[broker].left_us, self._replicas[broker].in_isr_by = t_us, None
+            self._replicas[broker].left_us = t_us
+            self._replicas[broker].in_isr_by = None
         self._state, self.written_us, self._epoch_us = state, t_us, t_us if new_epoch else self._epoch_us
         return bool(left) and not new_epoch
 
@@ -194,10 +200,13 @@ class _Partition:
                 one.committed and one.node == leader and since_us < one.sent_us and one.t_us < until_us - CLOCK_SLACK_US
                 for one in self._ledger.acknowledgements()
             ):
-                replica.damages, replica.in_isr_by, replica.joined_us = [], None, until_us
+                replica.damages = []
+                replica.in_isr_by = None
+                replica.joined_us = until_us
 
     def _elect(self, state: LeaderAndIsr, isr: tuple[int, ...], t_us: int) -> None:
-        leader, replica = state.leader, self._replicas[state.leader]
+        leader = state.leader
+        replica = self._replicas[state.leader]
         unclean = leader not in isr
         forbidden = unclean and not self._run.settings.allows_unclean_election(self._tp.topic, t_us)
         cause = None if forbidden else UNCLEAN_ELECTION if unclean else self._cause(leader, isr)
@@ -214,7 +223,8 @@ class _Partition:
         )
         self.leadership.terms.append(term)
         if cause is not None:  # its log is now the reference
-            replica.damages, replica.in_isr_by = [], None
+            replica.damages = []
+            replica.in_isr_by = None
 
     def _cause(self, broker: int, isr: tuple[int, ...]) -> str | None:
         """Returns why a member of the ISR may lead although it has lost data."""
@@ -245,7 +255,8 @@ class Causes:
         self.deleted_topics: dict[str, int] = {}
         """The topics whose deletion has begun, with its last step's time. Their records are meant to disappear."""
         run = self._run = _Run(history)
-        self.settings, self._ledgers = run.settings, ledgers
+        self.settings = run.settings
+        self._ledgers = ledgers
         tree = history.tree or {"brokers": (), "partitions": ()}
         self.live = set(tree["brokers"])
         self.final_states = {TopicPartition(one["topic"], one["partition"]): one for one in tree["partitions"]}
@@ -270,7 +281,8 @@ class Causes:
         Kafka's leader also keeps its high watermark below min.insync.replicas (Partition.maybeIncrementLeaderHW, 3.9).
         A reassignment can cause that, because the replica count that caps the minimum includes the adding replicas.
         """
-        why, error = f"the final read of {tp} is missing or incomplete", self._ledgers[tp].final.error
+        why = f"the final read of {tp} is missing or incomplete"
+        error = self._ledgers[tp].final.error
         if error is None:
             return why
         if error == ErrorCode.OFFSET_NOT_AVAILABLE.name and (state := self.final_states.get(tp)) is not None:

@@ -17,7 +17,9 @@ class Consumers:
     """`skipped` and `reprocessed` are sums over the consumers, and None if they are not known."""
 
     def __init__(self, history: History, ledger: Ledger, causes: Causes) -> None:
-        self.tally, self._history, self._step_us = Tally(), history, step_us(history)
+        self.tally = Tally()
+        self._history = history
+        self._step_us = step_us(history)
         self._causes = causes
         self.reprocessed: int | None = None
         for name, application in ledger.applications.items():
@@ -68,7 +70,8 @@ class Consumers:
             self.tally.checks += 1
             if times[value]:
                 continue
-            offset, skip = last[value], progress.skip_of(last[value])
+            offset = last[value]
+            skip = progress.skip_of(last[value])
             if skip is not None and value not in spread and self._is_final(skip, application):
                 seen = f"the log has {value!r} at offset {offset}, but the consumer {name} never processed it"
                 witness = {"value": value, "consumer": name, "t_us": skip.to_us}

@@ -94,7 +94,8 @@ class Damage:
 
     def _was_flushed(self, seen: Sighting) -> bool:
         messages, wait_us = self._flush_limits(seen.sent_us)
-        newest, loss = self.newest, self.loss
+        newest = self.newest
+        loss = self.loss
         if messages == 1 or wait_us == 0:
             return True
         is_followed = (

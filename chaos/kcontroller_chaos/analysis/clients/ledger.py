@@ -243,7 +243,8 @@ class PartitionLedger:
         final = self.final
         if not final.complete or self.has_gaps:
             return None
-        log, replica = final.records, self.replicas.get(-1 if final.node is None else final.node)
+        log = final.records
+        replica = self.replicas.get(-1 if final.node is None else final.node)
         if replica is not None and replica.complete and replica.records[: len(log)] == log:
             log = replica.records
         return log if len(log) >= final.log_end else None
@@ -260,7 +261,9 @@ class Ledger:
         *,
         is_kafka: bool = False,
     ) -> None:
-        self.applications, self._gaps_by, self._is_kafka = applications, gaps_by, is_kafka
+        self.applications = applications
+        self._gaps_by = gaps_by
+        self._is_kafka = is_kafka
         self._ahead: dict[tuple[TopicPartition, str, int], Operation] = {}
         """Each consumer's last response, if Kafka returned records beyond its high watermark in it."""
         self.misreported: set[str] = set()
@@ -290,7 +293,9 @@ class Ledger:
             elif step["type"] == FAIL and step["f"] != CONSUME:
                 is_final = step["f"] == FINAL_READ
                 log = partition.final if is_final else partition.replicas.setdefault(step["node"], LogRead())
-                log.complete, log.error, log.t_us = False, step.get("error"), step["t_us"]
+                log.complete = False
+                log.error = step.get("error")
+                log.t_us = step["t_us"]
         for topic in self._command_records:
             self._place(topic)
 
@@ -328,7 +333,8 @@ class Ledger:
             produced, home = _with_built_in(value, *reported, partitions)
             found = [number for number in values if value in kept[number]]
             if found and home not in found and produced.invocations > 1:  # an earlier attempt has survived
-                home, produced.offset = None, -1
+                home = None
+                produced.offset = -1
             found += [number for number in values if value in values[number] and number not in found]
             produced.anywhere = home is None and not found
             home = (*found, *partitions, 0)[0] if home is None else home
@@ -379,7 +385,8 @@ class Ledger:
 
     def _check_response(self, tp: TopicPartition, records: list[Record], step: Operation) -> None:
         """Without compaction and transactions, a log has no gaps."""
-        node, high_watermark = step.get("node"), step.get("high_watermark")
+        node = step.get("node")
+        high_watermark = step.get("high_watermark")
         witness = {"t_us": step["t_us"], "node": node, "operation": step["id"]}
         expected = step["offset"]
         for offset, _, _ in records:
@@ -399,7 +406,8 @@ class Ledger:
 
     def _check_committed(self, tp: TopicPartition, step: Operation, high_watermark: int) -> None:
         """Kafka's high watermark can be older than the records, so there the next response must confirm it."""
-        tally, consumer = self.high_watermark, (tp, step["workload"], step["process"])
+        tally = self.high_watermark
+        consumer = (tp, step["workload"], step["process"])
         earlier = self._ahead.pop(consumer, None)
         if earlier and earlier.get("node") == step.get("node") and earlier["high_watermark"] <= high_watermark:
             self._report_uncommitted(tp, earlier, high_watermark)
@@ -413,7 +421,8 @@ class Ledger:
                 tally.skip(tp, _RACING_COMMIT)
 
     def _report_uncommitted(self, tp: TopicPartition, step: Operation, from_offset: int) -> None:
-        node, high_watermark = step.get("node"), step["high_watermark"]
+        node = step.get("node")
+        high_watermark = step["high_watermark"]
         for offset, _, _ in step["records"]:
             if offset >= from_offset:
                 seen = f"broker {node} returned offset {offset} with the high watermark {high_watermark}"
@@ -428,9 +437,11 @@ def _with_built_in(
     """Merges a command's record with that of a built-in producer, which the command has sent to its topic again."""
     for number, partition in partitions.items():
         if (original := partition.produced.pop(value, None)) is not None:
-            invocations, sent_us = original.invocations + produced.invocations, min(original.sent_us, produced.sent_us)
+            invocations = original.invocations + produced.invocations
+            sent_us = min(original.sent_us, produced.sent_us)
             if original.outcome == OK or produced.outcome == FAIL:
-                produced, home = original, number
+                produced = original
+                home = number
             return replace(produced, invocations=invocations, sent_us=sent_us, idempotent=False, resends=None), home
     return produced, home
 

@@ -50,7 +50,8 @@ def match(reports: Sequence[Mention], records: Sequence[Mention], reserved: Coll
         if record.offset is not None:
             at[record.partition, record.offset].append(index)
     result: list[int | None] = [None] * len(reports)
-    taken, rest = set[int](), list[int]()
+    taken = set[int]()
+    rest = list[int]()
     for number, report in enumerate(reports):
         there = () if report.offset is None else at.get((report.partition, report.offset), ())
         if fitting := [index for index in there if report.can_mean(records[index])]:
@@ -76,7 +77,8 @@ class _EqualRecords:
 
     def take(self, report: Mention, taken: set[int]) -> int | None:
         by_partition = self._have_partitions and report.partition is not None
-        by_key, has_offset = self._have_keys and report.key is not UNKNOWN, report.offset is not None
+        by_key = self._have_keys and report.key is not UNKNOWN
+        has_offset = report.offset is not None
 
         def identity(one: Mention) -> object:
             return one.value, by_partition and one.partition, by_key and one.key

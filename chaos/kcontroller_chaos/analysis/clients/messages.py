@@ -81,7 +81,8 @@ class Messages:
         deleted_us: int = -FOREVER,
         may_be_replaced: Callable[[Sent], bool] = lambda _: False,
     ) -> None:
-        self._topic, self._epochs_us = topic, epochs_us or {}
+        self._topic = topic
+        self._epochs_us = epochs_us or {}
         self._stored = [record for log in topic.logs.values() for record in log.records]
         self._records = self.mentions(self._stored)
         ownership = Ownership(topic, self._optional_identity, self.mentions)
@@ -115,7 +116,8 @@ class Messages:
         order = sorted(range(len(self._records)), key=lambda at: (at not in self._owners, at in self._foreign))
         # A consumer may receive a record before its producer reports it, so the times are left out.
         absent = [Mention(partition=a.partition, offset=a.offset, key=a.key, value=a.value) for a in self._absent]
-        reports, result = self._topic.consumers[consumer], list[Processing]()
+        reports = self._topic.consumers[consumer]
+        result = list[Processing]()
         for report, at in zip(reports, match(reports, [*(self._records[at] for at in order), *absent]), strict=True):
             if at is None or (at < len(order) and self._contradicts(report, self._stored[order[at]])):
                 identity = self._reported_identity(report)
@@ -256,9 +258,11 @@ class Messages:
 
     def _group_records(self) -> dict[int, Message]:
         """A record without an identity or a report is a copy of a reported one with the same key and value."""
-        result, reported = dict[int, Message](), dict[object, Message]()
+        result = dict[int, Message]()
+        reported = dict[object, Message]()
         for index in sorted(range(len(self._stored)), key=lambda at: at not in self._owners):
-            record, owner = self._stored[index], self._owners.get(index)
+            record = self._stored[index]
+            owner = self._owners.get(index)
             if owner is None and index in self._foreign:
                 continue
             message: Message | None
@@ -278,7 +282,8 @@ class Messages:
 
     def _group_absent(self) -> list[Message]:
         """Returns the message of each absent record. Equal reports with the same offset are one message."""
-        result, placed = list[Message](), defaultdict[object, Message](Message)
+        result = list[Message]()
+        placed = defaultdict[object, Message](Message)
         for one in self._absent:
             if (identity := self._reported_identity(one)) is not None:
                 result.append(self._named(identity))

@@ -13,8 +13,10 @@ from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.history.operations import FAIL, OK, READ
 from kcontroller_chaos.history.read import History
 
-DUPLICATED, STALE = "values_duplicated", "stale_reads"
-NEVER_WRITTEN, FAILED_STORED = "values_never_written", "failed_writes_stored"
+DUPLICATED = "values_duplicated"
+STALE = "stale_reads"
+NEVER_WRITTEN = "values_never_written"
+FAILED_STORED = "failed_writes_stored"
 ANOMALIES = (DUPLICATED, STALE, NEVER_WRITTEN, FAILED_STORED)
 """The names of the figures."""
 
@@ -42,13 +44,15 @@ class Anomaly:
 @lru_cache(maxsize=1)  # the figures, the notes and the limits all use the same history
 def read_anomalies(history: History) -> Mapping[str, Anomaly]:
     """Returns an entry for each of ANOMALIES. The reads are streamed, because each of them can hold every value."""
-    analysis, result = write_analysis(history), {name: Anomaly() for name in ANOMALIES}
+    analysis = write_analysis(history)
+    result = {name: Anomaly() for name in ANOMALIES}
     written = {identity(write.value): write for write in analysis.writes if write.outcome == FAIL}
     written |= {identity(write.value): write for write in analysis.writes if write.outcome != FAIL}
     visible_us = {key: write.end_us for key, write in written.items() if write.outcome == OK}
     sources: dict[str, set[str]] = {}
     for read in _reads(history):
-        workloads, values = sources.setdefault(read.workload, set()), {identity(one): one for one in read.value}
+        workloads = sources.setdefault(read.workload, set())
+        values = {identity(one): one for one in read.value}
         for key, count in Counter(map(identity, read.value)).items():
             if count > 1:
                 result[DUPLICATED].add(key, read, f"has {count} copies of {format_json(values[key])}")
@@ -91,7 +95,9 @@ def _stale_reads(
     Workloads may use different stores. So a read must have the values of its own workload, and of those that its
     workload is seen to read. `sources` has the latter.
     """
-    result, writers, checks = Anomaly(), {write.workload for write in written.values()}, 0
+    result = Anomaly()
+    writers = {write.workload for write in written.values()}
+    checks = 0
     due: dict[str, dict[object, int]] = {}
     for reader, seen in sources.items():
         workloads = (seen | {reader}) & writers or writers

@@ -21,8 +21,11 @@ class Replicas:
     """`diverged` counts, by cause, the records of followers that differ from the leader's in a way that is allowed."""
 
     def __init__(self, causes: Causes) -> None:
-        self.tally, self.diverged = Tally(), Counter[str]()
-        self._causes, self._live, self._states = causes, causes.live, causes.final_states
+        self.tally = Tally()
+        self.diverged = Counter[str]()
+        self._causes = causes
+        self._live = causes.live
+        self._states = causes.final_states
 
     def check(self, tp: TopicPartition, partition: PartitionLedger) -> None:
         """If consumers cannot read the partition, the leader's replica is the reference."""
@@ -45,7 +48,8 @@ class Replicas:
 
     def _compare(self, tp: TopicPartition, log: LogRead, node: int, replica: LogRead) -> None:
         """Compares as much of the replica as was read."""
-        leaders, allowed = self._causes.of(tp), 0
+        leaders = self._causes.of(tp)
+        allowed = 0
         pairs = zip_longest(log.records, replica.records) if replica.complete else zip(log.records, replica.records)  # noqa: B905
         for offset, (expected, found) in enumerate(pairs):
             if expected == found:

@@ -101,22 +101,28 @@ class Settings:
 
     def _timeline(self, setting: KafkaSetting[Value], topic: str) -> Iterator[tuple[Span, set[Value]]]:
         first, *steps = self._steps(setting, topic)
-        since_us, values, created_us = first.t_us, first.values, self._created_us.get(topic, -FOREVER)
+        since_us = first.t_us
+        values = first.values
+        created_us = self._created_us.get(topic, -FOREVER)
         for step in steps:
             if step.values != values:
                 if step.t_us > created_us or not step.is_own:
                     yield (since_us, self._read_by(step.t_us)), values
-                since_us, values = step.t_us - CLOCK_SLACK_US, step.values
+                since_us = step.t_us - CLOCK_SLACK_US
+                values = step.values
         yield (since_us, FOREVER), values
 
     def _steps(self, setting: KafkaSetting[Value], topic: str) -> Iterator[_Step]:
         """A topic's config is read directly. The controller reads that of the brokers only after a notification."""
-        own_path, own_name = config_path(TOPIC_CONFIGS, topic), _TOPIC_NAMES[setting.name]
-        written, notified = dict[str, Mapping[str, str]](), dict[str, Mapping[str, str]]()
+        own_path = config_path(TOPIC_CONFIGS, topic)
+        own_name = _TOPIC_NAMES[setting.name]
+        written = dict[str, Mapping[str, str]]()
+        notified = dict[str, Mapping[str, str]]()
         corrupt: set[str] = set()
         yield _Step(-FOREVER, self._defaults(setting, {}))
         for change in self._facts.configs_for(topic):
-            path, values = change.path, change.values
+            path = change.path
+            values = change.values
             if change.notified and path == own_path:
                 continue
             if change.notified:

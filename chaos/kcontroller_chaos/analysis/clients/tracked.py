@@ -31,8 +31,10 @@ from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model.cluster import TopicPartition
 
-NOTHING_LOST, NO_DUPLICATES = "nothing-lost", "no-duplicates"
-IN_ORDER, NOTHING_UNEXPECTED = "in-order", "nothing-unexpected"
+NOTHING_LOST = "nothing-lost"
+NO_DUPLICATES = "no-duplicates"
+IN_ORDER = "in-order"
+NOTHING_UNEXPECTED = "nothing-unexpected"
 FINAL_VALUES = "final-values"
 DECLARED = "declared"
 """The kind of the findings on the keys of `Topic.final`."""
@@ -86,7 +88,8 @@ class TopicCheck:
     """Evaluates one topic."""
 
     def __init__(self, topic: Topic, history: History) -> None:
-        self._topic, self._history = topic, history
+        self._topic = topic
+        self._history = history
         self._since_us = min([topic.began_us, *(one.t_us for one in topic.sent)])  # a wider fixture's records are older
         ledgers = {TopicPartition(topic.name, number): PartitionLedger() for number in sorted(topic.logs)}
         for number, one in enumerate(topic.sent):
@@ -123,7 +126,8 @@ class TopicCheck:
             yield finding._replace(is_doubt=True) if doubts else finding
 
     def _check_messages(self) -> Iterator[Finding]:
-        topic, messages = self._topic, self._messages
+        topic = self._topic
+        messages = self._messages
         if topic.expected is None and not topic.final and not any(one.must_arrive for one in messages.all):
             text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
             if not any(map(messages.due, topic.consumers)):
@@ -258,7 +262,8 @@ class TopicCheck:
             for check in (NO_DUPLICATES,) if is_delivered else (NOTHING_LOST, NO_DUPLICATES):
                 yield Finding(check, "removed", f"{what}, but {removal}", is_doubt=True)
         else:
-            found_there, cause = self._found_at(one), self._cause(one)
+            found_there = self._found_at(one)
+            cause = self._cause(one)
             has = "does not have it" if found_there is None else f"has {format_data(found_there.value)} there"
             has += ", which was written later" if found_there and found_there.value == one.value else ""
             text = f"{what}, but the log {has}; cause: {cause} ({_CAUSES[cause]})"
@@ -325,7 +330,8 @@ class TopicCheck:
                 text += "; it is older than this test, and counts for a wider fixture"
             yield Finding(NOTHING_UNEXPECTED, "written", text)
         for first, second in self._successive(one for one in self._messages.all if one.expected):
-            one, other = first.copies[0], second.copies[0]
+            one = first.copies[0]
+            other = second.copies[0]
             if one.partition != other.partition or other.offset < one.offset:
                 text = f"{_name(first)} was expected before {_name(second)}, {_why_ordered(other)}, but is "
                 text += f"{self._place(one)}, and that one {self._place(other)}"
@@ -366,7 +372,8 @@ class TopicCheck:
             yield from self._unread(NOTHING_LOST)
 
     def _check_processed(self, name: str, processed: Sequence[Processing]) -> Iterator[Finding]:
-        times, due = defaultdict[Message, list[int]](list), set(self._messages.due(name))
+        times = defaultdict[Message, list[int]](list)
+        due = set(self._messages.due(name))
         for t_us, message, _ in processed:
             if message is not None:
                 times[message].append(t_us)
@@ -382,7 +389,8 @@ class TopicCheck:
                 yield Finding(NO_DUPLICATES, f"repeated by {name!r}", f"{what}, {when}, {why}")
         yield from self._check_aborted_reads(name, [one.copies[0] for one in times if one.copies])
         for first, second in self._successive(times):
-            one, other = first.copies[0], second.copies[0]
+            one = first.copies[0]
+            other = second.copies[0]
             if one.partition == other.partition and other.offset < one.offset:
                 text = f"consumer {name!r} processed {_name(first)} {self._place(one)} before {_name(second)} "
                 text += f"{self._place(other)}, {_why_ordered(other)}"
@@ -411,7 +419,8 @@ class TopicCheck:
         for at in sorted({at for at in match(unmatched, self._messages.mentions(self._aborted)) if at is not None}):
             one = self._aborted[at]
             what = f"consumer {name!r} processed {format_data(one.value)} {self._place(one)}, in an aborted transaction"
-            kind, cause = f"aborted, read by {name!r}", "cause: its isolation level is not read_committed"
+            kind = f"aborted, read by {name!r}"
+            cause = "cause: its isolation level is not read_committed"
             if (again := committed.get((one.key, one.value))) is not None:
                 yield Finding(NO_DUPLICATES, kind, f"{what}, and also {self._place(again)}; {cause}")
             elif self._topic.expected is not None and self._messages.identity_of(one) not in self._topic.expected:
@@ -427,7 +436,8 @@ class TopicCheck:
 
     def _cause(self, one: Sent) -> str:
         """If the test does not report `acks`, a loss that only acks=1 explains suggests that setting."""
-        found, produced = self._found_at(one), _produced(one)
+        found = self._found_at(one)
+        produced = _produced(one)
         leaderships = [self._causes.of(tp) for tp in self._topic.logs_of(one)]
         for acks in (ACKS_ALL, 1) if one.acks is None else (one.acks,):
             produced.acks = acks

@@ -46,7 +46,8 @@ def write_availability(history: History) -> WriteAvailability | None:
     acks_us = [one.end_us for one in acks]
     # Gap n is the time before acknowledgement n. The last gap ends with the last step, or with the last outage.
     ends_us = [*acks_us, max(one.end_us for one in attempts)]
-    waits_from_us, errors_us = list(ends_us), list[int]()
+    waits_from_us = list(ends_us)
+    errors_us = list[int]()
 
     def counts(attempt: Call, gap: int) -> bool:
         nodes = [one.node for one in acks[max(0, gap - 1) : gap + 1]]
@@ -66,7 +67,8 @@ def write_availability(history: History) -> WriteAvailability | None:
     latencies = [(one.end_us, one.end_us - one.start_us) for one in acks]
     observed = [*zip(waits_from_us, ends_us, strict=True), *((one.start_us, one.end_us) for one in attempts)]
     unavailable_s = sum(us for us in waits_us if us > SLOW_US) / 1e6
-    clients, stuck = client_spans(latencies, errors_us), "" if outage is None else outage.doubt
+    clients = client_spans(latencies, errors_us)
+    stuck = "" if outage is None else outage.doubt
     return WriteAvailability(unavailable_s, clients, _unobserved(history, observed), stuck)
 
 
@@ -83,7 +85,8 @@ def _unobserved(history: History, observed: Iterable[Span]) -> str:
     long = [(start, end) for start, end in silences if end - start > MAX_SILENCE_US]
     started_us = min((event["t_us"] for event in history.of(WorkloadStarted)), default=0)
     for fault in fault_periods(history):
-        from_us, to_us = fault.applied_us, fault.to_us
+        from_us = fault.applied_us
+        to_us = fault.to_us
         for start, end in long if to_us >= started_us else ():  # a test may inject faults before it starts a client
             missed_us = min(end, to_us) - max(start, from_us, started_us)
             if -FOREVER < start < from_us <= to_us < end or missed_us > max(MAX_SILENCE_US, 2 * usual_us):

@@ -113,7 +113,8 @@ class Timelines:
 @lru_cache(maxsize=1)  # several invariants read the same history
 def timelines(history: History) -> Timelines:
     """Returns the timelines of a history. Do not modify them, because they are cached."""
-    facts, timings = facts_of(history), history.of(RunTiming)
+    facts = facts_of(history)
+    timings = history.of(RunTiming)
     builder = _Builder(deletes=DELETE_TOPIC.of(timings[-1]["config"] if timings else {}))
     for change in facts.changes:
         builder.apply(change, by_node=change.write.session in facts.nodes)
@@ -176,7 +177,9 @@ class _Builder:
                 self._update_topic(name, t_us)
 
     def _write_topic(self, change: TopicChange, *, by_node: bool) -> None:
-        name, t_us, after = change.name, change.write.t_us, change.partitions
+        name = change.name
+        t_us = change.write.t_us
+        after = change.partitions
         topic = self._topics.setdefault(name, _Topic(ended=self._deletes and name in self._marked))
         if change.topic is None:
             topic.end(t_us)
@@ -193,7 +196,8 @@ class _Builder:
             topic.new_id_us = min(topic.new_id_us, t_us)
 
     def _delete_topic(self, change: TopicChange, *, by_node: bool) -> None:
-        name, t_us = change.name, change.write.t_us
+        name = change.name
+        t_us = change.write.t_us
         for number, last in change.before.items():
             tp = TopicPartition(name, number)
             ever = {node for one in self.result.partitions[tp] if one.assignment for node in one.assignment.replicas}
@@ -219,8 +223,10 @@ class _Builder:
 
     def _update(self, tp: TopicPartition, t_us: int) -> None:
         """Starts a new phase and a new period if the partition has changed."""
-        name, written = tp.topic, self._states.get(tp)
-        assignment, state = self._assignments.get(name, {}).get(tp.partition), written.state if written else None
+        name = tp.topic
+        written = self._states.get(tp)
+        assignment = self._assignments.get(name, {}).get(tp.partition)
+        state = written.state if written else None
         if assignment is not None and not (topic := self._topics[name]).ended:
             self._continue_life(topic, tp, Phase(t_us, assignment, state))
         # No controller watches states, so it does not know of one that another client has changed.

@@ -101,7 +101,8 @@ class _Replay:
         self._configs: dict[str, Mapping[str, str] | None] = {}
 
     def session(self, txn: Event) -> None:
-        session, t_us = txn["session"], txn["t_us"]
+        session = txn["session"]
+        t_us = txn["t_us"]
         if txn["type"] == "create-session":
             if (node := self.facts.nodes.get(session)) is not None:
                 self.facts.opened.setdefault(node, []).append((t_us, session))
@@ -135,7 +136,8 @@ class _Replay:
 
     def _state(self, write: Write, tp: TopicPartition) -> Change:
         state = decoded(write, lambda data: znodes.decode_state(tp, data, write.version or 0))
-        last, topic = self._states.pop(tp, None), self.facts.last_topics.get(tp.topic)
+        last = self._states.pop(tp, None)
+        topic = self.facts.last_topics.get(tp.topic)
         before = None if last is None else last.state
         readable = last.last_readable if last is not None and before is None else last
         change = StateChange(write, tp, state, before, readable, {} if topic is None else topic.partitions)
@@ -153,7 +155,8 @@ class _Replay:
         return change
 
     def _tenure(self, change: Change, tenures: list[Tenure]) -> Change:
-        write, node = change.write, self.facts.nodes.get(change.write.session)
+        write = change.write
+        node = self.facts.nodes.get(change.write.session)
         if write.path in self._owned:
             if node is None:
                 tenures[-1].edited_us = min(tenures[-1].edited_us, write.t_us)
@@ -177,7 +180,8 @@ class _Replay:
 
     def _request(self, write: Write, parent: str, name: str) -> Change | None:
         if (earlier := self._requests.pop(write.path, None)) is not None:
-            earlier.end_us, earlier.closed = write.t_us, write
+            earlier.end_us = write.t_us
+            earlier.closed = write
         if write.type in WRITES:
             self._requests[write.path] = period = RequestPeriod(opened=write, start_us=write.t_us)
             self.facts.requests.append(period)
@@ -187,7 +191,8 @@ class _Replay:
         return MarkerChange(write, name) if parent == znodes.DELETE_TOPICS else None
 
     def _config(self, write: Write) -> Change | None:
-        path, notified = write.path, write.path.startswith(f"{CONFIG_CHANGES}/")
+        path = write.path
+        notified = write.path.startswith(f"{CONFIG_CHANGES}/")
         if not notified:
             self._configs[path] = decoded(write, lambda data: decode_config(data, path)) if write.type in WRITES else {}
         elif entity := decoded(write, lambda data: decode_config_change(data, path)):

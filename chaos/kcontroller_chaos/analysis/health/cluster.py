@@ -69,7 +69,8 @@ class ClusterHealth(Health):
     """The stretches of one history. It must have a `run.timing` event."""
 
     def __init__(self, history: History) -> None:
-        timing, owned = history.of(RunTiming)[-1], facts_of(history)
+        timing = history.of(RunTiming)[-1]
+        owned = facts_of(history)
         super().__init__(history, timing["session_timeout_ms"])
         self._opened = owned.opened
         self.cache: dict[tuple[object, ...], Stretches] = {}
@@ -157,7 +158,8 @@ class ClusterHealth(Health):
 
     def held(self, tenure: Tenure) -> Span:
         """Returns the part of a tenure in which the process that created the znode still used that session."""
-        node, start_us = -1 if tenure.node is None else tenure.node, tenure.start_us
+        node = -1 if tenure.node is None else tenure.node
+        start_us = tenure.start_us
         opened = self._opened.get(node, [])
         opened_us = next((t_us for t_us, session in opened if session == tenure.session), start_us)
         ends = [t_us for t_us, _ in opened if t_us > opened_us]

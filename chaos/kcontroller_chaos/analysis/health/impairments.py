@@ -192,7 +192,8 @@ def _holds(history: History) -> Iterator[Impairment]:
     for event in history.of(HoldReleased):
         releases.setdefault((event["writer"], event["point"]), []).append(event["t_us"])
     for event in history.of(HoldReached):
-        node, start_us = node_of(event), event["t_us"]
+        node = node_of(event)
+        start_us = event["t_us"]
         # With as many releases as arrivals, any pairing covers the same time.
         times = releases.get((event["writer"], event["point"]))
         end_us = times.pop(0) if times else _next_start_us(history, node, start_us, FOREVER)

@@ -20,7 +20,8 @@ class Health:
     """Needs only the events of faults, test actions and hold points, so it serves every kind of node and the audit."""
 
     def __init__(self, history: History, session_timeout_ms: int = 0) -> None:
-        self.history, self.session_timeout_ms = history, session_timeout_ms
+        self.history = history
+        self.session_timeout_ms = session_timeout_ms
         self._stalls = unstalled(history).slowdowns
         self._by_part = defaultdict[Part, list[Impairment]](list)
         for one in fault_impairments(history, session_timeout_ms * 1000):
@@ -36,7 +37,8 @@ class Health:
 
         A slow link is a slowdown, unless one round trip reaches `timeout_us`, at which its client drops the connection.
         """
-        blocks, slowdowns = list[Block](), list(self._stalls)
+        blocks = list[Block]()
+        slowdowns = list(self._stalls)
         for one in impairments:
             if one.delay is None:
                 blocks.append(Block(one.start_us, one.end_us, one.cause))

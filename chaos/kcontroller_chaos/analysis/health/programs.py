@@ -62,7 +62,8 @@ def disconnected_since_us(history: History, node: int, session: str, *, possibly
     A client gives up a silent connection after two thirds of its timeout. With `possibly`, any fault that hinders the
     node counts as such a loss, and so does a newer session, although a node may also use both.
     """
-    timeout_us, last_us = session_timeout_us(history, node), end_us(history)
+    timeout_us = session_timeout_us(history, node)
+    last_us = end_us(history)
     losses = [(a, b) for a, b in without_zookeeper(history, node) if 3 * (b - a) >= 2 * timeout_us]
     for one in fault_periods(history):
         if node in one.nodes and any(reset.link == ZOOKEEPER for reset in one.effects_of(LinkReset)):
@@ -83,7 +84,9 @@ def able(history: History, node: int) -> Stretches:
 
     A program does not record when a fault takes effect or wears off, so each counts for its whole period.
     """
-    health, blocking, slowdowns = Health(history), list[Impairment](), list[Slowdown]()
+    health = Health(history)
+    blocking = list[Impairment]()
+    slowdowns = list[Slowdown]()
     for one in health.impairments(*_NEEDED, *[Part.TASKS] * bool(history.of(NodeStarted))):
         if (fault := one.fault) is None or not _concerns(history, fault, node):
             continue
@@ -130,7 +133,8 @@ def _downtimes(history: History, node: int) -> Iterator[Block]:
     starts_us = [0, *(int(one["t_us"]) for one in history.of(ProcessExited) if one["node"] == node)]
     # A test's restart is recorded before the node starts.
     starts_us += [one.to_us for one in fault_periods(history) if node in one.nodes and not one.fault and one.has(Exit)]
-    contacts_us, last_us = _contacts_us(history, node), end_us(history)
+    contacts_us = _contacts_us(history, node)
+    last_us = end_us(history)
     for down_us in starts_us:
         up_us = min((t_us for t_us in contacts_us if t_us > down_us), default=last_us)
         yield Block(down_us, max(down_us, up_us), f"the start of node {node}")

@@ -48,7 +48,8 @@ def falling_epoch(timeline: Timeline, wipes: Sequence[int]) -> tuple[Claim, Clai
 
 def _place(claimed: Sequence[Claim], owned: Sequence[Ownership]) -> Iterator[_Placed]:
     """Places the claims of one node among its ownerships."""
-    starts_us, first = [one.from_us for one in owned], -1
+    starts_us = [one.from_us for one in owned]
+    first = -1
     for claim in claimed:
         if claim.epoch is None or (last := bisect_right(starts_us, claim.from_us + _SKEW_US) - 1) < 0:
             continue

@@ -83,7 +83,8 @@ def _line(event: Event) -> Mapping[str, Any]:
 
 def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
     """Returns the claims on matching znodes, by start."""
-    last_us, locks = end_us(history), _Locks(history, pattern)
+    last_us = end_us(history)
+    locks = _Locks(history, pattern)
     active: dict[tuple[int, str], Claim] = {}
     result: list[Claim] = []
 
@@ -93,7 +94,8 @@ def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
 
     spoke_us: dict[int, int] = {}
     for event in history.of(ProgramSaid, ProcessExited):
-        t_us, node = int(event["t_us"]), int(event["node"])
+        t_us = int(event["t_us"])
+        node = int(event["node"])
         if t_us > last_us:
             break
         if event["kind"] == ProcessExited.kind:
@@ -104,7 +106,8 @@ def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
             continue
         line, exact_us, spoke_us[node] = _line(event), event.get("at_us"), event["since_us"]
         earliest_us, latest_us = (int(event["since_us"]), t_us) if exact_us is None else (exact_us, exact_us)
-        lock, given_up = locks.of(line.get("leads")), locks.of(line.get("follows"))
+        lock = locks.of(line.get("leads"))
+        given_up = locks.of(line.get("follows"))
         if given_up not in (None, lock) and (current := active.get((node, str(given_up)))) is not None:
             end(current, latest_us, earliest_us)
         if lock is None:
@@ -127,14 +130,16 @@ def _claimed_until_us(history: History, claim: Claim, exited_us: int) -> tuple[i
     ends = (one for one in history.of(ProgramEnded) if one["node"] == claim.node)
     polls_us = [one.get("alive_us") or 0 for one in ends if claim.read_us <= one["t_us"] <= exited_us]
     alive_us = max(polls_us, default=0) or exited_us - SHUTDOWN_US
-    time, shutdowns_us = unstalled(history), _shutdowns_us(history, claim)
+    time = unstalled(history)
+    shutdowns_us = _shutdowns_us(history, claim)
     recent_us = (t_us for t_us in shutdowns_us if time.free_us(t_us, alive_us) <= SHUTDOWN_US)
     return min((t_us for t_us in recent_us if claim.from_us <= t_us <= exited_us), default=alive_us), alive_us
 
 
 def _shutdowns_us(history: History, claim: Claim) -> Iterator[int]:
     """Yields the times at which the node was requested to exit, or released the lock itself."""
-    faults, nodes = [one for one in attempts(history) if claim.node in one.nodes], nodes_of_sessions(history)
+    faults = [one for one in attempts(history) if claim.node in one.nodes]
+    nodes = nodes_of_sessions(history)
     yield from (one.asked_us for one in faults if one.has(Exit) or one.request.get("ends_process"))
     # The harness expires a session by closing it in the node's name.
     expiries = [one.possible for one in faults if one.has(SessionEnd)]
@@ -148,7 +153,9 @@ def _shutdowns_us(history: History, claim: Claim) -> Iterator[int]:
 
 def reporters(history: History, pattern: Pattern) -> dict[str, set[int]]:
     """Maps each matching lock to the nodes that printed `leads` or `follows` for it, up to the final check."""
-    locks, last_us, result = _Locks(history, pattern), end_us(history), dict[str, set[int]]()
+    locks = _Locks(history, pattern)
+    last_us = end_us(history)
+    result = dict[str, set[int]]()
     for event in history.of(ProgramSaid):
         for key in ("leads", "follows"):
             if event["t_us"] <= last_us and (lock := locks.of(_line(event).get(key))) is not None:
@@ -158,13 +165,16 @@ def reporters(history: History, pattern: Pattern) -> dict[str, set[int]]:
 
 def claimed_paths(history: History, but: Pattern) -> set[str]:
     """Returns the claimed znodes, except those that match `but`, which were claimed only after the run's end."""
-    locks, paths = _Locks(history, but), (_line(event).get("leads") for event in history.of(ProgramSaid))
+    locks = _Locks(history, but)
+    paths = (_line(event).get("leads") for event in history.of(ProgramSaid))
     return {printable(path, 100) for path in paths if isinstance(path, str) and locks.of(path) is None}
 
 
 def ignored_values(history: History, pattern: Pattern) -> list[str]:
     """Describes the first invalid `epoch` and the first invalid `at_ns` in the claims. Such values are ignored."""
-    last_us, locks, result = end_us(history), _Locks(history, pattern), dict[str, str]()
+    last_us = end_us(history)
+    locks = _Locks(history, pattern)
+    result = dict[str, str]()
     for event in history.of(ProgramSaid):
         line = _line(event)
         if int(event["t_us"]) > last_us or not (locks.of(line.get("leads")) or locks.of(line.get("follows"))):

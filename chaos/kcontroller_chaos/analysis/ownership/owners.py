@@ -79,14 +79,16 @@ def _ownerships(znodes: Sequence[Lifetime], nodes: Mapping[str, int], limit: int
     changes = [(one.from_zxid, one.from_us, one) for one in znodes]
     ends = ((end, one) for one in znodes for end in (one, one.guard) if end is not None)
     changes += [(end.to_zxid, end.to_us or 0, one) for end, one in ends if end.to_zxid is not None]
-    queue, current = list[Lifetime](), dict[Lifetime, Ownership]()
+    queue = list[Lifetime]()
+    current = dict[Lifetime, Ownership]()
     for (zxid, at_us), changed in groupby(sorted(changes, key=lambda one: one[0]), key=lambda one: one[:2]):
         queue += [one for _, _, one in changed if one.from_zxid == zxid]
         queue = [one for one in queue if one.to_zxid != zxid]
         holders = _holders(queue, zxid)[:limit]
         for znode in [one for one in current if one not in holders]:
             owned = current.pop(znode)
-            owned.to_zxid, owned.to_us = zxid, at_us
+            owned.to_zxid = zxid
+            owned.to_us = at_us
             if znode.to_zxid == zxid:
                 owned.end, owned.ended_by = znode.end, nodes.get(znode.ended_by)
         for znode in [one for one in holders if one not in current]:

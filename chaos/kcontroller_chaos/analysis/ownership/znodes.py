@@ -47,7 +47,8 @@ class Pattern:
 
         The texts of several wildcards in one name are joined, because `orders` alone does not identify `orders-1`.
         """
-        parts, names = self.text.split("/"), path.split("/")
+        parts = self.text.split("/")
+        names = path.split("/")
         parts += ["*"] * (len(names) - len(parts))
         found = (_compiled(part).fullmatch(name) for part, name in zip(parts, names, strict=True) if "*" in part)
         return [frozenset((match[0], "/".join(match.groups()))) for match in found if match is not None]
@@ -170,7 +171,8 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
                     if znode.sequence not in (None, children[parent]):
                         chosen.add(znode.path[:-10])
                     children[parent] += 1
-                existing[znode.path], children[znode.path] = znode, 0
+                existing[znode.path] = znode
+                children[znode.path] = 0
                 result.append(znode)
     for znode in result:
         if znode.path[:-10] in chosen and not znode.reads:  # Curator gives a downgraded lock the writer's number
@@ -184,12 +186,15 @@ def _mark_semaphores(znodes: Collection[Lifetime]) -> None:
 
     One such lease shows the recipe. Another may come without a candidate, if the client's session expired in between.
     """
-    candidates, internal = dict[tuple[str, str], list[Lifetime]](), set[str]()
+    candidates = dict[tuple[str, str], list[Lifetime]]()
+    internal = set[str]()
     for znode in (one for one in znodes if one.ephemeral):
         parent, _, name = znode.path.rpartition("/")
-        semaphore, lock = parent, parent + KAZOO_GUARD if KAZOO_LEASE.fullmatch(name) else ""
+        semaphore = parent
+        lock = parent + KAZOO_GUARD if KAZOO_LEASE.fullmatch(name) else ""
         if parent.endswith(CURATOR_LEASES) and znode.sequence is not None:
-            semaphore, lock = parent_of(parent), parent_of(parent) + CURATOR_GUARD
+            semaphore = parent_of(parent)
+            lock = parent_of(parent) + CURATOR_GUARD
         waiting = candidates.get((lock, znode.session), [])
         waiting[:] = [one for one in waiting if one.to_zxid is None or one.to_zxid > znode.from_zxid]
         if waiting or lock in internal:
@@ -214,7 +219,9 @@ def abandoned_sessions(history: History) -> Mapping[str, int]:
 
     A later process has resumed a session that writes after the exit, or that outlasts it by two timeouts.
     """
-    last_us, result, grants = end_us(history), dict[str, int](), dict[int, list[Event]]()
+    last_us = end_us(history)
+    result = dict[str, int]()
+    grants = dict[int, list[Event]]()
     for event in history.of(SessionGranted, ProgramEnded):
         if event["kind"] == SessionGranted.kind:
             grants.setdefault(event["node"], []).append(event)
