@@ -56,7 +56,8 @@ class Findings:
         self.excused: list[Ruling] = []
         """The rulings on delayed steps that are no finding."""
         self.error = ""
-        self._now_us, self._counts = now_us, Counter[tuple[str, int]]()
+        self._now_us = now_us
+        self._counts = Counter[tuple[str, int]]()
         self._skipped: defaultdict[Skip, Counter[str]] = defaultdict(Counter)
 
     def add(self, rule: str, seen: str, node: int | None, tp: TopicPartition | None = None, **witness: Any) -> None:
@@ -97,7 +98,8 @@ class Auditor:
     """The kinds of history event that it is told about, which may include ZooKeeper's transactions."""
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
-        self.observed, self.findings = observed, findings
+        self.observed = observed
+        self.findings = findings
 
     def listener(self, method: str, subject: object) -> Callable[..., None] | None:
         """Returns the method, if it is overridden and wants `subject`: an API, a kind of event, or None."""

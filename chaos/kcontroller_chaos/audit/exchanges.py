@@ -37,7 +37,9 @@ class Exchange:
     """One request and its response. Each time is None until that stage is reached."""
 
     def __init__(self, connection: Connection, frame: bytes, now_us: int) -> None:
-        self.connection, self.client, self.server = connection, connection.client, connection.server
+        self.connection = connection
+        self.client = connection.client
+        self.server = connection.server
         self.api: int
         self.version: int
         _, self.api, self.version, self.correlation_id = _REQUEST_START.unpack_from(frame)
@@ -78,7 +80,9 @@ class _Direction:
     __slots__ = ("partial", "read", "unread", "written")
 
     def __init__(self) -> None:
-        self.partial, self.written, self.read = b"", 0, 0
+        self.partial = b""
+        self.written = 0
+        self.read = 0
         self.unread: deque[tuple[int, Exchange]] = deque()
         """The stream position at which each frame ends, with its exchange."""
 
@@ -100,12 +104,16 @@ class Connection:
     def __init__(
         self, source: str, target: str, plane: str, now_us: Callable[[], int], notify: Callable[[Stage, Exchange], None]
     ) -> None:
-        self.client, self.server, self.plane = node_of(source), node_of(target), plane
+        self.client = node_of(source)
+        self.server = node_of(target)
+        self.plane = plane
         self.client_end: str | None = None
         """Why the client's end has ended, or None while it is open."""
         self.server_end: str | None = None
-        self._now_us, self._notify = now_us, notify
-        self._requests, self._responses = _Direction(), _Direction()
+        self._now_us = now_us
+        self._notify = notify
+        self._requests = _Direction()
+        self._responses = _Direction()
         self._unanswered: deque[Exchange] = deque()
 
     def written(self, data: bytes, *, by_client: bool) -> None:

@@ -44,7 +44,8 @@ class Audit:
     """
 
     def __init__(self, world: World, settings: ClusterSettings, txn_lines: Callable[[], Sequence[Event]]) -> None:
-        self._world, self._txn_lines = world, txn_lines
+        self._world = world
+        self._txn_lines = txn_lines
         self._observed = Observed(settings, world.clock.now_us)
         self._findings: defaultdict[str, Findings] = defaultdict(partial(Findings, world.clock.now_us))
         self._auditors = [cls(self._observed, self._findings) for cls in auditor_classes()]
@@ -110,7 +111,8 @@ class Audit:
         """Ends the audit. Later steps belong to the teardown of the simulation."""
         self._catch_up()
         self._tell("finish", None)
-        self._auditors, self._finished = [], True
+        self._auditors = []
+        self._finished = True
         self._listeners.cache_clear()
 
     def results(self) -> list[RunAudited]:

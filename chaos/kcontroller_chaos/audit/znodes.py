@@ -21,7 +21,8 @@ from pytest_kcontroller.zookeeper.znodes import (
     topic_path,
 )
 
-_TOPICS, _MARKERS = topic_path("t").removesuffix("/t"), delete_topic_path("t").removesuffix("/t")
+_TOPICS = topic_path("t").removesuffix("/t")
+_MARKERS = delete_topic_path("t").removesuffix("/t")
 
 
 class Written(NamedTuple):
@@ -53,7 +54,8 @@ class Znodes:
 
     def _write(self, op: Event, txn: Event) -> None:
         parent, _, name = op["path"].rpartition("/")
-        data, is_created = op["data"], op["type"].startswith("create")
+        data = op["data"]
+        is_created = op["type"].startswith("create")
         if name == "state" and parent.startswith(_TOPICS) and parent != _TOPICS:
             if is_created or op["type"] == "delete":
                 self._states[op["path"]] = {}

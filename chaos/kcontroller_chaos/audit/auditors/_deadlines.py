@@ -31,7 +31,8 @@ class Deadlines:
     )
 
     def __init__(self, report: Findings, session_timeout_ms: int) -> None:
-        self._report, self._session_timeout_ms = report, session_timeout_ms
+        self._report = report
+        self._session_timeout_ms = session_timeout_ms
         self._events: list[Event] = []
 
     def add(self, event: Event) -> None:

@@ -25,7 +25,8 @@ from pytest_kcontroller.model.history import (
 from pytest_kcontroller.sim.tap import DiskChange
 from pytest_kcontroller.wire.messages import ApiKey
 
-FETCH, EPOCH_END = ApiKey.FETCH, ApiKey.OFFSET_FOR_LEADER_EPOCH
+FETCH = ApiKey.FETCH
+EPOCH_END = ApiKey.OFFSET_FOR_LEADER_EPOCH
 _ROLE_KINDS = (BrokerBecomeLeader.kind, BrokerBecomeFollower.kind, BrokerStopReplica.kind)
 
 
@@ -140,7 +141,8 @@ class StorageAuditor(Auditor):
     # --- steps
 
     def event(self, event: Event) -> None:
-        kind, t_us = event["kind"], event["t_us"]
+        kind = event["kind"]
+        t_us = event["t_us"]
         if kind in _ROLE_KINDS:
             if (node := writer_node(event)) is not None and node in self.stored:
                 for tp, row in rows(event):

@@ -37,8 +37,11 @@ class Appends(StorageAuditor):
     def changed(self, change: LogChange) -> None:
         if change.operation != "append":
             return
-        log, added = change.log, change.added
-        node, tp, role = log.node, log.tp, self.active_role(log.node, log.tp)
+        log = change.log
+        added = change.added
+        node = log.node
+        tp = log.tp
+        role = self.active_role(log.node, log.tp)
         self.report.checks += 1
         if not added or log.size != log.complete_size:
             seen = f"broker {node} left an incomplete batch at offset {log.end_offset} of {tp}"
@@ -79,7 +82,8 @@ class Appends(StorageAuditor):
         if exchange.request.replica_id != node:
             self.report.add("fetch-role", f"broker {node} fetched as replica {exchange.request.replica_id}", node)
         for tp, entry in requested(exchange):
-            role, epoch = self.active_role(node, tp), entry.current_leader_epoch
+            role = self.active_role(node, tp)
+            epoch = entry.current_leader_epoch
             self.report.checks += 1
             if role is None or role.leader != leader or role.leader_epoch != epoch:
                 if not is_first:

@@ -88,7 +88,8 @@ class Checkpoints(StorageAuditor):
 
     def _range(self, log: StoredLog) -> _Range:
         if (known := self._ranges.get(log)) is None:
-            offset, end = self._checkpointed(log), log.end_offset
+            offset = self._checkpointed(log)
+            end = log.end_offset
             low, high = (0, end) if offset is None else (min(offset, end),) * 2
             known = self._ranges[log] = _Range(low, high, "its checkpoint at the restart")
         return known
@@ -132,7 +133,8 @@ class Checkpoints(StorageAuditor):
                 self._ranges.pop(log, None)
 
     def changed(self, change: LogChange) -> None:
-        log, end = change.log, change.log.end_offset
+        log = change.log
+        end = change.log.end_offset
         if change.operation == "append" and (offset := self._leaders_value.pop(log, None)) is not None:
             if not self.leads(log.node, log.tp):
                 self._follow(log, offset)
@@ -209,7 +211,8 @@ class Checkpoints(StorageAuditor):
             self._ended_us = event["t_us"]
         elif event["kind"] == NodeStopping.kind and not event["error"]:
             for log in self.live_logs(event["node"]):
-                known, offset = self._ranges.get(log), self._checkpointed(log)
+                known = self._ranges.get(log)
+                offset = self._checkpointed(log)
                 if known is not None and offset is not None and offset < known.low:
                     stopped = f"broker {log.node} shut down cleanly with the high watermark {known.low} of {log.tp}"
                     seen = f"{stopped}, but its checkpoint has {offset}"

@@ -66,7 +66,9 @@ class ControllerRequests(Auditor):
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         super().__init__(observed, findings)
-        self._found, self._znodes, self._zxid = findings[NAME], observed.znodes, 0
+        self._found = findings[NAME]
+        self._znodes = observed.znodes
+        self._zxid = 0
         self._processes: defaultdict[int | None, _Process] = defaultdict(_Process)
         self._before: tuple[Exchange | None, dict[TopicPartition, Role | None]] = None, {}
         """The latest LeaderAndIsr or StopReplica that was read, with the roles before it."""
@@ -112,11 +114,9 @@ class ControllerRequests(Auditor):
             self._found.skip(_HELD, f"node {node}")
 
     def _check_epochs(self, node: int, process: _Process, exchange: Exchange) -> None:
-        error, epoch, broker_epoch = (
-            exchange.response.error_code,
-            exchange.request.controller_epoch,
-            exchange.request.broker_epoch,
-        )
+        error = exchange.response.error_code
+        epoch = exchange.request.controller_epoch
+        broker_epoch = exchange.request.broker_epoch
 
         def add(rule: str, verb: str, why: str) -> None:
             self._found.add(rule, f"node {node} {verb} {api_name(exchange.api)} {why}", node)
@@ -137,23 +137,29 @@ class ControllerRequests(Auditor):
     def _check_roles(self, node: int, exchange: Exchange) -> None:
         process = self._processes[node]
         errors = [one.error_code for topic in exchange.response.topics for one in topic.partition_errors]
-        entries, live = _entries(exchange.request), [node] if process.unanswered else [node, *process.brokers]
+        entries = _entries(exchange.request)
+        live = [node] if process.unanswered else [node, *process.brokers]
         if len(errors) != len(entries):
             self._found.add("role", f"node {node} responded to {len(errors)} of {len(entries)} partitions", node)
             return
         for (tp, entry), error in zip(entries, errors, strict=True):
-            before, after, epoch = self._before[1][tp], self.observed.roles.get(node, tp), entry.leader_epoch
-            rule, known = "leader-epoch", -1 if before is None else before.leader_epoch
+            before = self._before[1][tp]
+            after = self.observed.roles.get(node, tp)
+            epoch = entry.leader_epoch
+            rule = "leader-epoch"
+            known = -1 if before is None else before.leader_epoch
             if error == ErrorCode.STALE_CONTROLLER_EPOCH and epoch > known:
                 seen = f"rejected leader epoch {epoch} of {tp} as stale, but it had {known}"
             elif error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and node in entry.replicas:
-                rule, seen = "role", f"rejected {tp} as unknown, but is one of its replicas"
+                rule = "role"
+                seen = f"rejected {tp} as unknown, but is one of its replicas"
             elif error != ErrorCode.NONE:
                 continue
             elif epoch < known or (epoch == known and after not in (before, None)):
                 seen = f"applied leader epoch {epoch} of {tp} after leader epoch {known}"
             elif epoch > known and entry.leader in live and after is not None and after[:2] != (entry.leader, epoch):
-                rule, seen = "role", f"accepted leader {entry.leader} of {tp} in epoch {epoch}, but has {after[:2]}"
+                rule = "role"
+                seen = f"accepted leader {entry.leader} of {tp} in epoch {epoch}, but has {after[:2]}"
             else:
                 continue
             self._found.add(rule, f"node {node} {seen}", node, tp)
@@ -161,7 +167,9 @@ class ControllerRequests(Auditor):
     def _check_stops(self, node: int, exchange: Exchange) -> None:
         errors = {(one.topic_name, one.partition_index): one.error_code for one in exchange.response.partition_errors}
         for tp, entry in _entries(exchange.request):
-            before, error, epoch = self._before[1][tp], errors.get(tp), entry.leader_epoch
+            before = self._before[1][tp]
+            error = errors.get(tp)
+            epoch = entry.leader_epoch
             known = -1 if before is None else before.leader_epoch
             is_stale = 0 <= epoch < known
             if error == (ErrorCode.NONE if is_stale else ErrorCode.FENCED_LEADER_EPOCH):
@@ -170,7 +178,8 @@ class ControllerRequests(Auditor):
                 self._found.add("stop", seen, node, tp)
 
     def _check_metadata(self, node: int, process: _Process, exchange: Exchange) -> None:
-        response, live = exchange.response, process.brokers
+        response = exchange.response
+        live = process.brokers
         is_metadata = exchange.api == ApiKey.METADATA
         if process.update is None or (exchange.version == 0 if is_metadata else response.error_code != ErrorCode.NONE):
             return
@@ -195,7 +204,8 @@ class ControllerRequests(Auditor):
                 compare(f"the partitions of {topic.name}", numbers, sorted(entries))
             for one in topic.partitions if exchange.version >= 7 else ():  # older versions lack the leader epoch
                 if (entry := entries.get(one.partition_index)) is not None:
-                    tp, leader = TopicPartition(topic.name, one.partition_index), entry.leader
+                    tp = TopicPartition(topic.name, one.partition_index)
+                    leader = entry.leader
                     reported = one.leader_id, one.leader_epoch, one.replica_nodes, one.isr_nodes, one.offline_replicas
                     told = entry.leader_epoch, entry.replicas, entry.isr, entry.offline_replicas
                     compare(f"the {_STATE} of {tp}", reported, (leader if leader in live else NO_LEADER, *told), tp)

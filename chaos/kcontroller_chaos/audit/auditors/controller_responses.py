@@ -70,7 +70,8 @@ class ControllerResponses(Auditor):
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         super().__init__(observed, findings)
-        self._found, self._znodes = findings[NAME], observed.znodes
+        self._found = findings[NAME]
+        self._znodes = observed.znodes
         self._terms: dict[int | None, _Term] = {}
         self._elected: dict[tuple[int | None, int], None] = {}
         self._stopping: dict[int, int] = {}
@@ -84,10 +85,12 @@ class ControllerResponses(Auditor):
             return
         self._terms.pop(node := writer_node(event), None)
         if event["kind"] == ControllerElected.kind:
-            self._terms[node], self._elected[node, event["epoch"]] = _Term(event["epoch"]), None
+            self._terms[node] = _Term(event["epoch"])
+            self._elected[node, event["epoch"]] = None
 
     def sent(self, exchange: Exchange) -> None:
-        request, node = exchange.request, exchange.client
+        request = exchange.request
+        node = exchange.client
         if node is None or (epoch := getattr(request, "controller_epoch", None)) is None:
             return
         self._found.checks += 1
@@ -116,9 +119,11 @@ class ControllerResponses(Auditor):
         return replicas
 
     def _check_sent(self, term: _Term, exchange: Exchange, tp: TopicPartition, entry: Any) -> None:
-        version, earlier = entry.partition_epoch, term.versions.get((exchange.server, tp), -1)
+        version = entry.partition_epoch
+        earlier = term.versions.get((exchange.server, tp), -1)
         term.versions[exchange.server, tp] = version
-        written, sent = self._znodes.state(tp, version), (entry.leader, entry.leader_epoch, entry.isr)
+        written = self._znodes.state(tp, version)
+        sent = (entry.leader, entry.leader_epoch, entry.isr)
         stored = written and (written.state.leader, written.state.leader_epoch, written.state.isr)
         if sent != stored or version < earlier:
             why = (
@@ -163,7 +168,9 @@ class ControllerResponses(Auditor):
             self._producer_ids[number] = exchange.server
 
     def _check_broker_epoch(self, term: _Term, exchange: Exchange) -> None:
-        broker, epoch, error = exchange.request.broker_id, exchange.request.broker_epoch, exchange.response.error_code
+        broker = exchange.request.broker_id
+        epoch = exchange.request.broker_epoch
+        error = exchange.response.error_code
         if (known := term.known_epoch(broker, exchange)) is None:
             return
         if error == ErrorCode.NONE and UNKNOWN_EPOCH != epoch < known:
@@ -186,7 +193,8 @@ class ControllerResponses(Auditor):
                     self._add("alter-partition", exchange, result.error_code, why, tp)
 
     def _isr_problem(self, term: _Term, exchange: Exchange, tp: TopicPartition, item: Any, result: Any) -> str:
-        error, isr = result.error_code, item.new_isr or tuple(one.broker_id for one in item.new_isr_with_epochs)
+        error = result.error_code
+        isr = item.new_isr or tuple(one.broker_id for one in item.new_isr_with_epochs)
         if (written := self._znodes.state(tp, result.partition_epoch if error == ErrorCode.NONE else None)) is None:
             return ""  # responses-match-zookeeper reports a success without a write
         state = written.state
@@ -234,7 +242,8 @@ class ControllerResponses(Auditor):
         is_preferred = exchange.request.election_type == ElectionType.PREFERRED
         for topic in exchange.response.replica_election_results:
             for result in topic.partition_result:
-                tp, error = TopicPartition(topic.topic, result.partition_id), result.error_code
+                tp = TopicPartition(topic.topic, result.partition_id)
+                error = result.error_code
                 leader = self._unchanged_leader(term, exchange, tp)
                 if leader is None or not (replicas := self._replicas(tp)):
                     continue

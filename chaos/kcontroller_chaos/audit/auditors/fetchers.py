@@ -98,7 +98,8 @@ class Fetchers(StorageAuditor):
     def role_changed(self, node: int, tp: TopicPartition, t_us: int) -> None:
         if (log := self.observed.logs.get(node, tp)) is not None:
             self._end_wait(log, t_us)
-            role, self._woken_us[node] = self.active_role(node, tp), t_us
+            role = self.active_role(node, tp)
+            self._woken_us[node] = t_us
             if role is not None and role.leader != node and self.live_log(node, tp) is not None:
                 self._waits[log] = _Wait(
                     role.leader, f"starting to follow in epoch {role.leader_epoch}", t_us, SLACK_US
@@ -126,7 +127,10 @@ class Fetchers(StorageAuditor):
     ) -> None:
         if (wait := self._waits.get(log)) is not None:
             now_us = self.observed.now_us()
-            wait.after, wait.after_error, wait.since_us, wait.allowed_us = after, after_error, now_us, allowed_us
+            wait.after = after
+            wait.after_error = after_error
+            wait.since_us = now_us
+            wait.allowed_us = allowed_us
             wait.backoff_until_us = now_us + self._backoff_us if backs_off else 0
 
     def _end_wait(self, log: StoredLog, t_us: int) -> _Wait | None:
@@ -149,7 +153,8 @@ class Fetchers(StorageAuditor):
         if exchange.api == ApiKey.BEGIN_QUORUM_EPOCH or (fetcher := fetcher_of(exchange)) is None:
             return
         node, leader = fetcher
-        request, now_us = exchange.request, exchange.sent_us
+        request = exchange.request
+        now_us = exchange.sent_us
         if exchange.api == FETCH and (request.max_wait_ms * 1000 != self._poll_us or request.min_bytes != 1):
             waits = f"broker {node} sent a Fetch that waits {request.max_wait_ms} ms for {request.min_bytes} bytes"
             self.report.add("long-poll", f"{waits}, instead of {self._poll_us // 1000} ms for one", node)
@@ -219,7 +224,8 @@ class Fetchers(StorageAuditor):
         for topic in exchange.request.topics:
             for entry in topic.partitions:
                 tp = TopicPartition(topic.topic_name, entry.partition_index)
-                role, log = self.active_role(node, tp), self.live_log(node, tp)
+                role = self.active_role(node, tp)
+                log = self.live_log(node, tp)
                 if log is not None and role is not None and role[:2] == (entry.leader_id, entry.leader_epoch):
                     self._announced(log)
 
@@ -242,7 +248,8 @@ class Fetchers(StorageAuditor):
                 self.report.add("not-appended", seen, log.node, log.tp, t_us=t_us)
 
     def _report_unless_excused(self, log: StoredLog, wait: _Wait, deadline_us: int, until_us: int) -> None:
-        node, leader = log.node, wait.leader
+        node = log.node
+        leader = wait.leader
         span = wait.since_us - self._backoff_us - SLACK_US, min(until_us, self._ended_us)
         working = self._deadlines.working
         down = ((from_us, to_us + 1) for from_us, to_us in self._down[leader])

@@ -120,7 +120,8 @@ class Flushes(StorageAuditor):
             self._serving.discard(node)
 
     def changed(self, change: LogChange) -> None:
-        log, now_us = change.log, self.observed.now_us()
+        log = change.log
+        now_us = self.observed.now_us()
         if log.flushed_offset == log.end_offset:
             self._end(log, now_us)
         elif change.operation == "append":
@@ -166,7 +167,8 @@ class Flushes(StorageAuditor):
 
     def _knew_config(self, log: StoredLog, due: _Due, until_us: int) -> bool:
         """Whether every config that the broker can have had at the append required the flush."""
-        node, topic = log.node, log.tp.topic
+        node = log.node
+        topic = log.tp.topic
         needed = due.records if due.key == "flush.messages" else (until_us - due.appended_us - 1) // 1000
         changes = sorted(
             t_us for one in self._configs.versions(node, topic) for t_us, _ in one if t_us <= due.appended_us

@@ -45,10 +45,14 @@ class LeaderAuditor(Auditor):
         super().__init__(observed, findings)
         report = Report(observed, findings)
         brokers = Brokers(observed, report)
-        isr, produce = IsrRules(brokers, report), ProduceRules(brokers, report)
-        fetch, announcements = FetchRules(brokers, report, isr), AnnouncementRules(brokers, report, isr)
+        isr = IsrRules(brokers, report)
+        produce = ProduceRules(brokers, report)
+        fetch = FetchRules(brokers, report, isr)
+        announcements = AnnouncementRules(brokers, report, isr)
         brokers.on_epoch_end = isr.check_due
-        self._brokers, self._isr, self._produce = brokers, isr, produce
+        self._brokers = brokers
+        self._isr = isr
+        self._produce = produce
         self._on_server: _Rules = {
             ("handled", ApiKey.LEADER_AND_ISR): brokers.leader_and_isr,
             ("handled", ApiKey.PRODUCE): produce.handled,
@@ -71,7 +75,8 @@ class LeaderAuditor(Auditor):
         }
 
     def listener(self, method: str, subject: object) -> Callable[..., None] | None:
-        on_server, running = self._on_server.get((method, subject)), self._brokers.running
+        on_server = self._on_server.get((method, subject))
+        running = self._brokers.running
         if (rule := on_server or self._on_client.get((method, subject))) is None:
             return super().listener(method, subject)
 

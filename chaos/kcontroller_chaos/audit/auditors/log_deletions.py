@@ -58,7 +58,8 @@ class LogDeletions(StorageAuditor):
         self._check_topic_id(log, self.observed.now_us())
 
     def _check_topic_id(self, log: StoredLog, t_us: int) -> None:
-        named, topic_id = self._named[log.node].get(log.tp.topic), self.topic_ids.get(log)
+        named = self._named[log.node].get(log.tp.topic)
+        topic_id = self.topic_ids.get(log)
         self.report.checks += 1
         if named and topic_id not in named and None not in named:
             uses = f"broker {log.node} uses a log with the topic id {topic_id} for {log.tp}"
@@ -70,7 +71,8 @@ class LogDeletions(StorageAuditor):
             return
         self.report.checks += 1
         self.settle("other-topic", log.node, log.tp)
-        named, topic_id = self._named[log.node].get(log.tp.topic, {}), self.topic_ids.get(log)
+        named = self._named[log.node].get(log.tp.topic, {})
+        topic_id = self.topic_ids.get(log)
         # A held request is applied after later ones have been read.
         since = min(self._created_after.get(log, 0), max(named.values(), default=0))
         if topic_id is None or all(other in (None, topic_id) or number < since for other, number in named.items()):

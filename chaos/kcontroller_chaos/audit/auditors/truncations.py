@@ -67,7 +67,8 @@ class Truncations(StorageAuditor):
         self._unrecorded: dict[tuple[int | None, TopicPartition], tuple[int, ...]] = {}
 
     def role_changed(self, node: int, tp: TopicPartition, t_us: int) -> None:
-        role, log = self.observed.roles.get(node, tp), self.live_log(node, tp)
+        role = self.observed.roles.get(node, tp)
+        log = self.live_log(node, tp)
         if role is None:
             self._led.pop((node, tp), None)
             return
@@ -112,7 +113,9 @@ class Truncations(StorageAuditor):
             self._incomparable.setdefault(log.tp, _OLDER_EPOCH)
 
     def _truncated(self, log: StoredLog, removed: Sequence[BatchHeader]) -> None:
-        node, tp, role = log.node, log.tp, self.active_role(log.node, log.tp)
+        node = log.node
+        tp = log.tp
+        role = self.active_role(log.node, log.tp)
         self.report.checks += 1
         if log.size != log.complete_size:
             self.report.add(
@@ -140,7 +143,9 @@ class Truncations(StorageAuditor):
         if event["kind"] != BrokerLogTruncated.kind:
             super().event(event)
             return
-        node, tp, t_us = writer_node(event), TopicPartition(event["topic"], event["partition"]), event["t_us"]
+        node = writer_node(event)
+        tp = TopicPartition(event["topic"], event["partition"])
+        t_us = event["t_us"]
         recorded = event["leader"], event["leader_epoch"], event["from_offset"], event["to_offset"]
         if node is None or self.is_uncertain(node, tp):
             return
@@ -152,7 +157,9 @@ class Truncations(StorageAuditor):
 
     def sent(self, exchange: Exchange) -> None:
         for log, entry in self.current(exchange):
-            node, tp, last = log.node, log.tp, log.batches[-1].leader_epoch if log.batches else None
+            node = log.node
+            tp = log.tp
+            last = log.batches[-1].leader_epoch if log.batches else None
             self.report.checks += 1
             if exchange.api == EPOCH_END:
                 self._check_epoch(log, len(log.batches))
@@ -170,7 +177,8 @@ class Truncations(StorageAuditor):
 
     def handled(self, exchange: Exchange) -> None:
         for log, entry in self.current(exchange) if exchange.api == FETCH else ():
-            own, leaders = log.batches, self._leaders_batches(exchange, log, entry)
+            own = log.batches
+            leaders = self._leaders_batches(exchange, log, entry)
             if own and leaders is not None and (len(own) > len(leaders) or own[-1] != leaders[len(own) - 1]):
                 fetched = f"broker {log.node} fetched {log.tp} at offset {log.end_offset}"
                 differs = f"its log differs from that of the leader {exchange.server} from offset"
@@ -192,7 +200,8 @@ class Truncations(StorageAuditor):
 
     def _leaders_batches(self, exchange: Exchange, log: StoredLog, entry: Any) -> Sequence[BatchHeader] | None:
         """Returns None unless the server leads in the request's epoch, and the two logs can be compared."""
-        leader, tp = exchange.server, log.tp
+        leader = exchange.server
+        tp = log.tp
         assert leader is not None
         role = self.active_role(leader, tp)
         if role is None or role.leader != leader or role.leader_epoch != entry.current_leader_epoch:

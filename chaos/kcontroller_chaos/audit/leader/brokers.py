@@ -28,7 +28,8 @@ _HELD_LEADER_AND_ISR = f"{REQUEST}:LeaderAndIsr"
 class Brokers:
     def __init__(self, observed: Observed, report: Report) -> None:
         self._report = report
-        self.observed, self.configs = observed, Configs(observed.settings.config)
+        self.observed = observed
+        self.configs = Configs(observed.settings.config)
         self.running: dict[int, Broker] = {}
         self.on_epoch_end: Callable[[Led, int], None] = lambda _led, _t_us: None
         self.jumped: set[int] = set()
@@ -83,7 +84,8 @@ class Brokers:
 
     def _started(self, event: Event) -> None:
         self._exited(event)
-        node, lag_us = event["node"], REPLICA_LAG_TIME_MAX_MS.of(self.observed.settings.config) * 1000
+        node = event["node"]
+        lag_us = REPLICA_LAG_TIME_MAX_MS.of(self.observed.settings.config) * 1000
         has_fault = any(node in nodes for nodes in self._disk_faults.values())
         self.running[node] = Broker(node, self.configs, lag_us, has_disk_fault=has_fault)
 
@@ -148,7 +150,8 @@ class Brokers:
     def _metadata(self, event: Event) -> None:
         if (broker := self.get(writer_node(event))) is None:
             return
-        before, now_us = broker.live or {}, int(event["t_us"])
+        before = broker.live or {}
+        now_us = int(event["t_us"])
         if list(before) != list(event["brokers"]):
             for led in broker.led.values():
                 led.raise_ceiling(now_us)

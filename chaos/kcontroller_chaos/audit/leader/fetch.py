@@ -25,19 +25,22 @@ _OUT_OF_RANGE = (ErrorCode.OFFSET_OUT_OF_RANGE,)
 class FetchRules(Rules):
     def __init__(self, brokers: Brokers, report: Report, isr: IsrRules) -> None:
         super().__init__(brokers, report)
-        self._isr, self._waits = isr, WeakKeyDictionary[Exchange, Wait]()
+        self._isr = isr
+        self._waits = WeakKeyDictionary[Exchange, Wait]()
 
     def handled(self, exchange: Exchange, broker: Broker) -> None:
         request = exchange.request
         if request.session_epoch not in _FULL_REQUEST_EPOCHS:
             return
         wait = self._waits[exchange] = Wait()
-        replica_id, now_us = request.replica_id, self.now_us()
+        replica_id = request.replica_id
+        now_us = self.now_us()
         for topic in request.topics if replica_id != DEBUGGING_ID else ():
             for entry in topic.partitions:
                 if (led := broker.led.get(TopicPartition(topic.topic, entry.partition))) is None:
                     continue
-                epoch, offset = entry.current_leader_epoch, entry.fetch_offset
+                epoch = entry.current_leader_epoch
+                offset = entry.fetch_offset
                 is_fenced = epoch not in (NO_EPOCH, led.epoch) or (replica_id >= 0 and replica_id not in led.followers)
                 if is_fenced or not 0 <= offset <= led.end or _diverging(led, entry) is not None:
                     wait.make_ready(now_us, f"it had an error or a divergence to report for {led.tp}")
@@ -55,11 +58,14 @@ class FetchRules(Rules):
             self.check_wait(exchange, broker, wait, max(0, exchange.request.max_wait_ms) * 1000)
 
     def answered(self, exchange: Exchange, broker: Broker) -> None:
-        request, response = exchange.request, exchange.response
+        request = exchange.request
+        response = exchange.response
         self.abandoned(exchange, broker)
         if request.session_epoch not in _FULL_REQUEST_EPOCHS:
             return
-        size, has_news, tp = 0, False, None
+        size = 0
+        has_news = False
+        tp = None
         for topic, results in zip(request.topics, response.responses, strict=True):
             for entry, result in zip(topic.partitions, results.partitions, strict=True):
                 tp = TopicPartition(topic.topic, entry.partition)
@@ -82,7 +88,8 @@ class FetchRules(Rules):
         size: int,
     ) -> None:
         """`size` is the number of bytes in the response before this partition."""
-        replica_id, led = exchange.request.replica_id, broker.led.get(tp)
+        replica_id = exchange.request.replica_id
+        led = broker.led.get(tp)
         required: tuple[int, ...] = ()
         if replica_id != DEBUGGING_ID:
             any_replica = replica_id == CONSUMER_ID and exchange.version >= _FIRST_VERSION_WITH_FOLLOWER_READS
@@ -92,7 +99,8 @@ class FetchRules(Rules):
         if not required and led is None and entry.last_fetched_epoch >= 0:
             return  # a follower may know epochs that have no records
         log = self.brokers.log(broker, tp)
-        end, diverging = 0 if log is None else log.end_offset, None if led is None else _diverging(led, entry)
+        end = 0 if log is None else log.end_offset
+        diverging = None if led is None else _diverging(led, entry)
         if not required and (diverging == (-1, -1) or (diverging is None and not 0 <= entry.fetch_offset <= end)):
             required = _OUT_OF_RANGE
         if not self.is_served(exchange, broker, tp, result.error_code, required):

@@ -47,14 +47,18 @@ class IsrRules(Rules):
 
     def follower_fetched(self, led: Led, follower: int, offset: int) -> None:
         """Under constant load a follower never reaches the current log end, so the one at its last fetch counts too."""
-        now_us, at, broker = self.now_us(), led.followers[follower], led.broker
+        now_us = self.now_us()
+        at = led.followers[follower]
+        broker = led.broker
         led.raise_ceiling(now_us)
         self.check_announced(led, follower, now_us)
         lagged_us = led.lagging_since(follower) if follower in led.isr else FOREVER
         if offset >= led.end:
-            at.caught_up_us, at.is_assumed = now_us, False
+            at.caught_up_us = now_us
+            at.is_assumed = False
         elif offset >= at.leader_end:
-            at.caught_up_us, at.is_assumed = at.fetched_us, False
+            at.caught_up_us = at.fetched_us
+            at.is_assumed = False
         if at.end == led.end:
             at.behind_us = now_us
         at.end, at.highest, at.fetched_us, at.leader_end = offset, max(at.highest, offset), now_us, led.end
@@ -71,7 +75,8 @@ class IsrRules(Rules):
         led.step(now_us)
 
     def sent(self, exchange: Exchange, broker: Broker) -> None:
-        now_us, carried = self.now_us(), list[tuple[Led, Proposal]]()
+        now_us = self.now_us()
+        carried = list[tuple[Led, Proposal]]()
         for led, proposal in _proposals(exchange, broker):
             self.check_due(led, now_us, announcements=False)
             self.report.checked(ISR)
@@ -79,13 +84,16 @@ class IsrRules(Rules):
                 seen = f"broker {broker.id} requested the ISR {list(proposal.isr)} for {led.tp}, but {problem}"
                 self.report.add(ISR, rule, f"{seen} ({led.describe()})", broker, led.tp)
             led.raise_ceiling(now_us)
-            led.pending, led.owed = proposal, None
+            led.pending = proposal
+            led.owed = None
             led.may_join.clear()
             carried.append((led, proposal))
-        self._carried[exchange], broker.requests[_ALTER] = carried, None
+        self._carried[exchange] = carried
+        broker.requests[_ALTER] = None
 
     def _problems(self, led: Led, proposal: Proposal) -> Iterator[tuple[str, str]]:
-        broker, isr = led.broker, proposal.isr
+        broker = led.broker
+        isr = proposal.isr
         if led.pending is not None:
             if proposal != led.pending:
                 yield "change-while-pending", "its earlier change may still be applied"
@@ -114,7 +122,8 @@ class IsrRules(Rules):
                 yield "removal", f"follower {one} has not lagged for replica.lag.time.max.ms: it {caught_up}"
 
     def received(self, exchange: Exchange, broker: Broker) -> None:
-        now_us, response = self.now_us(), exchange.response
+        now_us = self.now_us()
+        response = exchange.response
         results = {(topic.topic_id, one.partition_index): one for topic in response.topics for one in topic.partitions}
         for led, proposal in self._carried.get(exchange, ()):
             result = None if response.error_code else results.get((led.topic_id, led.tp.partition))
@@ -156,7 +165,8 @@ class IsrRules(Rules):
     def _check_removed(self, led: Led, follower: int, lagged_us: int, now_us: int) -> None:
         """A leader checks its followers twice per lag time."""
         if led.pending is None:
-            what, bound_us = f"the removal of the lagging follower {follower}", led.broker.max_lag_us // 2 + SEND_US
+            what = f"the removal of the lagging follower {follower}"
+            bound_us = led.broker.max_lag_us // 2 + SEND_US
             self._check_sent(led, "follower-not-removed", what, max(lagged_us, led.settled_us), now_us, bound_us)
 
     def _check_sent(self, led: Led, rule: str, what: str, due_us: int, now_us: int, bound_us: int) -> None:
@@ -170,14 +180,16 @@ class IsrRules(Rules):
             self.report.late(rule, seen, broker, led.tp, span, bound_us, NEEDS_CONTROLLER, **excuses)
 
     def check_announced(self, led: Led, follower: int, now_us: int) -> None:
-        broker, silent_us = led.broker, led.followers[follower].silent_us
+        broker = led.broker
+        silent_us = led.followers[follower].silent_us
         if now_us - silent_us <= SEND_US or led.log is None or follower not in (live := broker.live or {}):
             return
         if (free_us := broker.requests.get((ApiKey.BEGIN_QUORUM_EPOCH, follower), 0)) is None:
             return
         if now_us - (due_us := max(silent_us, free_us, live[follower])) > SEND_US:
             seen = f"broker {broker.id} did not send BeginQuorumEpoch for {led.tp} to the silent follower {follower}"
-            rule, span = "follower-not-notified", (due_us, now_us)
+            rule = "follower-not-notified"
+            span = (due_us, now_us)
             self.report.late(rule, seen, broker, led.tp, span, SEND_US, NEEDS_FOLLOWER, follower=follower)
 
 

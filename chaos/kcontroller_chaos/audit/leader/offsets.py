@@ -13,8 +13,12 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ListOffsetsPartitionResponse
 
-_LATEST, _EARLIEST, _MAX_TIMESTAMP = -1, -2, -3
-_FIRST_VERSION_WITH_EPOCH, _FIRST_VERSION_WITH_NOT_AVAILABLE, _FIRST_VERSION_WITH_MAX_TIMESTAMP = 4, 5, 7
+_LATEST = -1
+_EARLIEST = -2
+_MAX_TIMESTAMP = -3
+_FIRST_VERSION_WITH_EPOCH = 4
+_FIRST_VERSION_WITH_NOT_AVAILABLE = 5
+_FIRST_VERSION_WITH_MAX_TIMESTAMP = 7
 _MAX_SEARCHED_BATCHES = 2000
 _NOT_SEARCHED = Skip("timestamp lookup", f"the log has compressed batches, or more than {_MAX_SEARCHED_BATCHES:,}")
 
@@ -50,7 +54,8 @@ class ListOffsetsRules(Rules):
         result: ListOffsetsPartitionResponse,
     ) -> str:
         """Describes what is wrong with a successful result, if anything."""
-        replica_id, code = exchange.request.replica_id, result.error_code
+        replica_id = exchange.request.replica_id
+        code = result.error_code
         has_epoch = exchange.version >= _FIRST_VERSION_WITH_EPOCH
         if replica_id == DEBUGGING_ID:
             if self.roles.get(broker.id, tp) is None or timestamp != _LATEST:
@@ -60,7 +65,8 @@ class ListOffsetsRules(Rules):
             is_right = (result.offset, result.leader_epoch) == (end, last if has_epoch else -1)
             is_served = self.is_served(exchange, broker, tp, code, ())
             return "" if is_right or not is_served else f"the log ends at {end}, in epoch {last}"
-        required, led = self.role_errors(broker, tp, epoch), broker.led.get(tp)
+        required = self.role_errors(broker, tp, epoch)
+        led = broker.led.get(tp)
         if required or led is None:
             self.is_served(exchange, broker, tp, code, required)
             return ""
@@ -77,9 +83,11 @@ class ListOffsetsRules(Rules):
             return ""
         self.report.checked(RESPONSES)
         if timestamp == _EARLIEST:
-            offset, epoch = 0, led.batches[0].leader_epoch if led.batches else led.epoch
+            offset = 0
+            epoch = led.batches[0].leader_epoch if led.batches else led.epoch
         elif timestamp == _LATEST:
-            offset, epoch = result.offset if is_consumer else led.end, led.epoch
+            offset = result.offset if is_consumer else led.end
+            epoch = led.epoch
             if is_consumer:
                 self.check_high_watermark(led, offset, "ListOffsets")
             if offset < led.epoch_start:

@@ -83,7 +83,8 @@ class Wait:
 
     def make_ready(self, now_us: int, reason: str) -> None:
         if now_us < self.ready_us:
-            self.ready_us, self.reason = now_us, reason
+            self.ready_us = now_us
+            self.reason = reason
 
     def end(self) -> None:
         for led in self.led:
@@ -104,7 +105,8 @@ class Led:
     """Lives for as long as the broker leads the partition without interruption. An idle partition has no `log`."""
 
     def __init__(self, broker: Broker, tp: TopicPartition, log: StoredLog | None, now_us: int) -> None:
-        self.broker, self.tp = broker, tp
+        self.broker = broker
+        self.tp = tp
         self.resigned = False
         self.waits: dict[Wait, Awaited] = {}
         self.isr: tuple[int, ...] = ()
@@ -141,7 +143,9 @@ class Led:
         """Adopts a state without a pending change."""
         if self.isr:
             self.small_isr_us[len(self.isr)] = now_us
-        self.isr, self.partition_epoch, self.settled_us = isr, partition_epoch, now_us
+        self.isr = isr
+        self.partition_epoch = partition_epoch
+        self.settled_us = now_us
         self.pending: Proposal | None = None
         self.may_join: set[int] = set()
         self.may_leave: set[int] = set()
@@ -177,7 +181,8 @@ class Led:
     def raise_ceiling(self, now_us: int) -> None:
         """Call it before each change, and before reading `ceiling`."""
         if self.ceiling < self.end and not self.resigned and len(self.isr) >= self.min_isr(self.stepped_us)[0]:
-            live, since_us = self.broker.live or (), now_us - self.broker.max_lag_us
+            live = self.broker.live or ()
+            since_us = now_us - self.broker.max_lag_us
             joining = [one for one, at in self.followers.items() if at.caught_up_us >= since_us and one in live]
             fetched = [one for one in joining if self.followers[one].end >= 0 and not self.followers[one].is_assumed]
             self.ceiling = max(self.ceiling, self._lowest((*self.maximal_isr, *fetched)))
@@ -189,7 +194,8 @@ class Led:
         self.raise_floor(now_us)
 
     def raise_floor(self, now_us: int) -> None:
-        broker, topic = self.broker, self.tp.topic
+        broker = self.broker
+        topic = self.tp.topic
         if self.floor < self.end:
             has_config = topic in broker.configured or now_us > broker.config_needed_us[topic] + PROPAGATION_US
             if has_config and len(self.isr) >= self.min_isr(now_us)[1]:

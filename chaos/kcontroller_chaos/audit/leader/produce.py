@@ -73,10 +73,12 @@ class ProduceRules(Rules):
         self._unappended: dict[tuple[object, ...], list[_Batch]] = {}
 
     def handled(self, exchange: Exchange, broker: Broker) -> None:
-        request, batches = exchange.request, list[_Batch]()
+        request = exchange.request
+        batches = list[_Batch]()
         for topic in request.topic_data:
             for entry in topic.partition_data:
-                tp, records = TopicPartition(topic.name, entry.index), entry.records or b""
+                tp = TopicPartition(topic.name, entry.index)
+                records = entry.records or b""
                 try:
                     header = validate_produced(records)
                 except InvalidBatchError:
@@ -121,7 +123,9 @@ class ProduceRules(Rules):
 
     def appended(self, led: Led, stored: BatchHeader) -> None:
         """Checks a batch that a leader has written to its log."""
-        broker, tp, now_us = led.broker, led.tp, self.now_us()
+        broker = led.broker
+        tp = led.tp
+        now_us = self.now_us()
         self.report.checked(RESPONSES)
         if tp.topic not in broker.configured and now_us <= broker.config_needed_us[tp.topic] + PROPAGATION_US:
             broker.config_needed_us[tp.topic] = -FOREVER
@@ -152,7 +156,9 @@ class ProduceRules(Rules):
         led.step(now_us)
 
     def _against_config(self, led: Led, batch: _Batch, stored: BatchHeader) -> str:
-        broker, wall_ms, problem = led.broker, self._wall_ms(led.broker), ""
+        broker = led.broker
+        wall_ms = self._wall_ms(led.broker)
+        problem = ""
         if wall_ms is None and stored.has_log_append_time:
             self.report.skip(_JUMPED, led.tp)
         for config in reversed(broker.configs.in_use(broker.id, led.tp.topic, self.now_us())):
@@ -196,8 +202,11 @@ class ProduceRules(Rules):
                 self._check_failure(exchange, broker, batch, result.error_code, configured=state.configured)
 
     def _check_failure(self, exchange: Exchange, broker: Broker, batch: _Batch, code: int, *, configured: bool) -> None:
-        tp, since_us, now_us = batch.tp, exchange.handled_us or 0, self.now_us()
-        causes, timeout_us = batch.causes | self._causes(broker, batch), exchange.request.timeout_ms * 1000
+        tp = batch.tp
+        since_us = exchange.handled_us or 0
+        now_us = self.now_us()
+        causes = batch.causes | self._causes(broker, batch)
+        timeout_us = exchange.request.timeout_ms * 1000
         waited_us = now_us - since_us + 1
         if batch.acks == ACKS_ALL:
             if batch.led is not broker.led.get(tp):
@@ -218,7 +227,9 @@ class ProduceRules(Rules):
     def _check_success(
         self, exchange: Exchange, broker: Broker, batch: _Batch, result: PartitionProduceResponse, *, is_single: bool
     ) -> None:
-        tp, now_us, led = batch.tp, self.now_us(), broker.led.get(batch.tp)
+        tp = batch.tp
+        now_us = self.now_us()
+        led = broker.led.get(batch.tp)
         if not is_single and (led is None or led is not batch.led):
             return
         if not self.is_served(exchange, broker, tp, ErrorCode.NONE, self.role_errors(broker, tp)) or led is None:

@@ -10,13 +10,13 @@ from kcontroller_chaos.audit.auditor import Findings, Observed, Skip
 from kcontroller_chaos.audit.leader.partition import Broker
 from pytest_kcontroller.model.cluster import TopicPartition
 
-RESPONSES, ERRORS, ISR, IN_TIME = (
-    "leader-responses-valid",
-    "leader-errors-have-causes",
-    "isr-changes-have-causes",
-    "leaders-work-in-time",
-)
-NEEDS_PROCESS, NEEDS_CONTROLLER, NEEDS_FOLLOWER = "running", "controller", "follower"
+RESPONSES = "leader-responses-valid"
+ERRORS = "leader-errors-have-causes"
+ISR = "isr-changes-have-causes"
+IN_TIME = "leaders-work-in-time"
+NEEDS_PROCESS = "running"
+NEEDS_CONTROLLER = "controller"
+NEEDS_FOLLOWER = "follower"
 _REPEAT_US = 250_000
 _SECOND_US = 1_000_000
 
@@ -25,7 +25,8 @@ class Report:
     """A fault can cause the same finding very often, so findings that may be excused are thinned out."""
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
-        self._now_us, self._findings = observed.now_us, findings
+        self._now_us = observed.now_us
+        self._findings = findings
         self._repeats: dict[tuple[object, ...], tuple[int, int]] = {}
         self._late: set[tuple[object, ...]] = set()
 
@@ -42,7 +43,8 @@ class Report:
     def add(self, invariant: str, rule: str, seen: str, broker: Broker, tp: TopicPartition, **excuses: Any) -> None:
         """`excuses` come from `stale_config`, or are `if_running`, which excuses a broker that is stopping."""
         if excuses:
-            key, now_us = (rule, broker, excuses.get("config_changed_us")), self._now_us()
+            key = (rule, broker, excuses.get("config_changed_us"))
+            now_us = self._now_us()
             first_us, last_us = self._repeats.get(key, (now_us, -FOREVER))
             if now_us - last_us < max(_REPEAT_US, (last_us - first_us) // 2):
                 return

@@ -15,7 +15,8 @@ from pytest_kcontroller.node.requests import kafka_api_name
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import APIS, ApiKey
 
-CONSUMER_ID, DEBUGGING_ID = -1, -2
+CONSUMER_ID = -1
+DEBUGGING_ID = -2
 NO_EPOCH = -1
 WAKE_UP_US = 10_000
 """The time in which a running broker responds once a waiting request is ready."""
@@ -36,8 +37,10 @@ class Rules:
     """The base class of the rules for one API."""
 
     def __init__(self, brokers: Brokers, report: Report) -> None:
-        self.brokers, self.report = brokers, report
-        self.now_us, self.roles = brokers.observed.now_us, brokers.observed.roles
+        self.brokers = brokers
+        self.report = report
+        self.now_us = brokers.observed.now_us
+        self.roles = brokers.observed.roles
 
     def role_errors(
         self,
@@ -106,7 +109,9 @@ class Rules:
 
     def check_high_watermark(self, led: Led, offset: int, api: str) -> None:
         """Checks a high watermark that the leader reports, and adopts it."""
-        broker, tp, now_us = led.broker, led.tp, self.now_us()
+        broker = led.broker
+        tp = led.tp
+        now_us = self.now_us()
         if offset != led.reported or led.floor < led.end:
             led.raise_ceiling(now_us)
             led.raise_floor(now_us)
@@ -134,10 +139,12 @@ class Rules:
         if exchange.handled_us is None or exchange.connection.server_end is not None:
             return
         self.report.checked(IN_TIME)
-        now_us, expired_us = self.now_us(), exchange.handled_us + timeout_us
+        now_us = self.now_us()
+        expired_us = exchange.handled_us + timeout_us
         if now_us - (due_us := min(wait.ready_us, expired_us)) <= WAKE_UP_US:
             return
-        api, tp = kafka_api_name(APIS[exchange.api].name), wait.led[0].tp if wait.led else None
+        api = kafka_api_name(APIS[exchange.api].name)
+        tp = wait.led[0].tp if wait.led else None
         reason = "its timeout expired" if due_us == expired_us else wait.reason
         excuses: dict[str, int] = {}
         if due_us != expired_us:
