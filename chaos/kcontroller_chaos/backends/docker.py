@@ -32,4 +32,5 @@ def versions(zookeeper_image: str | None, release: str | None = None) -> dict[st
     return {**java.versions(zookeeper_image or DEFAULT_IMAGE), **proxies, "node base": base()}
 
 
-new_run, execute = DockerRun.new, DockerRun.execute
+new_run = DockerRun.new
+execute = DockerRun.execute

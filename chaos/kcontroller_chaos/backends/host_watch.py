@@ -26,7 +26,8 @@ async def watch_host(cluster: RealCluster, clock: Clock, record: Record) -> None
 
     A thread watches the harness and the disks, because a plugin or a test that blocks the event loop is no stall.
     """
-    loop, done = asyncio.get_running_loop(), threading.Event()
+    loop = asyncio.get_running_loop()
+    done = threading.Event()
 
     def record_unless_done(event: HistoryEvent) -> None:
         if not done.is_set():
@@ -53,7 +54,8 @@ async def watch_host(cluster: RealCluster, clock: Clock, record: Record) -> None
 
 async def _probe_zookeeper(cluster: RealCluster, clock: Clock) -> HostStalled | None:
     """A late answer counts only if the event loop ran for most of the wait. Otherwise the loop may have delayed it."""
-    stopwatch, waited_s = _Stopwatch("zookeeper", clock, cluster.session_timeout_ms), 0.0
+    stopwatch = _Stopwatch("zookeeper", clock, cluster.session_timeout_ms)
+    waited_s = 0.0
     answer = cluster.admin.submit(Exists("/"))
     answer.add_done_callback(lambda done: done.cancelled() or done.exception())  # an error ends the wait too
     while not answer.done():
@@ -65,12 +67,16 @@ async def _probe_zookeeper(cluster: RealCluster, clock: Clock) -> HostStalled | 
 
 class _Stopwatch:
     def __init__(self, part: str, clock: Clock, session_timeout_ms: int) -> None:
-        self._part, self._clock, self._timeout_ms = part, clock, session_timeout_ms
-        self.since_us, self._cpu_s = clock.now_us(), time.process_time()
+        self._part = part
+        self._clock = clock
+        self._timeout_ms = session_timeout_ms
+        self.since_us = clock.now_us()
+        self._cpu_s = time.process_time()
 
     def lap(self, expected_s: float) -> HostStalled | None:
         """Returns the stall since the last lap, if any. The harness's own work, which holds the GIL, is none."""
-        since_us, cpu_s = self.since_us, self._cpu_s
+        since_us = self.since_us
+        cpu_s = self._cpu_s
         self.since_us, self._cpu_s = self._clock.now_us(), time.process_time()
         if self.since_us - since_us - (expected_s + self._cpu_s - cpu_s) * 1e6 < MIN_STALL_US:
             return None
@@ -94,5 +100,6 @@ def is_full(directory: Path) -> bool:
         return False
     blocks = disk.f_bavail if os.geteuid() else disk.f_bfree  # root can use the reserved blocks
     # Some file systems count neither blocks nor inodes.
-    no_space, no_inode = disk.f_blocks and blocks * disk.f_frsize < MIN_FREE_BYTES, disk.f_files and not disk.f_favail
+    no_space = disk.f_blocks and blocks * disk.f_frsize < MIN_FREE_BYTES
+    no_inode = disk.f_files and not disk.f_favail
     return bool(no_space or no_inode or disk.f_flag & os.ST_RDONLY)

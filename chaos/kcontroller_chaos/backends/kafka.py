@@ -27,4 +27,5 @@ def versions(zookeeper_image: str | None, release: str | None = None) -> dict[st
     return {**process.versions(zookeeper_image), "kafka": str(source), **identity}
 
 
-new_run, execute = KafkaRun.new, KafkaRun.execute
+new_run = KafkaRun.new
+execute = KafkaRun.execute

@@ -69,7 +69,8 @@ class ProcessRun(RealRun):
         clock = RealClock(start)
         super().__init__(settings, directory, start, clock)
         (directory / "history").mkdir(parents=True, exist_ok=True)
-        self._zookeeper_log, self._pool = zookeeper_log, pool
+        self._zookeeper_log = zookeeper_log
+        self._pool = pool
         self._recorder = Recorder(directory / "history" / f"{ENGINE}.jsonl", ENGINE, clock)
         self._log = TxnLogFollower(start, clock, self.record)
         self._following: list[asyncio.Task[None]] = []
@@ -161,7 +162,8 @@ class ProcessRun(RealRun):
                 for session in self.cluster.sessions(node):
                     if session.session_id not in seen:
                         seen.add(session.session_id)
-                        name, timeout_ms = hex(session.session_id), session.timeout_ms
+                        name = hex(session.session_id)
+                        timeout_ms = session.timeout_ms
                         self.record(SessionGranted(node=node, session=name, timeout_ms=timeout_ms))
             await asyncio.tasks.sleep(SESSION_POLL_S)
 
@@ -208,13 +210,15 @@ def start_of(now: RunStart) -> RunStart:
     return now
 
 
-new_run, execute = ProcessRun.new, ProcessRun.execute
+new_run = ProcessRun.new
+execute = ProcessRun.execute
 
 
 async def _run_with_limit(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
     """Runs `work`. After `limit_s`, cancels it and raises EnvironmentFailure with the unfinished actions."""
     task = asyncio.ensure_future(work)
-    status, limit = "", within(limit_s)
+    status = ""
+    limit = within(limit_s)
     try:
         with loop_watchdog(scaled(BLOCKED_LOOP_S)):
             async with limit:

@@ -52,7 +52,10 @@ class Run(ABC):
     """
 
     def __init__(self, settings: ClusterSettings, directory: Path, start: RunStart, clock: Clock) -> None:
-        self.settings, self.directory, self.start, self.clock = settings, directory, start, clock
+        self.settings = settings
+        self.directory = directory
+        self.start = start
+        self.clock = clock
         self.expected_exits: set[int] = set()
         """Nodes that a test stops itself. Their exits are not recorded, unless they run a user's program."""
         self.on_exit: Callable[[int, int], object] = lambda node, status: None
@@ -192,12 +195,14 @@ async def record_state(cluster: Cluster, record: Record) -> None:
             if summary := cluster.non_json_stdout(node):
                 record(ProgramPrinted(node=node, otherwise=summary))
         return
-    reports, after = list[HistoryEvent](), await cluster.tree()
+    reports = list[HistoryEvent]()
+    after = await cluster.tree()
     for _ in range(MAX_READS):
         before = after
         with suppress(WaitTimeoutError):  # record the unconverged state
             await cluster.wait_until_converged(timeout_s=scaled(SETTLE_S))
-        reports, after = await _reports(cluster), await cluster.tree()
+        reports = await _reports(cluster)
+        after = await cluster.tree()
         if after == before:
             break
     for event in (*reports, after.event()):
@@ -207,7 +212,8 @@ async def record_state(cluster: Cluster, record: Record) -> None:
 async def _reports(cluster: Cluster) -> list[HistoryEvent]:
     if not cluster.has(REPORTS):
         return []
-    reports, events = cluster.capability(REPORTS), list[HistoryEvent]()
+    reports = cluster.capability(REPORTS)
+    events = list[HistoryEvent]()
     for node in cluster.running:
         if (status := await reports.status(node)) is not None:
             events.append(status.event())

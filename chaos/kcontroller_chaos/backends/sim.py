@@ -68,7 +68,8 @@ class EventCursor:
     """Returns the new entries of a growing list of events on each poll, as `Tail` does for files."""
 
     def __init__(self, events: Callable[[], Sequence[Event]]) -> None:
-        self._events, self._offset = events, 0
+        self._events = events
+        self._offset = 0
 
     def poll(self) -> list[Event]:
         new = list(self._events()[self._offset :])
@@ -80,7 +81,8 @@ class TxnLines:
     """ZooKeeper's transactions as history lines. Each is converted once, for all feeds and for the history."""
 
     def __init__(self, txns: Sequence[tuple[int, Txn]]) -> None:
-        self._txns, self._lines = txns, list[Event]()
+        self._txns = txns
+        self._lines = list[Event]()
 
     def __call__(self) -> Sequence[Event]:
         for t_us, txn in self._txns[len(self._lines) :]:
@@ -99,8 +101,11 @@ class SimRun(Run):
     ) -> None:
         settings = replace(settings, timed_invariants=settings.timed_invariants is not False)
         super().__init__(settings, directory, START, world.clock)
-        self._world, self._loop, self._plugins = world, loop, plugins
-        self._seq, self.txn_lines = 0, TxnLines(world.zookeeper.txns)
+        self._world = world
+        self._loop = loop
+        self._plugins = plugins
+        self._seq = 0
+        self.txn_lines = TxnLines(world.zookeeper.txns)
         self._cluster: SimCluster | None = None
 
     @property
@@ -174,8 +179,12 @@ class Simulation:
         plugins: Plugins | None = None,
     ) -> None:
         self.scheduler = Scheduler()
-        self._settings, self._directory, self._work = settings, directory, work
-        self._mutant, self._compat_mutants, self._plugins = mutant, compat_mutants, plugins
+        self._settings = settings
+        self._directory = directory
+        self._work = work
+        self._mutant = mutant
+        self._compat_mutants = compat_mutants
+        self._plugins = plugins
         self._run: SimRun | None = None
         self._audit: Audit | None = None
         self._guard: LivelockGuard | None = None

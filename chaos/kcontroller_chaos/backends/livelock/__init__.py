@@ -35,7 +35,8 @@ class LivelockGuard:
     """
 
     def __init__(self, world: World, loop: SimLoop, settings: ClusterSettings) -> None:
-        self._world, self._loop = world, loop
+        self._world = world
+        self._loop = loop
         self._has_known_bug = bool(settings.mutant or settings.kafka_compat)
         self._seen = self._errors = self._checks = 0
         self._found: dict[str, dict[str, object]] = {}

@@ -20,9 +20,12 @@ from pytest_kcontroller.wire.messages import ApiKey
 from pytest_kcontroller.zookeeper.txn import Op
 from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS, TOPICS, parse_state_path
 
-MAX_RESUMES, RESUME_GAP_US = 50_000, 50
-MAX_READS, READ_GAP_US = 3000, 5000
-MAX_REQUESTS, REQUEST_GAP_US = 300, 10_000
+MAX_RESUMES = 50_000
+RESUME_GAP_US = 50
+MAX_READS = 3000
+READ_GAP_US = 5000
+MAX_REQUESTS = 300
+REQUEST_GAP_US = 10_000
 MAX_WRITES, WRITE_GAP_US = 200, 100_000
 """For each rule, the number of repetitions and the longest mean interval between them."""
 ALLOWANCE = 10
@@ -59,7 +62,8 @@ class _Repetitions:
     """Counts how often each thing has repeated with the same content, at a mean interval below `gap_us`."""
 
     def __init__(self, gap_us: float) -> None:
-        self._gap_us, self._streaks = gap_us, dict[Hashable, _Streak]()
+        self._gap_us = gap_us
+        self._streaks = dict[Hashable, _Streak]()
         self.inputs = 0
         """The number of inputs so far that can explain repetitions."""
 
@@ -82,12 +86,14 @@ class LoopDetector:
     """Calls `report` for each loop. `config` has the nodes' static Kafka settings."""
 
     def __init__(self, world: World, config: Mapping[str, Any], report: Callable[[Loop], None]) -> None:
-        self._world, self._report = world, report
+        self._world = world
+        self._report = report
         paces_ms = [int_or_none(str(value)) for key, value in config.items() if key.endswith(_PACING_SETTINGS)]
         # An ISR can change four times per replica.lag.time.max.ms.
         gap_us = min((ms * 1000 / 8 for ms in paces_ms if ms is not None), default=WRITE_GAP_US)
         never_waits = str(config.get("replica.fetch.min.bytes")) == "0"
-        self._resumes, self._reads = _Repetitions(RESUME_GAP_US), _Repetitions(READ_GAP_US)
+        self._resumes = _Repetitions(RESUME_GAP_US)
+        self._reads = _Repetitions(READ_GAP_US)
         self._requests = _Repetitions(0 if never_waits else min(REQUEST_GAP_US, gap_us))
         self._writes = _Repetitions(min(WRITE_GAP_US, gap_us))
         self._sessions: dict[int, int | None] = {}
@@ -102,7 +108,8 @@ class LoopDetector:
                 self._writes.inputs += exchange.api not in (*_DATA_APIS, ApiKey.METADATA)
         elif stage == "received" and exchange.client is not None:
             self._count_transactions()
-            key, now_us = (exchange.client, exchange.server, exchange.api), self._world.scheduler.now_us
+            key = (exchange.client, exchange.server, exchange.api)
+            now_us = self._world.scheduler.now_us
             if streak := self._requests.add(key, now_us, MAX_REQUESTS, content=exchange.request_frame[_REQUEST_BODY:]):
                 seen = (
                     f"node {exchange.client} sent node {exchange.server} the same {api_name(exchange.api)} request "
@@ -113,7 +120,8 @@ class LoopDetector:
     def connected(self, connection: Connection) -> None:
         if connection.client is not None:
             self._count_transactions()
-            key, now_us = (connection.client, connection.server, connection.plane), self._world.scheduler.now_us
+            key = (connection.client, connection.server, connection.plane)
+            now_us = self._world.scheduler.now_us
             if streak := self._requests.add(key, now_us, MAX_REQUESTS):
                 seen = f"node {connection.client} connected to node {connection.server} {_rate(streak, now_us)}"
                 self._report(Loop("request", seen, streak.since_us, connection.client))
@@ -124,15 +132,19 @@ class LoopDetector:
         if not isinstance(task, asyncio.Task) or (node := node_of(handle.loop.name)) is None:
             return
         self._count_transactions()
-        now_us, size = self._world.scheduler.now_us, ALLOWANCE * len(self._world.zookeeper.tree.znodes)
-        key, frames = (handle.loop.name, task.get_name()), await_chain(task)
+        now_us = self._world.scheduler.now_us
+        size = ALLOWANCE * len(self._world.zookeeper.tree.znodes)
+        key = (handle.loop.name, task.get_name())
+        frames = await_chain(task)
         modules = [str(frame.f_globals.get("__name__")) for frame in frames]
         if streak := self._resumes.add(key, now_us, MAX_RESUMES + size, SAMPLE_INTERVAL):
-            rule, what = "task", "resumed"
+            rule = "task"
+            what = "resumed"
         elif any(".zookeeper." in module for module in modules) and (
             streak := self._reads.add(key, now_us, MAX_READS + size, SAMPLE_INTERVAL)
         ):
-            rule, what = "reads", "waited for ZooKeeper"
+            rule = "reads"
+            what = "waited for ZooKeeper"
         else:
             return
         own = [

@@ -29,15 +29,21 @@ _NODE_CODE = ("pytest_kcontroller.", "kcontroller_chaos.mutants.")
 @contextmanager
 def spin_watchdog(scheduler: Scheduler, report: Callable[[Loop], None]) -> Iterator[None]:
     """Watches the scheduler that runs in this thread. Reports an endless step from another thread, and aborts it."""
-    thread, finished = threading.get_ident(), threading.Event()
+    thread = threading.get_ident()
+    finished = threading.Event()
     proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
-    start_s, limit_s = cpu_time_s(proc_dir), scale_timeout(MIN_CPU_S)
+    start_s = cpu_time_s(proc_dir)
+    limit_s = scale_timeout(MIN_CPU_S)
 
     def watch() -> None:
-        step, began_s, stack = -1, 0.0, list[FrameType]()
+        step = -1
+        began_s = 0.0
+        stack = list[FrameType]()
         while not finished.wait(POLL_S):
             if step != scheduler.ran:
-                step, began_s, stack = scheduler.ran, cpu_time_s(proc_dir), []
+                step = scheduler.ran
+                began_s = cpu_time_s(proc_dir)
+                stack = []
                 continue
             frames = _step_frames(thread)
             # The innermost frame that every sample has contains the loop.
@@ -58,7 +64,8 @@ def spin_watchdog(scheduler: Scheduler, report: Callable[[Loop], None]) -> Itera
 
 def _step_frames(thread: int) -> list[FrameType]:
     """Returns the frames of the step that the thread's scheduler is running, innermost last."""
-    frames, frame = list[FrameType](), sys._current_frames().get(thread)
+    frames = list[FrameType]()
+    frame = sys._current_frames().get(thread)
     while frame is not None and _module(frame) != Scheduler.__module__:
         frames.append(frame)
         frame = frame.f_back
