@@ -161,7 +161,8 @@ def check_topic_names(topics: Sequence[Row], workload: Sequence[Row]) -> None:
 
 def check_thresholds(rows: Mapping[str, list[Row]]) -> None:
     """Rejects a threshold that the file can never reach or measure. A generator may produce any number of actions."""
-    (minimum,), generator = rows["thresholds"], rows["generator"][0] if rows["generator"] else {}
+    (minimum,) = rows["thresholds"]
+    generator = rows["generator"][0] if rows["generator"] else {}
     actions = [row for row in rows["workload"] if row["admin_action"] is not None]
     for key, noun, planned, generated in (
         ("faults_applied", "faults", rows["faults"], generator.get("faults")),
@@ -197,7 +198,8 @@ def check_fault(
     index: int, spec: FaultSpec, kinds: Mapping[str, str], duration_s: float, at: Placement, *, programs: bool
 ) -> None:
     """Checks one fault's timing, target and observability. `kinds` maps each fault id in the file to its kind."""
-    invalid, at_point = partial(InvalidEntryError, "faults", index), is_crash_point(spec.when)
+    invalid = partial(InvalidEntryError, "faults", index)
+    at_point = is_crash_point(spec.when)
     if spec.at_s is None and spec.when is None:
         raise invalid("when", "this fault has no trigger", "set `at_s` or `when`")
     if spec.at_s is not None and spec.when is not None and not at_point:
@@ -262,7 +264,8 @@ def check_no_deadlock(faults: Sequence[FaultSpec]) -> None:
     in_cycles: set[str] = set()
     visited: set[str] = set()
     for spec in faults:
-        chain, following = list[str](), spec.id
+        chain = list[str]()
+        following = spec.id
         while following and following not in visited:
             visited.add(following)
             chain.append(following)

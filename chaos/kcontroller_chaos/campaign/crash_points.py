@@ -42,7 +42,8 @@ POINT_WEIGHTS = {"step": 12, "rare-write": 2, "rare-written": 2, "write": 2, "wr
 MEAN_WRITES, MEAN_REQUESTS = 2, 5
 """The mean N of the points that count writes or requests. N is geometrically distributed."""
 TO_CONTROLLER = ("AlterPartition", "ControlledShutdown")
-CONTROLLER, ANY = "controller", "any"
+CONTROLLER = "controller"
+ANY = "any"
 
 
 def fits_crash_point(fault: Fault | type[Fault]) -> bool:
@@ -78,7 +79,8 @@ def follow_up(
 
     `action` has the time at which `earlier` is planned to begin.
     """
-    fault, phases = _fault(action), _phases_after(earlier)
+    fault = _fault(action)
+    phases = _phases_after(earlier)
     if not _reaches_phases(earlier, session_timeout_ms):
         phases = []
     elif fault.targets_controller_only:
@@ -97,7 +99,8 @@ def follow_up(
 
 def _phases_after(action: Action) -> list[str]:
     """Returns the phases that this fault is likely to send a node through."""
-    fault, phases = _fault(action), list[str]()
+    fault = _fault(action)
+    phases = list[str]()
     if fault.ends_process:
         phases += ["startup", "catch-up", *(["shutdown"] * 2 if 0 in fault.exit_statuses else [])]
     elif fault.ends_session:

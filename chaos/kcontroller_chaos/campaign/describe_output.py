@@ -61,7 +61,10 @@ MOVING = "reassignments in progress count as completed"
 
 def parse_describe(text: str, path: Path) -> Listing:
     """Returns the headers and partitions. Raises UsageError with the line of the first error."""
-    listing, line, counted, end = Listing(), 1, 0, 0
+    listing = Listing()
+    line = 1
+    counted = 0
+    end = 0
 
     def where(position: int) -> str:
         nonlocal line, counted
@@ -81,7 +84,8 @@ def parse_describe(text: str, path: Path) -> Listing:
 
 def _pieces(text: str, start: int, end: int) -> Iterator[tuple[int, str, bool]]:
     """Yields the lines between two records: position, text, and whether a record is on the same line."""
-    pieces, position = text[start:end].split("\n"), start
+    pieces = text[start:end].split("\n")
+    position = start
     for index, piece in enumerate(pieces):
         if piece.strip():
             yield position, piece, (index == 0 and start > 0) or (index == len(pieces) - 1 and end < len(text))
@@ -103,7 +107,8 @@ def _read_fields(text: str, position: int, where: str, listing: Listing) -> tupl
     """Returns the fields from `position` on, by their label in lower case, and the position after them."""
     fields: dict[str, str] = {}
     while found := _FIELD.match(text, position) or _UNKNOWN_FIELD.match(text, position):
-        position, label = found.end(), " ".join(found[1].lower().split())
+        position = found.end()
+        label = " ".join(found[1].lower().split())
         if found.re is _UNKNOWN_FIELD:
             listing.omit("unknown fields are ignored", found[1])
         elif label in fields:
@@ -114,7 +119,8 @@ def _read_fields(text: str, position: int, where: str, listing: Listing) -> tupl
 
 
 def _read_header(record: re.Match[str], where: str, listing: Listing) -> int:
-    found, configs = _CONFIGS.match(record.string, record.end()), None
+    found = _CONFIGS.match(record.string, record.end())
+    configs = None
     if found:
         items = (item.partition("=") for item in _CONFIG_START.split(found[1].replace("\n", "").strip()) if item)
         configs = {name: value for name, _, value in items}

@@ -80,6 +80,7 @@ class Episode:
             self.change(action, duration_us=until_us - (action.at_us or 0))
 
     def _add(self, definition: Fault | AdminAction, **fields: Any) -> Action:
-        name, stream = f"drawn-{self.number}", f"{STREAM}-{self.number}"
+        name = f"drawn-{self.number}"
+        stream = f"{STREAM}-{self.number}"
         self.actions.append(Action(id=name, definition=definition, stream=stream, at_us=self.at_us, **fields))
         return self.actions[-1]

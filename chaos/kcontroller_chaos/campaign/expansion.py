@@ -64,7 +64,8 @@ def _with_plans(text: str, document: Mapping[str, Any], path: Path) -> str:
     for done, (section, index, name) in enumerate(plans, start=1):
         invalid = partial(InvalidEntryError, section, index, "plan")
         plan = _read(partial(read_plan, name=name), name, path, invalid)
-        lines, number = text.split("\n"), Lines.of(text).keys.get((section, index, "plan"))
+        lines = text.split("\n")
+        number = Lines.of(text).keys.get((section, index, "plan"))
         if number is not None:
             lines[number - 1] = f"plan = {format_value(plan)}"
         text = "\n".join(lines)
@@ -89,7 +90,8 @@ def _with_layout(text: str, document: Mapping[str, Any], path: Path) -> str:
     _check_brokers(layout, cluster.get("nodes"))
     configs, notes = select_configs(layout, apply=cluster.get("layout_configs") is True)
     nodes = "" if "nodes" in cluster else f"nodes = {list(layout.brokers)}  "
-    lines, number = text.split("\n"), Lines.of(text).keys.get(("cluster", 0, "layout"))
+    lines = text.split("\n")
+    number = Lines.of(text).keys.get(("cluster", 0, "layout"))
     if number is not None:
         lines[number - 1] = f"{nodes}# the layout {json.dumps(name)} is expanded at the end of this file"
     lines += document_lines({"cluster.layout": layout_table(name, layout, notes)})

@@ -52,7 +52,8 @@ _GENERATED = re.compile(r"drawn-\d+")
 """The names of the topics that the generator creates."""
 _Position = tuple[float, float]
 """The `at_s` of an admin action, and its number among the admin actions."""
-_START, _END = (-math.inf, 0), (math.inf, 0)
+_START = (-math.inf, 0)
+_END = (math.inf, 0)
 
 
 class Feasibility:
@@ -135,7 +136,8 @@ class Feasibility:
         for spec in sorted((spec for one in self._variants for spec in one.topics), key=lambda spec: spec.partitions):
             growth[spec.name] = [(_START, spec.partitions)]
         for number, entry in sorted(enumerate(self._workload), key=lambda pair: pair[1].at_s):
-            action, topic = entry.admin_action, getattr(entry.admin_action, "topic", "")
+            action = entry.admin_action
+            topic = getattr(entry.admin_action, "topic", "")
             before = {topic: growth[topic][-1][1]} if topic in growth else {}
             counts = (before, action.topics_after(before), action.topics_after({}))  # it may have been deleted
             if most := max(one.get(topic, 0) for one in counts):
@@ -210,7 +212,9 @@ class Feasibility:
     def _possible_actions(self) -> set[str]:
         """The generated kinds of admin action that are possible at once, or after other generated ones."""
         standing = {topic.name: topic.partitions for one in self._variants for topic in one.topics}
-        at, draw, possible = Situation(number=0, nodes=3, up=3, standing=standing), Random(0), set[str]()
+        at = Situation(number=0, nodes=3, up=3, standing=standing)
+        draw = Random(0)
+        possible = set[str]()
         while ready := [kind for kind in self._generated if kind not in possible and ACTIONS[kind].possible(at)]:
             possible.update(ready)
             for kind in ready:
@@ -226,7 +230,8 @@ def _has_plugin_fault(campaign: Campaign) -> bool:
 
 
 def _met_needs(campaign: Campaign) -> Iterator[Need]:
-    generator, program = campaign.generator, campaign.program
+    generator = campaign.generator
+    program = campaign.program
     targets = (*(spec.target for spec in campaign.faults), *(generator.targets if generator else ()))
     kinds = (table["kind"] for table in campaign.variations.base.get("invariants", ()))
     met = {

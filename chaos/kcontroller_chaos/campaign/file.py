@@ -134,7 +134,9 @@ def _build(
 
 def _check_new_input(campaign: Campaign, rows: Mapping[str, list[Row]]) -> None:
     """Rejects a campaign that is too large, or that could never give a valid run."""
-    cluster, duration_s, programs = campaign.cluster, campaign.duration_s, bool(rows["system"])
+    cluster = campaign.cluster
+    duration_s = campaign.duration_s
+    programs = bool(rows["system"])
     at = checks.placement_of(cluster, added=sum(spec.admin_action.nodes_added for spec in campaign.workload))
     checks.check_replicas(rows, cluster.ids, at)
     checks.check_topic_names(rows["topics"], rows["workload"])
@@ -176,7 +178,8 @@ def _check_plans(campaign: Campaign, rows: list[Row], final: Placement) -> None:
 
 def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str, sha256: str, text: str) -> Campaign:
     layout = rows["cluster"][0]["layout"]
-    head, cluster = rows["campaign"][0], _cluster(rows["cluster"][0])
+    head = rows["campaign"][0]
+    cluster = _cluster(rows["cluster"][0])
     checks.check_name("campaign", 0, "name", head["name"])
     try:
         seeds = parse_seeds(head["seeds"])

@@ -74,7 +74,8 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
     """Whether the last fault was part of an episode, had a crash point, or had a follow-up."""
     ends: list[int] = []
     """The end times of the active faults."""
-    at_us, provoke = 0, False
+    at_us = 0
+    provoke = False
     while True:
         if rare and not provoke and quiet_from_us <= at_us < end_us:
             actions = [_prolonged(action, at_us, quiet_us, end_us) for action in actions]
@@ -91,7 +92,8 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
         if spec.episodes and not provoke and draw.random() < spec.episodes:
             episode = episodes.draw(len(actions), at_us, end_us, draw)
             actions += episode.actions
-            at_us, rare = episode.at_us, True
+            at_us = episode.at_us
+            rare = True
             continue
         share = max(PROVOKE_WITH_ADMIN, admin_share) if provoke and spec.admin else admin_share
         if draw.random() < share and (admin_action := admin.draw(len(actions), draw)) is not None:
@@ -179,7 +181,9 @@ def _swarm(spec: GeneratorSpec, draw: random.Random) -> GeneratorSpec:
 
     Seeds then differ in focus, and combinations of a few features come up (swarm testing: Groce et al., ISSTA 2012).
     """
-    names, targets, actions = set(spec.faults), sorted(set(spec.targets)), sorted(set(spec.admin))
+    names = set(spec.faults)
+    targets = sorted(set(spec.targets))
+    actions = sorted(set(spec.admin))
     low = min(2, len(names))
     kept = _sample(spec.faults, draw.randint(low, max(low, len(names) // 2)), draw)
     spec = replace(
@@ -203,7 +207,8 @@ def _sample(names: Sequence[str], count: int, draw: random.Random) -> set[str]:
 
 def _permanent_kills(campaign: Campaign, spec: GeneratorSpec, end_us: int, draw: random.Random) -> list[Action]:
     """For half of the seeds, keeps some nodes down for the whole run, so that few replicas can take over."""
-    nodes, fault = campaign.cluster.nodes, campaign.catalogue.named(DOWN)
+    nodes = campaign.cluster.nodes
+    fault = campaign.catalogue.named(DOWN)
     if DOWN not in spec.faults or replaces_builtin(fault) or nodes == 1 or draw.random() < 0.5:
         return []
     up = math.floor(math.exp(draw.uniform(0, math.log(nodes))))  # log-uniform from 1 to nodes - 1
@@ -250,7 +255,8 @@ class _EpisodeGenerator:
     """Generates episodes, tracking the replicas that earlier ones planned. `kills` keep nodes down for the whole run."""
 
     def __init__(self, campaign: Campaign, spec: GeneratorSpec, at: Situation, *, kills: Sequence[Action]) -> None:
-        self._spec, self._situation = spec, at
+        self._spec = spec
+        self._situation = at
         down = [action.target for action in kills]
         self._nodes = [node for node in campaign.cluster.ids if f"node:{node}" not in down]
         kinds = [kind for kind in map(campaign.catalogue.named, spec.faults) if not replaces_builtin(kind)]

@@ -377,8 +377,10 @@ WEIGHT = Key(
 
 def sections(catalogue: Catalogue) -> tuple[Section, ...]:
     """Returns all sections of a campaign file, in the order of the docs."""
-    generator, expected = generator_section(catalogue), expected_section(catalogue)
-    faults, znodes = faults_section(catalogue), invariants_section()
+    generator = generator_section(catalogue)
+    expected = expected_section(catalogue)
+    faults = faults_section(catalogue)
+    znodes = invariants_section()
     return (
         CAMPAIGN,
         CLUSTER,

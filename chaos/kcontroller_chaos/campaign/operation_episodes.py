@@ -35,7 +35,8 @@ class _Operation:
     """The node that is down or gets no requests. Reassignments mostly include it, so that they wait for it."""
 
     def generate(self) -> None:
-        episode, draw = self.episode, self.episode.draw
+        episode = self.episode
+        draw = self.episode.draw
         self._create()
         episode.wait(0.05, 0.2)
         deletes = episode.chance(0.45)
@@ -53,7 +54,8 @@ class _Operation:
             return
         obstacle = self._obstruct("StopReplica" if deletes else draw.choice(("LeaderAndIsr", "AlterPartition")))
         start()
-        since_us, pace_s = episode.at_us, draw.choice(PACES_S)
+        since_us = episode.at_us
+        pace_s = draw.choice(PACES_S)
         disturbances = [*[self._fail_over] * 4, *[self._amend] * 4, *[self._stop_leader] * 2]
         for _ in range(draw.randint(2, 7)):
             episode.wait(*pace_s)
@@ -79,8 +81,10 @@ class _Operation:
         return action
 
     def _create(self) -> None:
-        draw, most = self.episode.draw, min(MAX_REPLICAS, len(self.episode.nodes))
-        count, factor = draw.randint(1, 3), min(most, draw.choice((1, 1, 2, 3)))
+        draw = self.episode.draw
+        most = min(MAX_REPLICAS, len(self.episode.nodes))
+        count = draw.randint(1, 3)
+        factor = min(most, draw.choice((1, 1, 2, 3)))
         has_id = self.episode.chance(0.8)
         self.episode.admin(CreateTopic(topic=self.topic, partitions=count, replication_factor=factor, topic_id=has_id))
 
@@ -88,11 +92,13 @@ class _Operation:
         self.episode.admin(DeleteTopic(topic=self.topic))
 
     def _reassign(self) -> None:
-        episode, draw = self.episode, self.episode.draw
+        episode = self.episode
+        draw = self.episode.draw
         replicas = draw.sample(episode.nodes, min(len(episode.nodes), draw.choice((1, 2, 2, 3, 3))))
         if self.slow not in replicas and episode.chance(0.8):
             replicas[draw.randrange(len(replicas))] = self.slow
-        whole, by_request = episode.chance(0.7), episode.chance(0.5)
+        whole = episode.chance(0.7)
+        by_request = episode.chance(0.5)
         episode.admin(Reassign(topic=self.topic, whole_topic=whole, replicas=tuple(replicas), by_request=by_request))
 
     def _amend(self) -> None:

@@ -49,7 +49,9 @@ def equals_placement(action: ExecutePlan, topics: Mapping[str, Sequence[Sequence
 
 def check_plan(action: ExecutePlan, partitions: Mapping[str, int], nodes: Sequence[int], added: Sequence[int]) -> None:
     """Raises UsageError, with the file and entry, unless the plan fits these partition counts and node ids."""
-    batches, file, known = action.batches, action.table["file"], (*nodes, *added)
+    batches = action.batches
+    file = action.table["file"]
+    known = (*nodes, *added)
     moves = [move for batch in batches for move in batch.items()]
     for index, (tp, replicas) in enumerate(moves):
         where = f"{file}: `partitions[{index}]`"

@@ -51,7 +51,8 @@ def parse_reassignment(text: str, path: Path, title: str) -> Listing:
 
 def _documents(text: str, path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yields each object that lists partitions, and its title. Skips other objects, such as log messages."""
-    decoder, end = json.JSONDecoder(object_pairs_hook=partial(_object, path)), 0
+    decoder = json.JSONDecoder(object_pairs_hook=partial(_object, path))
+    end = 0
     while found := OBJECT.search(text, end):
         start = text.index("{", found.start())
         title = _title(text[end:start])

@@ -51,7 +51,8 @@ class ReplicationEpisodes:
         for add in dict.fromkeys(draw.sample(kinds, draw.randint(1, 4))):
             obstacles.append(add(episode))
             episode.wait(*draw.choice(((0.01, 0.5), (0.2, 1), (1, 3))))  # the last lets a follower leave the ISR
-        since_us, pace_s = episode.at_us, draw.choice(PACES_S)
+        since_us = episode.at_us
+        pace_s = draw.choice(PACES_S)
         changes = [*[self._move_leader] * 9, *[self._stop_replica] * 4, self._replace_replica, self._disturb]
         only_moves = episode.chance(0.3)
         for _ in range(draw.randint(1, 5)):

@@ -133,13 +133,16 @@ def _workload(specs: Sequence[AdminSpec], rng: NamedRng) -> list[Action]:
     planned = sorted(zip(specs, actions, strict=True), key=lambda pair: pair[0].at_s)
     ordered: list[Action] = []
     ready_us: dict[tuple[float, str], int] = {}
-    at_us, last_s, delayed = 0, 0.0, False
+    at_us = 0
+    last_s = 0.0
+    delayed = False
     for (spec, action), jittered_us in zip(planned, sorted(map(_time, actions)), strict=True):
         tie = spec.at_s, getattr(spec.admin_action, "topic", "")
         # A delayed action must not catch up with the next one.
         gap_us = min(round((spec.at_s - last_s) * 1_000_000), CREATION_US) if delayed else 0
         at_us = max(at_us + gap_us, jittered_us, ready_us.get(tie, 0))
-        last_s, delayed = spec.at_s, at_us > jittered_us
+        last_s = spec.at_s
+        delayed = at_us > jittered_us
         if hasattr(spec.admin_action, "partitions"):
             ready_us[tie] = at_us + CREATION_US
         ordered.append(replace(action, at_us=at_us))

@@ -30,7 +30,8 @@ def parse_seeds(value: object) -> Sequence[int]:
         if invalid := [seed for seed in value if not 0 <= seed <= MAX_SEED]:
             raise ValueError(f"{short_repr(invalid[0])} is not a valid seed: use 0 to {MAX_SEED}")
         return tuple(dict.fromkeys(value))
-    ranges, count = list[range](), 0
+    ranges = list[range]()
+    count = 0
     for part in str(value).split(","):
         match = re.fullmatch(r"\s*([0-9]{1,19})(?:\.\.([0-9]{1,19}))?\s*", part)
         if match is None or int(match[2] or match[1]) < int(match[1]):

@@ -14,7 +14,8 @@ class LazySequence(Sequence[T]):
     """A sequence that computes an item from its index each time the item is read."""
 
     def __init__(self, indexes: range, item: Callable[[int], T]) -> None:
-        self._indexes, self._item = indexes, item
+        self._indexes = indexes
+        self._item = item
 
     def __len__(self) -> int:
         return len(self._indexes)

@@ -34,7 +34,12 @@ class InvalidEntryError(Exception):
 
     def __init__(self, section: str, index: int, key: str, what: str, hint: str = "", *, inner: str = "") -> None:
         super().__init__(what)
-        self.section, self.index, self.key, self.what, self.hint, self.inner = section, index, key, what, hint, inner
+        self.section = section
+        self.index = index
+        self.key = key
+        self.what = what
+        self.hint = hint
+        self.inner = inner
 
     @property
     def place(self) -> str:

@@ -18,7 +18,9 @@ class Lines:
 
     @classmethod
     def of(cls, text: str) -> Lines:
-        lines, section, index = cls(), "", 0
+        lines = cls()
+        section = ""
+        index = 0
         counts: dict[str, int] = {}
         for number, line in enumerate(text.split("\n"), start=1):
             if header := _HEADER.match(line):

@@ -83,7 +83,8 @@ class Variations:
 
     def relocated(self, error: InvalidEntryError, group: str, name: str) -> InvalidEntryError:
         """Moves an error from the merged campaign to the option `name`, or to the faulty key if the option sets it."""
-        own, index = self.groups[group][name].get(error.section), 0
+        own = self.groups[group][name].get(error.section)
+        index = 0
         if own and isinstance(own, list):  # merging gives the entries of an array of tables other positions
             merged = self.document({group: name})[error.section][error.index]
             positions = (
@@ -105,7 +106,8 @@ def _option_error(group: str, option: str, what: str, hint: str, key: str = "") 
 
 
 def _check_option(group: str, name: str, option: object) -> None:
-    error, header = partial(_option_error, group, name), f"[{VARY}.{group}.OPTION]"
+    error = partial(_option_error, group, name)
+    header = f"[{VARY}.{group}.OPTION]"
     if not isinstance(option, dict):
         raise error(
             "this option is not a table", f"write {header} and the keys that it sets, such as cluster.nodes = 3"
