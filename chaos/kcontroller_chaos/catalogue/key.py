@@ -110,7 +110,8 @@ class Key:
 
     def _is_expanded_file(self, table: dict[str, Any]) -> bool:
         """Whether the table has the shape with which campaign/expansion.py replaces a file name."""
-        lists, replicas = (table.get("notes", []), table.get("topics", [])), table.get("replicas", {})
+        lists = (table.get("notes", []), table.get("topics", []))
+        replicas = table.get("replicas", {})
         return (
             isinstance(table.get("file"), str)
             and table.keys() <= {"file", "notes", "topics", "replicas"}
@@ -173,7 +174,8 @@ def _types_of(declared: type) -> Mapping[str, Any]:
 def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str]) -> Key:
     if kind not in types:
         raise TypeError(f"the type of {field.name} is {kind!r}, not str, int, float or bool")
-    metadata, default = field.metadata, REQUIRED if field.default is dataclasses.MISSING else field.default
+    metadata = field.metadata
+    default = REQUIRED if field.default is dataclasses.MISSING else field.default
     if types[kind] == "object" and field.default_factory is not dataclasses.MISSING:
         default = field.default_factory()
     key = Key(

@@ -149,7 +149,8 @@ def _invariants(offered: Sequence[tuple[str, Any]]) -> tuple[tuple[Invariant, ..
                 f"two plugins provide the invariant {offer.name!r}: {plugin_of[offer.name]} and {plugin}",
                 hint="load only one of them, or rename one",
             )
-        by_name[offer.name], plugin_of[offer.name] = offer() if isinstance(offer, type) else offer, plugin
+        by_name[offer.name] = offer() if isinstance(offer, type) else offer
+        plugin_of[offer.name] = plugin
     return tuple(by_name[name] for name in sorted(by_name)), plugin_of
 
 

@@ -26,4 +26,5 @@ class Need(Enum):
     RESPAWN = "`respawn = true` in [system]", "set it"
 
     def __init__(self, description: str, hint: str) -> None:
-        self.description, self.hint = description, hint
+        self.description = description
+        self.hint = hint

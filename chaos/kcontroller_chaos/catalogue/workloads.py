@@ -70,7 +70,8 @@ def workload_kinds(offered: Sequence[tuple[str, Any]]) -> dict[str, WorkloadKind
 def _problem(offer: Any) -> str | None:
     if not isinstance(offer, type) or not issubclass(offer, Workload):
         return "is not a subclass of kcontroller_chaos.workloads.Workload"
-    kind, needs = getattr(offer, "kind", None), getattr(offer, "needs", None)
+    kind = getattr(offer, "kind", None)
+    needs = getattr(offer, "needs", None)
     if not isinstance(kind, str) or not _NAME.fullmatch(kind):
         return f"needs a `kind` of lowercase letters, digits and underscores: {kind!r}"
     if kind in RESERVED_KINDS:
