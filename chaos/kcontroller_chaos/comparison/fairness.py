@@ -36,7 +36,8 @@ def withhold_unfair(
 
     `unfinished` maps a figure and a variant to the seeds in which only that variant failed to give the figure a value.
     """
-    declared, alpha = {figure.name: figure for figure in figures}, ALPHA / max(1, len(results))
+    declared = {figure.name: figure for figure in figures}
+    alpha = ALPHA / max(1, len(results))
     earned = [
         replace(one, withheld=LESS_WORK)
         if _needs_less_work(

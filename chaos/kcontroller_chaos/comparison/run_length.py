@@ -59,7 +59,9 @@ def _equalized(
     measure: FinalImbalance, values: tuple[float, float], endings: tuple[Ending, Ending]
 ) -> tuple[float, float]:
     shorter = int(endings[1].balance_us < endings[0].balance_us)
-    own, longer_us, other = endings[shorter], endings[1 - shorter].balance_us, values[1 - shorter]
+    own = endings[shorter]
+    longer_us = endings[1 - shorter].balance_us
+    other = values[1 - shorter]
     live: list[FinalBroker] = [{**one, "drained": False} for one in own.brokers if one["live"]]  # as in the average
     if own.balance_us >= _SAME_LENGTH * longer_us or (level := measure.over(live)) is None:
         return values

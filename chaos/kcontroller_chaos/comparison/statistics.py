@@ -39,7 +39,8 @@ def compare_figure(figure: Figure, pairs: Pairs, alpha: float) -> FigureComparis
     seeds = tuple(sorted(pairs))
     a, b = (tuple(pairs[seed][side] for seed in seeds) for side in (0, 1))
     differences = np.round(np.array(b, dtype=np.float64) - np.array(a, dtype=np.float64), DECIMALS)
-    lower, higher = int(np.sum(differences < 0)), int(np.sum(differences > 0))
+    lower = int(np.sum(differences < 0))
+    higher = int(np.sum(differences > 0))
     return FigureComparison(
         name=figure.name,
         label=figure.label,

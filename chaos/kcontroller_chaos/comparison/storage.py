@@ -59,7 +59,8 @@ def read_comparison(path: Path) -> Comparison:
     document = read_json(path)
     if type(schema := document.get("schema")) is int and schema > SCHEMA:
         raise UsageError(f"has schema {schema}, which needs a newer pytest-kcontroller", where=str(path))
-    prefix, hint = "is not a comparison: ", "restore the file, or run kcontroller compare again"
+    prefix = "is not a comparison: "
+    hint = "restore the file, or run kcontroller compare again"
     shape = shape_of(Comparison, number=_FINITE)
     comparison: Comparison = shape.read(document, prefix=prefix, where=str(path), hint=hint)
     for index, figure in enumerate(comparison.figures):

@@ -19,7 +19,8 @@ NARROW_COLUMNS = (
     ("figure", "A", "B", "B - A", "interval", "losses/ties", "conclusion"),
 )
 """`COLUMNS` in two lines, for the terminal."""
-SHOWN_SHORTFALLS, SHOWN_SEEDS = 8, 5
+SHOWN_SHORTFALLS = 8
+SHOWN_SEEDS = 5
 
 
 def assignments(settings: Mapping[str, Any]) -> list[str]:
@@ -33,7 +34,8 @@ def variant_lines(comparison: Comparison) -> list[str]:
 
 
 def pairs_line(comparison: Comparison) -> str:
-    total, pairs = len(comparison.seeds), comparison.pairs
+    total = len(comparison.seeds)
+    pairs = comparison.pairs
     diverged = f"{len(comparison.diverged)} diverged" + (
         " (a fault affected different nodes)" if comparison.diverged else ""
     )
@@ -150,7 +152,8 @@ def _exception_notes(comparison: Comparison, figures: list[FigureComparison], ex
 
 def notes(comparison: Comparison) -> list[str]:
     """Returns the remarks that follow the figures."""
-    figures, lines = comparison.figures, list(comparison.notes)
+    figures = comparison.figures
+    lines = list(comparison.notes)
     if any(figure.interval is None for figure in figures):
         lines.append(
             "Too few pairs can show neither a difference nor equality: run at least 10 seeds, and preferably 50."

@@ -10,7 +10,8 @@ from kcontroller_chaos.compat.plain_names import plain_name
 from kcontroller_chaos.evaluation.coverage import FAIL, OK
 from kcontroller_chaos.evaluation.documents import Operation, Outages, Work
 
-CLIENT_SHARE, CLIENT_GAP = 0.9, 10
+CLIENT_SHARE = 0.9
+CLIENT_GAP = 10
 OUTAGE_SLACK_US = 500_000
 """The same outage can differ by this much between two runs, because a restart takes varying time."""
 _EXECUTE_PLAN = "execute_plan"
@@ -27,7 +28,8 @@ class Done(NamedTuple):
 def shortfalls(own: Done, other: Done, *, same_plan: bool) -> Iterator[tuple[str, str, float]]:
     """Yields the `kind`, `cause` and `share` of each way in which the run `own` did less than `other`."""
     admin = list(_admin_shortfalls(own, other, same_plan))
-    mine, theirs = own.work["partitions"], other.work["partitions"]
+    mine = own.work["partitions"]
+    theirs = other.work["partitions"]
     if mine < theirs and not admin and not any(_admin_shortfalls(other, own, same_plan)):
         admin.append(f"the run ended with {mine:,} partitions instead of {theirs:,}")
     yield from ((ADMIN, cause, 0.0) for cause in admin)
