@@ -52,7 +52,8 @@ class Audit:
             for path in [path for path, znode in tree.items() if znode.owner == txn.session]:
                 del tree[path]
         for op in txn.ops:
-            path, data = op.path or "", op.data or b""
+            path = op.path or ""
+            data = op.data or b""
             parent, _, name = path.rpartition("/")
             created = op.type.startswith("create")
             if created:

@@ -15,7 +15,8 @@ from pytest_kcontroller.zookeeper.znodes import topic_path
 
 SETTLING = "settling"
 """The scope of whether a controller settles."""
-FAILOVERS, REQUESTS = ("depose", "kill"), ("reassign", "move", "cancel")
+FAILOVERS = ("depose", "kill")
+REQUESTS = ("reassign", "move", "cancel")
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +120,8 @@ def rejected_alter_partition(moment: Moment) -> Iterator[str]:
 
 
 def only_offline_replicas(difference: Difference) -> bool:
-    one, other = difference.recorded, difference.actual
+    one = difference.recorded
+    other = difference.actual
     if difference.aspect is not Aspect.METADATA or not (one and other):
         return False
     return bool(one | {"offline": None} == other | {"offline": None})

@@ -52,8 +52,11 @@ def compare(
     start = start or Comparison()
     result = replace(start, differences=[], excused=start.excused.copy(), unanswered=start.unanswered.copy())
     for number in range(start.steps, min(len(recording.scenario.steps), len(recording.log), len(log))):
-        step, recorded, actual = recording.scenario.steps[number], recording.log[number], log[number]
-        before, builtin_before = result.situations[:2], result.situations[2]
+        step = recording.scenario.steps[number]
+        recorded = recording.log[number]
+        actual = log[number]
+        before = result.situations[:2]
+        builtin_before = result.situations[2]
         after = (before[0].after(step, recorded), before[1].after(step, actual))
         moment = Moment(step, (recorded, actual), before, after)
         present = {scope: one for one in reversed(DELIBERATE) for scope in one.scopes(moment)}
@@ -76,7 +79,8 @@ def compare(
             builtin_before = builtin_before.after(step, other)
         if recorded["ans"] == actual["ans"] == NO_RESPONSE:
             result.unanswered.append(number)
-        result.steps, result.situations = number + 1, (*after, builtin_before)
+        result.steps = number + 1
+        result.situations = (*after, builtin_before)
         if result.differences:
             break
     return result

@@ -23,11 +23,13 @@ NAMES = {
     "new": "is_new",
 }
 """The full names of a recording's abbreviated fields."""
-MAX_ROWS, MAX_TITLE = 40, 40
+MAX_ROWS = 40
+MAX_TITLE = 40
 
 
 def headline(result: Result) -> str:
-    comparison, steps = result.comparison, result.recording.scenario.steps
+    comparison = result.comparison
+    steps = result.recording.scenario.steps
     if result.outcome is Outcome.EQUAL:
         part = f"{comparison.steps} of " if comparison.steps < len(steps) else ""
         return f"equal in {part}{len(steps)} steps"
@@ -51,7 +53,8 @@ def step_text(step: Step) -> str:
 
 
 def detail_lines(result: Result) -> list[str]:
-    lines, comparison = list(_deliberate_lines(result)), result.comparison
+    lines = list(_deliberate_lines(result))
+    comparison = result.comparison
     if comparison.unanswered:
         steps = ", ".join(f"step {number}" for number in comparison.unanswered)
         lines.append(f"not tested: neither controller responded to the request of {steps}")
@@ -86,7 +89,8 @@ def _deliberate_lines(result: Result) -> Iterator[str]:
 
 def side_by_side(difference: Difference, recorded: str, actual: str) -> list[str]:
     """Returns two columns, in which `*` marks the rows that differ."""
-    left, right = _lines(difference.recorded), _lines(difference.actual)
+    left = _lines(difference.recorded)
+    right = _lines(difference.actual)
     rows: list[tuple[str, str]] = []
     for _, a, a_end, b, b_end in difflib.SequenceMatcher(None, left, right, autojunk=False).get_opcodes():
         rows += zip_longest(left[a:a_end], right[b:b_end], fillvalue="")

@@ -57,7 +57,8 @@ def differences(step: int, recorded: Entry, actual: Entry, before: tuple[Situati
     if recorded.get("restless") or actual.get("restless"):
         settled = [not entry.get("restless") for entry in (recorded, actual)]
         return [Difference(step=step, aspect=Aspect.SETTLING, recorded=settled[0], actual=settled[1])]
-    one, other = dict(_results(recorded, before[0], known=recorded)), dict(_results(actual, before[1], known=recorded))
+    one = dict(_results(recorded, before[0], known=recorded))
+    other = dict(_results(actual, before[1], known=recorded))
     found = [
         Difference(step=step, aspect=aspect, recorded=one.get(key), actual=other.get(key), **dict(subject))
         for key in sorted({*one, *other})
@@ -128,7 +129,8 @@ def _responses(response: Any) -> Iterator[tuple[Key, Any]]:
             names = ("error", "leader", "le", "isr", "rec", "pe")
             parts = {f"{t}-{p}": dict(zip(names, rest, strict=False)) for t, results in topics for p, *rest in results}
         case _:
-            error, parts = response, {}
+            error = response
+            parts = {}
     yield _key(Aspect.RESPONSE), error or None
     for partition, part in parts.items():
         yield _key(Aspect.PARTITION_RESPONSE, partition=partition), part

@@ -36,7 +36,10 @@ class _Model:
         """The partitions whose reassignment may be in progress."""
 
     def draw(self) -> Step:
-        rng, up, has_topics, moving = self._rng, self._up, bool(self._topics), bool(self._moved)
+        rng = self._rng
+        up = self._up
+        has_topics = bool(self._topics)
+        moving = bool(self._moved)
         choices: list[tuple[float, Callable[[], Step]]] = [
             (8 if len(self._topics) < 2 else 1, self._create),
             (3 * (len(up) > 1), self._stop),
@@ -126,7 +129,8 @@ class _Model:
 
     def _moves(self, brokers: Sequence[int]) -> list[list[object]]:
         """Favours partitions that are being moved, so that reassignments overlap."""
-        rng, moves = self._rng, list[list[object]]()
+        rng = self._rng
+        moves = list[list[object]]()
         for tp in self._partitions(2, self._moved):
             pool = [*self.stubs, *self.stubs] if rng.random() < ODD else brokers
             moves.append([*tp, rng.sample(pool, rng.randint(1, min(3, len(pool))))])

@@ -49,7 +49,9 @@ class Player:
         self, testbed: Testbed, scenario: Scenario, expected: Expectation | None = None, quiet_s: float = QUIET_S
     ) -> None:
         self._scene = scene = Scene(testbed, scenario.stubs, scenario.racks, quiet_s)
-        self._scenario, self._expected, self._quiet_s = scenario, expected or (lambda log: True), quiet_s
+        self._scenario = scenario
+        self._expected = expected or (lambda log: True)
+        self._quiet_s = quiet_s
         self._log: list[Entry] = []
         self._received = dict.fromkeys(scene.stubs, 0)
         """The number of each stub's requests that the log has."""
@@ -106,7 +108,8 @@ class Player:
 
     async def _observe(self, step: Step, response: Any, *, settled: bool) -> tuple[Entry, dict[int, int]]:
         """Returns the results since the previous step, and the number of each stub's requests so far."""
-        scene, after = self._scene, self._log[-1]["upto"] if self._log else 0
+        scene = self._scene
+        after = self._log[-1]["upto"] if self._log else 0
         entry = {"step": step, "ans": response, "nodes": await scene.children(), "plan": await self._plan()}
         cluster = scene.testbed.cluster
         upto = entry["upto"] = cluster.admin.last_zxid

@@ -109,7 +109,8 @@ class RealTestbed(Testbed):
         return response.error_code != ErrorCode.NOT_CONTROLLER
 
     async def end_session(self, node: int) -> None:
-        session, server = self.cluster.sessions(node)[-1], self.cluster.zookeeper.addresses[0]
+        session = self.cluster.sessions(node)[-1]
+        server = self.cluster.zookeeper.addresses[0]
         await close_session(server, session.session_id, session.password, timeout_s=scaled(SETTLE_S))
 
     async def txns(self) -> Sequence[Txn]:

@@ -96,7 +96,8 @@ class Scene:
     def __init__(
         self, testbed: Testbed, stubs: int, racks: Mapping[str, str] | None = None, quiet_s: float = QUIET_S
     ) -> None:
-        self.testbed, self._quiet_s = testbed, quiet_s
+        self.testbed = testbed
+        self._quiet_s = quiet_s
         numbers = range(FIRST_STUB, FIRST_STUB + stubs)
         self.stubs = {number: testbed.stub(number, (racks or {}).get(str(number))) for number in numbers}
 

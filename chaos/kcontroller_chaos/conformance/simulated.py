@@ -32,7 +32,9 @@ MIN_QUIET_S = 0.8
 
 class SimulatedTestbed(Testbed):
     def __init__(self, world: World, cluster: SimCluster, loop: SimLoop) -> None:
-        self._world, self._cluster, self._loop = world, cluster, loop
+        self._world = world
+        self._cluster = cluster
+        self._loop = loop
 
     @property
     def cluster(self) -> SimCluster:
@@ -47,7 +49,8 @@ class SimulatedTestbed(Testbed):
         return self.cluster.route("player", str(node))
 
     async def settle(self, stubs: Sequence[StubBroker], quiet_s: float) -> bool:
-        clock, admin = self._world.clock, self.cluster.admin
+        clock = self._world.clock
+        admin = self.cluster.admin
         started = changed = clock.now_us()
         zxid = admin.last_zxid
         while True:
@@ -55,7 +58,8 @@ class SimulatedTestbed(Testbed):
             await admin.submit(Exists(CONTROLLER))
             now = clock.now_us()
             if admin.last_zxid != zxid:
-                zxid, changed = admin.last_zxid, now
+                zxid = admin.last_zxid
+                changed = now
             latest = max([changed, *(stub.requests[-1].at_us for stub in stubs if stub.requests)])
             if now - latest > max(quiet_s, MIN_QUIET_S) * 1e6:
                 return True
@@ -79,6 +83,7 @@ def run_simulated(action: Callable[[Testbed], Awaitable[T]], directory: Path, se
         await cluster.stop()
 
     with Scheduler() as scheduler, unscaled(), installed(mutant_of(settings), compat_mutants_of(settings)):
-        world, loop = World(scheduler, seed=1), scheduler.process("player")
+        world = World(scheduler, seed=1)
+        loop = scheduler.process("player")
         scheduler.run_until_complete(loop.create_task(main(), name="player"))
     return results[0]

@@ -9,7 +9,8 @@ from kcontroller_chaos.conformance.recordings import Entry, Step
 from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.zookeeper.znodes import DELETE_TOPICS, TOPICS, parse_state_path
 
-ELECTION, PLAN = "/admin/preferred_replica_election", "/admin/reassign_partitions"
+ELECTION = "/admin/preferred_replica_election"
+PLAN = "/admin/reassign_partitions"
 
 
 def topic_of(partition: str) -> str:
@@ -51,8 +52,11 @@ class Situation:
     """The topics that are marked for deletion."""
 
     def after(self, step: Step, entry: Entry) -> Situation:
-        kind, succeeded = step[0], not isinstance(entry["ans"], str)
-        assignments, states, requests = dict(self.assignments), dict(self.states), dict(self.requests)
+        kind = step[0]
+        succeeded = not isinstance(entry["ans"], str)
+        assignments = dict(self.assignments)
+        states = dict(self.states)
+        requests = dict(self.requests)
         if kind == "create" and succeeded:
             assignments |= {f"{step[1]}-{number}": Assignment(tuple(ids)) for number, ids in enumerate(step[2])}
         if kind in ("elect", "reassign") and succeeded:
@@ -64,8 +68,10 @@ class Situation:
                 states[str(tp)] = values[-1]
             else:
                 states.pop(str(tp), None)
-        topics, admin = entry["nodes"].get(TOPICS, ()), entry["nodes"].get("/admin", ())
-        stopped, unavailable = set(self.stopped), set(self.unavailable)
+        topics = entry["nodes"].get(TOPICS, ())
+        admin = entry["nodes"].get("/admin", ())
+        stopped = set(self.stopped)
+        unavailable = set(self.unavailable)
         if kind in ("start", "bounce", "rack"):
             stopped, unavailable = stopped - {step[1]}, unavailable - {step[1]}
         elif kind in ("stop", "shutdown"):

@@ -22,7 +22,9 @@ from pytest_kcontroller.model.shapes import (
     row,
 )
 
-FIRST_STUB, MAX_STUBS, MAX_STEPS = 101, 20, 1000
+FIRST_STUB = 101
+MAX_STUBS = 20
+MAX_STEPS = 1000
 
 _NUMBER = integer(0, 2**31 - 1)
 _REPLICAS = list_of(_NUMBER)
@@ -94,7 +96,8 @@ def find_problem(value: Any) -> str | None:
     """Returns what is wrong with the JSON value of a recording, or None."""
     if problem := _RECORDING.problem(value):
         return str(problem)
-    steps, log = value["steps"], value["log"]
+    steps = value["steps"]
+    log = value["log"]
     arguments = _arguments(integer(FIRST_STUB, FIRST_STUB + value["stubs"] - 1))
     for number, step in enumerate(steps):
         if not (step and isinstance(step[0], str) and step[0] in arguments and arguments[step[0]].accepts(step[1:])):
