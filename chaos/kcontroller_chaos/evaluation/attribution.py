@@ -154,7 +154,8 @@ class _Causes:
 
     def of(self, finding: _Finding) -> Iterator[_Finding]:
         """Yields the findings from which this one follows."""
-        declared, own = finding.follows_from, finding.subjects[0]
+        declared = finding.follows_from
+        own = finding.subjects[0]
         onset = finding.violation.onset or finding.span
         for label in finding.same_as:
             yield from (cause for pairs in self._index[label].values() for _, cause in pairs)

@@ -38,7 +38,9 @@ def fault_states(
     With a user's `program`, or without ZooKeeper's log, only `another fault` can be known.
     """
     applied = {(fault.id, fault.node) for fault in faults if fault.applied_us is not None}
-    changes, exits, placement = deque(facts_of(history).changes), deque(history.of(ProcessExited)), Placement()
+    changes = deque(facts_of(history).changes)
+    exits = deque(history.of(ProcessExited))
+    placement = Placement()
     result: dict[FaultKey, list[str]] = {}
     for request in history.of(FaultAsked):
         if (key := (request["fault"], request.get("node"))) not in applied:
@@ -74,7 +76,8 @@ def _in_failover(elected: Sequence[Election], request: Event) -> bool:
 
 
 def _states(placement: Placement, in_failover: bool) -> list[str]:
-    live, partitions = placement.live.keys(), list(placement.each_partition())
+    live = placement.live.keys()
+    partitions = list(placement.each_partition())
     held = {
         "no controller": placement.controller is None,
         "controller failover": placement.controller is not None and in_failover,

@@ -129,7 +129,8 @@ def figures(history: History, recovery: Sequence[Recovery]) -> Figures:
     if history.log_error is not None or not history.of(RunStarted):
         return result
     placement = Placement()
-    weighted, measured_us = defaultdict[str, float](float), Counter[str]()
+    weighted = defaultdict[str, float](float)
+    measured_us = Counter[str]()
     for duration_us in replay(history, placement):
         for name, level in _levels(placement):
             weighted[name] += level * duration_us
@@ -143,7 +144,9 @@ def figures(history: History, recovery: Sequence[Recovery]) -> Figures:
 
 def leaderless_exceeded_us(history: History, limit_s: float) -> int | None:
     """Returns the run time at which the time without a leader passed `limit_s`, or None if it never did."""
-    placement, now_us, left_us = Placement(), int(history.of(RunStarted)[0]["t_us"]), round(limit_s * 1e6)
+    placement = Placement()
+    now_us = int(history.of(RunStarted)[0]["t_us"])
+    left_us = round(limit_s * 1e6)
     for duration_us in replay(history, placement):
         if (count := placement.leaderless) * duration_us > left_us:
             return now_us + left_us // count

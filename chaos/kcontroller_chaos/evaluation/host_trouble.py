@@ -71,13 +71,15 @@ def describe_troubles(troubles: Sequence[Trouble]) -> str:
 
 
 def _harmful_stalls(history: History, ended_us: int) -> Iterator[Trouble]:
-    time, nodes = unstalled(history), nodes_of_sessions(history)
+    time = unstalled(history)
+    nodes = nodes_of_sessions(history)
     expiries = [txn for txn in history.txns if txn["type"] == "close-session" and txn["cxid"] == 0]
     losses = [(nodes[txn["session"]], txn) for txn in expiries if txn["session"] in nodes]
     losses += [(event["node"], event) for event in history.of(ProcessExited)]
     for node, loss in losses:
         timeout_us = session_timeout_us(history, node) or history.of(HostStalled)[0]["timeout_ms"] * 1000
-        from_us, t_us = loss["t_us"] - AFTERMATH_TIMEOUTS * timeout_us, loss["t_us"]
+        from_us = loss["t_us"] - AFTERMATH_TIMEOUTS * timeout_us
+        t_us = loss["t_us"]
         stalled_us = time.delay_us(from_us, t_us)
         if (
             t_us < ended_us

@@ -49,9 +49,12 @@ def leader_changes(history: History, waits: Waits) -> Iterator[LeaderChange]:
     writes = defaultdict[_Partition, list[_LeaderWrite]](list)
     for partition, write in _leader_writes(history):
         writes[partition].append(write)
-    responses, takeovers = _steps(history.rows(LeaderAnswered)), _steps(history.rows(BrokerBecomeLeader))
+    responses = _steps(history.rows(LeaderAnswered))
+    takeovers = _steps(history.rows(BrokerBecomeLeader))
     for row in history.rows(LeaderElected):
-        partition, epoch, t_us = (row["topic"], row["partition"]), row["leader_epoch"], row["t_us"]
+        partition = (row["topic"], row["partition"])
+        epoch = row["leader_epoch"]
+        t_us = row["t_us"]
         # A topic that is deleted and created again repeats its leader epochs, so times tell the two apart.
         found = [(abs(one.txn["t_us"] - t_us), n) for n, one in enumerate(writes[partition]) if one.epoch == epoch]
         if row["reason"] in _PLANNED or not found:
@@ -114,7 +117,8 @@ def _leader_writes(history: History) -> Iterator[tuple[_Partition, _LeaderWrite]
                 lost.pop(change.tp, None)
             elif leaders.get(change.tp) != (state.leader, state.leader_epoch):
                 leaders[change.tp] = state.leader, state.leader_epoch
-                loss, returned_us = lost.setdefault(change.tp, txn), None
+                loss = lost.setdefault(change.tp, txn)
+                returned_us = None
                 if (registration := registrations.get(state.leader)) is not None:
                     del lost[change.tp]
                     returned_us = registration["t_us"] if registration["zxid"] > loss["zxid"] else None

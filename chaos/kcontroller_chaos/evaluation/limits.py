@@ -79,7 +79,9 @@ class ClientLimit(Invariant):
         usable = {limit.name: limit for limit in LIMITS if limit.figure in _CLIENT_FIGURES}
         if name not in usable:
             raise UsageError(f"{name} is not a limit on a client's figures", hint=f"use {', '.join(usable)}")
-        self.name, self._limit, self._maximum = name, usable[name], maximum
+        self.name = name
+        self._limit = usable[name]
+        self._maximum = maximum
         if problem := self._limit.key.check(maximum):
             raise UsageError(problem[0], where=f"`{name}`", hint=problem[1])
 

@@ -28,7 +28,8 @@ def measure_plugin_figures(history: History, figures: Iterable[Figure]) -> tuple
     values: Figures = {}
     notes = []
     for figure in figures:
-        values[figure.name], problem = None, ""
+        values[figure.name] = None
+        problem = ""
         if history.log_error is not None or not history.of(RunStarted):
             continue
         try:

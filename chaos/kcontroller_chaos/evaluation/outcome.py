@@ -54,7 +54,8 @@ def overall_verdict(verdicts: Verdicts, *, ignore: Collection[str] = ()) -> Outc
         return Outcome.VIOLATED
     if not verdicts["ended"]:
         return Outcome.UNKNOWN
-    parts, names = verdicts["parts"].values(), {entry["name"] for entry in violated}
+    parts = verdicts["parts"].values()
+    names = {entry["name"] for entry in violated}
     if any(part["verdict"] == Outcome.ENVIRONMENT and names.isdisjoint(part.get("outranked_by", ())) for part in parts):
         return Outcome.ENVIRONMENT
     if any(part["verdict"] == Outcome.UNKNOWN for part in parts) and not violated:

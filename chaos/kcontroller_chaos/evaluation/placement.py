@@ -95,7 +95,8 @@ class Placement:
                 self.controller = None
 
     def _registration(self, change: RegistrationChange) -> None:
-        broker, value = change.broker, change.write.json
+        broker = change.broker
+        value = change.write.json
         if change.deleted:
             self.live.pop(broker, None)
         elif change.created:
@@ -127,7 +128,8 @@ class Placement:
         self._count(topic, 1)
 
     def _elect(self, change: StateChange) -> None:
-        tp, state = change.tp, change.state
+        tp = change.tp
+        state = change.state
         partition = self._topics.get(tp.topic, {}).get(tp.partition)
         if partition is None or (state is None and not change.deleted):
             return

@@ -60,7 +60,8 @@ def fault_records(history: History) -> list[FaultRecord]:
     for event in history.events:
         if not event["kind"].startswith("fault."):
             continue
-        name, node = event["fault"], event.get("node")
+        name = event["fault"]
+        node = event.get("node")
         new = FaultRecord(name, event["fault_kind"], event.get("mode"), event.get("target"), node)
         record = records.setdefault((name, node), new)
         record.status = step = event["kind"].removeprefix("fault.")
@@ -86,9 +87,11 @@ def fault_failed(fault: FaultSpan) -> bool:
 def elections(history: History) -> list[Election]:
     """Returns the controller elections in ZooKeeper's log, each with the failover time that its winner recorded."""
     failovers = {(e["epoch"], e["writer"].partition(".")[0]): e["t_us"] for e in history.of(ControllerFailover)}
-    facts, result = facts_of(history), list[Election]()
+    facts = facts_of(history)
+    result = list[Election]()
     for write in (change.write for change in facts.changes if isinstance(change, ControllerChange)):
-        epoch, node = facts.epochs.get(write.zxid), controller_id(write.data)
+        epoch = facts.epochs.get(write.zxid)
+        node = controller_id(write.data)
         if epoch is None or node is None:
             continue  # not an election, or a user's program wrote these znodes in another format
         result.append({
@@ -194,11 +197,13 @@ def _latest(times_us: Iterable[int | None]) -> int | None:
 def _effects(history: History, faults: Sequence[FaultRecord], closes: Mapping[str, Event]) -> Iterator[_Effect]:
     """Yields each fault's effects: its injection, the transaction in its evidence, and the ends of its nodes' sessions."""
     requests = {(event["fault"], event.get("node")): event for event in history.of(FaultAsked) if "zxid" in event}
-    nodes, txns = facts_of(history).nodes, facts_of(history).txns
+    nodes = facts_of(history).nodes
+    txns = facts_of(history).txns
     for fault in faults:
         if fault.begun_us is None or (request := requests.get(key := (fault.id, fault.node))) is None:
             continue
-        seq, zxid = int(request["seq"]), (fault.evidence or {}).get("zxid")
+        seq = int(request["seq"])
+        zxid = (fault.evidence or {}).get("zxid")
         yield _Effect(int(request["zxid"]), True, seq, _effect_us(fault) if zxid is None else fault.begun_us, key)
         caused = [txns[zxid]] if isinstance(zxid, int) and zxid in txns else []
         for session, txn in closes.items():

@@ -30,7 +30,9 @@ class Waits:
     """Only a fault that certainly prevents the work counts, so that latency or an unreliable link hides no slow recovery."""
 
     def __init__(self, history: History) -> None:
-        self._history, self._facts, self._health = history, facts_of(history), Health(history)
+        self._history = history
+        self._facts = facts_of(history)
+        self._health = Health(history)
         self._by_leader: dict[int, list[Span]] = {}
 
     def for_controller(self, from_us: int, to_us: int) -> list[Span]:
@@ -70,7 +72,8 @@ class Waits:
 
     def _without_controller(self, *parts: Part) -> list[Span]:
         """The owner of /controller lacks one of these parts, or there is no owner and no broker that could become one."""
-        terms, registrations = self._facts.controllers, [one for own in self._facts.brokers.values() for one in own]
+        terms = self._facts.controllers
+        registrations = [one for own in self._facts.brokers.values() for one in own]
         vacant = ALWAYS.within(_gaps(terms) if registrations else ())
         for one in registrations:
             able = ALWAYS.without(self._halts(one, Part.PROCESS, Part.ZOOKEEPER)).within([(one.start_us, one.end_us)])

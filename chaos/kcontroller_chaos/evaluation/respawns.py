@@ -23,7 +23,8 @@ def respawns(history: History, system: Mapping[str, Any]) -> list[Respawn]:
     service may exit when it loses a peer. The entry names the latest such fault, and prefers one that targeted the node.
     """
     peers = bool(system.get("templates")) or any(name in json.dumps(system) for name in ("{port", "{peer", "{advert"))
-    faults, result = applied_faults(history), list[Respawn]()
+    faults = applied_faults(history)
+    result = list[Respawn]()
     exits = {}
     for event in history.of(ProcessExited, NodeRespawned):
         node = event["node"]

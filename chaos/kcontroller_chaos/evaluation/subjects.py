@@ -44,7 +44,8 @@ def subjects_of(violation: Violation, *, from_text: bool) -> list[Subject]:
     witness: Mapping[str, Any] = violation.witness or {}
     involved = frozenset(_nodes(witness) if violation.nodes is None else violation.nodes)
     path = witness["path"] if isinstance(witness.get("path"), str) else None
-    topic, number = witness.get("topic"), witness.get("partition")
+    topic = witness.get("topic")
+    number = witness.get("partition")
     if isinstance(topic, str) and (type(number) is int or number is None):
         return [Subject(topic, number, involved)]
     listed = witness["partitions"] if isinstance(witness.get("partitions"), list) else [number or witness.get("what")]

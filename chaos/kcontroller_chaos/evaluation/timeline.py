@@ -66,7 +66,8 @@ def timeline(history: History, findings: Findings) -> Timeline:
 
 def _controllers_by_zookeeper(history: History) -> list[ControllerSpan]:
     """Returns one span per value of /controller. It ends when the znode changes or its owner's session closes."""
-    facts, spans = facts_of(history), list[ControllerSpan]()
+    facts = facts_of(history)
+    spans = list[ControllerSpan]()
     for change in (one for one in facts.changes if isinstance(one, ControllerChange)):
         write = change.write
         if spans and spans[-1]["to_us"] is None:

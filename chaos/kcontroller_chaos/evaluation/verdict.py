@@ -248,7 +248,8 @@ def evaluate_history(
     if records is not None:
         verdicts["records"] = records
     if run.get("system"):
-        verdicts["failovers"], verdicts["respawns"] = failovers, respawned
+        verdicts["failovers"] = failovers
+        verdicts["respawns"] = respawned
     verdicts["overall"] = overall_verdict(verdicts)
     mark_known(verdicts, run, shortfall, history, invariants)
     return verdicts
@@ -338,7 +339,8 @@ def _injected_part(faults: Sequence[FaultRecord], plan: Plan | None, errors: Seq
 
 def _operations_part(entries: Sequence[Operation], plan: Plan | None) -> Part:
     shortfall = "" if plan is None else operation_shortfall(entries, plan)
-    count, total = sum(entry["status"] == OK for entry in entries), len(entries if plan is None else plan.operations)
+    count = sum(entry["status"] == OK for entry in entries)
+    total = len(entries if plan is None else plan.operations)
     return Part(verdict=Outcome.UNKNOWN if shortfall else Outcome.HELD, count=count, of=total, detail=shortfall)
 
 
@@ -385,7 +387,8 @@ def _fault_part(
     names = ", ".join(f"{name} ({kinds.get(name, 'never requested')})" for name in dict.fromkeys(missing))
     problems = [f"{step}: {why}" for fault in faults for step, why in fault.problems if step in failures]
     detail = "; ".join(filter(None, (names, *problems)))
-    count, total = len({fault.id for fault in faults if step_us(fault) is not None}), len({fault.id for fault in due})
+    count = len({fault.id for fault in faults if step_us(fault) is not None})
+    total = len({fault.id for fault in due})
     return Part(verdict=Outcome.ENVIRONMENT if detail else Outcome.HELD, count=count, of=total, detail=detail)
 
 
@@ -393,7 +396,8 @@ def _invariants_part(entries: Sequence[InvariantEntry], transactions: int, short
     verdict = invariants_verdict(entries, transactions)
     detail = "; ".join(f"{e['name']}: {e['seen']}" for e in entries if e["verdict"] == verdict != Outcome.HELD)
     if verdict == Outcome.HELD and shortfall:
-        verdict, detail = Outcome.UNKNOWN, shortfall
+        verdict = Outcome.UNKNOWN
+        detail = shortfall
     elif verdict == Outcome.UNKNOWN and not detail:
         detail = "no invariant had anything to check" if transactions else "ZooKeeper's log has no transaction"
     exercised = sum(entry["verdict"] != Outcome.NEVER_EXERCISED for entry in entries)

@@ -29,7 +29,10 @@ from pytest_kcontroller.model.text import format_value
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 RADIUS_US = 2_000_000
-MAX_EVENTS, MAX_PARTITION_EVENTS, MAX_ROUTINE_EVENTS, MAX_NODES = 40, 16, 10, 4
+MAX_EVENTS = 40
+MAX_PARTITION_EVENTS = 16
+MAX_ROUTINE_EVENTS = 10
+MAX_NODES = 4
 #: A witness with one of these keys has the time of a deadline or of a client's operation.
 _NO_EVENT = {"due_us", "from_us", "operation", "offset", "writes"}
 
@@ -43,9 +46,11 @@ def failure_windows(history: History, findings: Findings, nodes: Mapping[str, in
         if entry["verdict"] == Outcome.VIOLATED:
             witness = entry.get("witness") or {}
             path = None if witness.get("path") is None else str(witness["path"])
-            partition, affected = _partition(witness), _nodes(witness, nodes)
+            partition = _partition(witness)
+            affected = _nodes(witness, nodes)
             located, at_us = _locate(history, witness)
-            focus, named = Focus(nodes, partition, path=path), _named(history, witness)
+            focus = Focus(nodes, partition, path=path)
+            named = _named(history, witness)
             window = _window(history, focus, named, at_us, affected, context=located)
             name = entry["name"]
             result.append({"about": "invariant", "name": name, "partition": partition, "nodes": affected, **window})
@@ -75,7 +80,9 @@ def _locate(history: History, witness: Witness) -> tuple[list[Event], int]:
     A witness of the final state has neither. It dates from its partition's last write or, if it names a leader, from the
     last leader change. Without a partition, it dates from the end of the run.
     """
-    zxid, t_us, partition = witness.get("zxid"), witness.get("t_us"), _partition(witness)
+    zxid = witness.get("zxid")
+    t_us = witness.get("t_us")
+    partition = _partition(witness)
     result = [*_claim_events(history, witness), *_transaction(history, zxid)]
     if t_us is not None:
         return result, int(t_us)
@@ -130,13 +137,15 @@ def _claim_events(history: History, witness: Witness) -> list[Event]:
 
 def _last_change(history: History, partition: str, *, of_leader: bool) -> list[Event]:
     """Returns the last write of a partition's state or, with `of_leader`, the last write that changed its leader."""
-    facts, result = facts_of(history), list[Event]()
+    facts = facts_of(history)
+    result = list[Event]()
     previous: Any = None
     for write in (change.write for change in facts.states if str(change.tp) == partition):
         state = write.json
         current = (state.get("leader") if isinstance(state, dict) else None) if of_leader else write.zxid
         if not result or current != previous:
-            result, previous = [facts.txns[write.zxid]], current
+            result = [facts.txns[write.zxid]]
+            previous = current
     return result
 
 

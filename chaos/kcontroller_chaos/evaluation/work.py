@@ -57,7 +57,9 @@ def _offline_us(history: History) -> Iterator[int]:
     """Yields the length of each period in which one more partition was offline."""
     if history.log_error is not None or not history.of(RunStarted):
         return
-    placement, now_us, since_us = Placement(), 0, list[int]()
+    placement = Placement()
+    now_us = 0
+    since_us = list[int]()
     for duration_us in replay(history, placement):
         while len(since_us) > placement.offline:
             yield now_us - since_us.pop()
