@@ -33,7 +33,9 @@ SHORT_SESSION_MS = 2000
 Pair = tuple[str, str]
 """The (client, server) ends of a link."""
 
-BOTH, FROM_NODE, TO_NODE = "both", "from-node", "to-node"
+BOTH = "both"
+FROM_NODE = "from-node"
+TO_NODE = "to-node"
 STREAMS_OF: Final[Mapping[str, tuple[Stream, ...]]] = {
     BOTH: STREAMS,
     FROM_NODE: streams_of("upstream"),
@@ -174,7 +176,8 @@ async def round_trips(on: Injection, pairs: list[Pair], planes: Sequence[str], t
     """Returns the time of a connect plus a request on each link, in microseconds, or None on timeout."""
 
     async def probe(pair: Pair, plane: str) -> int | None:
-        client, began = RequestClient(*on.cluster.route(*pair, plane)), on.clock.now_us()
+        client = RequestClient(*on.cluster.route(*pair, plane))
+        began = on.clock.now_us()
         try:
             await client.request(ApiVersionsRequest(), timeout_us=timeout_us)
         except ConnectionClosedError:

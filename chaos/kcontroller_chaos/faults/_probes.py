@@ -105,7 +105,8 @@ class LinkProbe:
             return await self.send(_rejected_connect(min(size, MAX_PAYLOAD_BYTES)), limit_us=limit_us)
 
         async def script(link: Connection, result: ProbeResult) -> None:
-            began_us, count = self.on.clock.now_us(), -(-size // MAX_CLIENT_ID)
+            began_us = self.on.clock.now_us()
+            count = -(-size // MAX_CLIENT_ID)
             requests = _request(-(-size // count)) * count
             link.write(requests)
             for _ in range(count - 1):
@@ -158,7 +159,9 @@ class LinkProbe:
         return await self._run(script, limit_us)
 
     async def _run(self, script: Script, limit_us: int) -> ProbeResult:
-        result, clock, link = ProbeResult(), self.on.clock, None
+        result = ProbeResult()
+        clock = self.on.clock
+        link = None
         began_us = clock.now_us()
         try:
             async with within(limit_us / 1e6):

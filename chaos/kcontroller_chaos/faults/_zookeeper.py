@@ -18,7 +18,9 @@ from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS, Capability, ZooK
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 
-LEADER, FOLLOWER, ALL = "leader", "follower", "all"
+LEADER = "leader"
+FOLLOWER = "follower"
+ALL = "all"
 PROBE_TIMEOUT_S = 0.5
 POLL_US = 50_000
 ELECTION_S = 10.0

@@ -75,7 +75,8 @@ duration_s = 3
         return abs(offset_s - self.by_s) < abs(offset_s)
 
     async def _offset_s(self, on: Injection) -> float:
-        before_ms, reported_ms = on.clock.wall_ms(), await on.cluster.capability(CLOCKS).wall_ms(on.node)
+        before_ms = on.clock.wall_ms()
+        reported_ms = await on.cluster.capability(CLOCKS).wall_ms(on.node)
         if reported_ms is None:
             raise EnvironmentFailure(f"node {on.node} does not report its time")
         return (reported_ms - before_ms) / 1000

@@ -48,7 +48,8 @@ at_s = 2
 
     async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
-        events, kinds = on.feed.events[on.since :], (HoldReached.kind, HoldReleased.kind)
+        events = on.feed.events[on.since :]
+        kinds = (HoldReached.kind, HoldReleased.kind)
         reached, released = (
             sum(is_point_event(event, kind, self.point, on.node) for event in events) for kind in kinds
         )

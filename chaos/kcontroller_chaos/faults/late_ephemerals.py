@@ -45,7 +45,8 @@ class LateEphemerals(Fault):
 
     async def observe(self, on: Injection) -> Evidence:
         """Checks in ZooKeeper's log that the node's next session was created before the old ephemerals were deleted."""
-        created, closed = await wait_next_session(on), await on.wait_closed(by_client=True)
+        created = await wait_next_session(on)
+        closed = await on.wait_closed(by_client=True)
         if created["zxid"] > closed["zxid"]:
             raise EnvironmentFailure(
                 f"the ephemerals of session {on.session:#x} were deleted before node {on.node} had a new session",

@@ -70,7 +70,8 @@ at_s = 2
 
     async def inject(self, on: Injection) -> None:
         """Fails a log directory. Stores in `on.kept` its name and whether it was the last live one."""
-        disks, count = on.cluster.capability(DISKS), on.cluster.log_dirs
+        disks = on.cluster.capability(DISKS)
+        count = on.cluster.log_dirs
         if self.directory >= count:
             raise EnvironmentFailure(f"node {on.node} has no such log directory: it has {count}, numbered from 0")
         if not on.cluster.has(REPORTS) and (other := _unobserved(on)) is not None:

@@ -82,7 +82,8 @@ duration_s = 3
 
     def link_streams(self, on: Injection) -> list[LinkStream]:
         """Returns the link directions to cut. Raises EnvironmentFailure if there are none."""
-        opened, accepted = self.opened(on), self.accepted(on)
+        opened = self.opened(on)
+        accepted = self.accepted(on)
         if not self.to_zookeeper or self.to_nodes:
             require_links(opened + accepted)
         between = [each for plane in self.planes(on) for each in peer_streams(opened, accepted, self.direction, plane)]

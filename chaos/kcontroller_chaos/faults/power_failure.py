@@ -49,7 +49,8 @@ duration_s = 1.5
 
         A node whose records were all flushed loses nothing.
         """
-        files, before = on.cluster.capability(DISKS).files(on.node), dict(*on.kept)
+        files = on.cluster.capability(DISKS).files(on.node)
+        before = dict(*on.kept)
         changed = [name for name, size in before.items() if files.get(name) != size]
         if not changed and _has_logs(before):
             return {"file": None, "partitions": [], **await wait_killed(on)}

@@ -53,7 +53,8 @@ duration_s = 6
 
     async def _cycle(self, on: Injection) -> None:
         """Cuts and restores the link repeatedly. Resets connections after each cut, as if the node lost its address."""
-        link_streams, timeout_us = zookeeper_streams(on), on.session_timeout_ms * 1000
+        link_streams = zookeeper_streams(on)
+        timeout_us = on.session_timeout_ms * 1000
         while True:
             await impair(on, link_streams, _cut)
             await on.clock.sleep_us(round(self.down_share * timeout_us))

@@ -37,7 +37,8 @@ duration_s = 2
         return (effects.ZooKeeperDown(),)
 
     async def select_servers(self, on: Injection) -> Sequence[int]:
-        servers, followers = await servers_with_role(on, ALL), await servers_with_role(on, FOLLOWER)
+        servers = await servers_with_role(on, ALL)
+        followers = await servers_with_role(on, FOLLOWER)
         others = [server for server in servers if server not in followers]
         return [*followers, *others][: len(servers) // 2 + 1]
 
