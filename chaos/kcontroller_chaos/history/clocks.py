@@ -50,7 +50,8 @@ class WallClockConverter:
 
     def end_step(self, *, until_us: int, until_zxid: int) -> None:
         """Ends the previous period: every transaction stamped in it is now in the log, which has reached `until_zxid`."""
-        self._spans[-2].until_us, self._spans[-2].until_zxid = until_us, until_zxid
+        self._spans[-2].until_us = until_us
+        self._spans[-2].until_zxid = until_zxid
 
     def advance_to(self, at_us: int) -> None:
         """Makes `at_us` the earliest time of all further transactions."""

@@ -121,9 +121,11 @@ class LogReader:
     """
 
     def __init__(self, directories: Sequence[Path], since: LogPosition | None = None) -> None:
-        self._directories, self._since = directories, since
+        self._directories = directories
+        self._since = since
         self._reader = _between_wipes(directories, since)
-        self._wipes, self._last_zxid = 0, 0
+        self._wipes = 0
+        self._last_zxid = 0
 
     def poll(self) -> tuple[Txn, ...]:
         """Returns the transactions committed since the last poll, in order. Raises CorruptLogError."""

@@ -89,7 +89,8 @@ def _type_and_meaning(hint: Any) -> tuple[str, str]:
 
 
 def _type(hint: Any) -> str:
-    origin, arguments = get_origin(hint), get_args(hint)
+    origin = get_origin(hint)
+    arguments = get_args(hint)
     if origin in (Union, UnionType):
         return " or ".join("null" if each is NoneType else _type(each) for each in arguments)
     if origin is list:

@@ -20,7 +20,8 @@ def read_actions(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
     ):
         if not line.strip():
             continue
-        where, entry = f"{path}:{number}", parse_json(line, path, first_line=number)
+        where = f"{path}:{number}"
+        entry = parse_json(line, path, first_line=number)
         if not isinstance(entry, dict):
             raise UsageError("is not a JSON object", where=where, hint=f"each line is an action; {SCHEDULE_HINT}")
         yield where, upgrade_action(entry)

@@ -57,10 +57,12 @@ class TxnLogFollower:
     """Collects the transactions in `events`, and records steps of the wall clock and delayed commits."""
 
     def __init__(self, start: RunStart, clock: Clocks, record: Record) -> None:
-        self._clock, self._record = clock, record
+        self._clock = clock
+        self._record = record
         self._reader: LogReader | None = None
         self._times = WallClockConverter(start)
-        self._ahead_us, self._newest = 0, 0
+        self._ahead_us = 0
+        self._newest = 0
         self._last = _Poll()
         self._read_us: int | None = None
         """When the previous read of the log began."""
@@ -120,7 +122,8 @@ class TxnLogFollower:
         if (step := self._step) is None:
             return
         self._step = None
-        until_us, until_zxid = self._clock.now_us(), self._newest
+        until_us = self._clock.now_us()
+        until_zxid = self._newest
         self._times.end_step(until_us=until_us, until_zxid=until_zxid)
         self._record(
             ClockStepped(
@@ -137,7 +140,8 @@ class TxnEventSource:
     """An EventSource that returns the transactions that are new since its last poll."""
 
     def __init__(self, log: TxnLogFollower) -> None:
-        self._log, self._consumed = log, 0
+        self._log = log
+        self._consumed = 0
 
     def poll(self) -> list[dict[str, Any]]:
         self._log.poll()

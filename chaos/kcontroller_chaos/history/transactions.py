@@ -92,7 +92,8 @@ class ZkTxn(HistoryEvent):
         return f"{self._summary(focus)}; zxid {_hex(self.zxid)}"
 
     def _summary(self, focus: Focus) -> str:
-        session, of_node = self.session, focus.of_node(str(self.session))
+        session = self.session
+        of_node = focus.of_node(str(self.session))
         if self.type == WIPE:
             return "loses all znodes and sessions"
         if self.type == "create-session":

@@ -45,7 +45,8 @@ class _JuteReader:
     """Reads Jute, ZooKeeper's encoding: big-endian numbers, and length-prefixed strings and buffers."""
 
     def __init__(self, data: bytes) -> None:
-        self._data, self._offset = data, 0
+        self._data = data
+        self._offset = 0
 
     def take(self, count: int) -> bytes:
         if count < 0 or self._offset + count > len(self._data):
@@ -107,7 +108,8 @@ def _multi_op(body: _JuteReader) -> Op:
 def _op(number: int, body: _JuteReader) -> Op | None:
     name = _NAMES.get(number)
     if number in _CREATES:
-        path, data = body.text(), body.buffer()
+        path = body.text()
+        data = body.buffer()
         for _ in range(body.int32()):  # the ACL: permissions, scheme, id
             body.int32()
             body.text()
@@ -143,7 +145,8 @@ class TxnLogReader:
             if self._path is not None and _first_zxid(path) < _first_zxid(self._path):
                 continue
             if path != self._path:
-                self._path, self._offset = path, 0
+                self._path = path
+                self._offset = 0
             with suppress(FileNotFoundError):  # a server that truncates its log may delete whole files
                 for txn, end in self._read(path, last=path == files[-1]):
                     result.append(txn)
