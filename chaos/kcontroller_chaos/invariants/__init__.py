@@ -173,7 +173,9 @@ def _witness_problem(witness: Any) -> str | None:
     """Describes how a witness departs from docs/formats.md, or returns None."""
     if not isinstance(witness, Mapping):
         return f"the witness {_format(witness)}, which is not a mapping"
-    t_us, zxid, claims = witness.get("t_us"), witness.get("zxid"), witness.get("believed", [])
+    t_us = witness.get("t_us")
+    zxid = witness.get("zxid")
+    claims = witness.get("believed", [])
     if t_us is not None and (type(t_us) is not int or abs(t_us) > MAX_INT64):
         return f"a witness with `t_us` = {_format(t_us)}, which is not an integer number of microseconds"
     if zxid is not None and type(zxid) is not int and not (isinstance(zxid, str) and _ZXID.fullmatch(zxid)):

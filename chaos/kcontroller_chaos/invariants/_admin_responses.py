@@ -49,7 +49,8 @@ def check_admin_responses(history: History, checks: int) -> Verdict:
 
 
 def _problem(step: Operation, took_us: int) -> str | None:
-    error, expected = step.get("error", ErrorCode.NONE.name), step["expected_error"]
+    error = step.get("error", ErrorCode.NONE.name)
+    expected = step["expected_error"]
     if error == expected:
         value = step.get("value")
         return None if value == step["expected_value"] else f"{value!r} instead of {step['expected_value']!r}"

@@ -52,7 +52,8 @@ class AuditedInvariant(Invariant):
 
 def _counts(result: Event, rulings: Sequence[Ruling]) -> ObligationCounts:
     """Adds the rulings that the auditor obtained itself. Every other step that it checked is met."""
-    counts, earlier = count(rulings), result.get("obligations") or count([])
+    counts = count(rulings)
+    earlier = result.get("obligations") or count([])
     counts["waived"] = dict(Counter(counts["waived"]) + Counter(earlier["waived"]))
     counts["undecided"] += earlier["undecided"]
     counts["met"] = max(0, result["checks"] - counts["violated"] - counts["undecided"] - sum(counts["waived"].values()))

@@ -44,7 +44,8 @@ def hosted(history: History) -> Mapping[tuple[int, str], Event]:
         if batch["writer"] in last.values() and (end_us is None or batch["t_us"] <= end_us)
     ]
     for event in chain.from_iterable(map(rows, sorted(current, key=lambda batch: int(batch["seq"])))):
-        node, name = processes[event["writer"]], f"{event['topic']}-{event['partition']}"
+        node = processes[event["writer"]]
+        name = f"{event['topic']}-{event['partition']}"
         if event["kind"] != BrokerStopReplica.kind:
             roles[node, name] = event
         elif event["delete"] and event["refused"] == ErrorCode.NONE:

@@ -33,7 +33,8 @@ class LeaderInvariant(AuditedInvariant):
 
 
 def _obligations(cluster: ClusterHealth, finding: Finding) -> Iterator[Obligation]:
-    node, t_us = finding["node"], finding["t_us"]
+    node = finding["node"]
+    t_us = finding["t_us"]
     if "if_running" in finding:
         # A node that stops leads nothing while it closes its ZooKeeper session. It records `node.stopping` afterwards.
         stops = (one["t_us"] for one in cluster.history.of(NodeStopping) if one["node"] == node)

@@ -22,7 +22,8 @@ class TimedInvariant(Invariant):
             return Verdict.of(
                 0, "the run has no `run.timing` event: it had `timed_invariants` off, or is from before 0.3.0"
             )
-        verdict, tampered_us = self.check_timed(history), health(history).tampered_us
+        verdict = self.check_timed(history)
+        tampered_us = health(history).tampered_us
         if tampered_us >= end_us(history):
             return verdict
         why = "when another client changed /controller_epoch or deleted a parent znode"

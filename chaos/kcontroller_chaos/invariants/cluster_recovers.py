@@ -46,7 +46,8 @@ class ClusterRecovers(TimedInvariant):
             return Verdict.of(0, "a fault was not healed")
         event = history.of(RunRecovery)[-1]
         unrecoverable = _unrecoverable(history)
-        found, excused = list[Verdict](), list[str]()
+        found = list[Verdict]()
+        excused = list[str]()
         for subject, why, nodes, code in (
             *_unfinished(history, event),
             *((name, why, (node,), "replica-list") for name, node, why in _wrong_replica_lists(history)),
@@ -99,7 +100,8 @@ def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:
             continue
         if last.exempt or last.assignment is None or last.state is None or last.state.leader not in live:
             continue
-        name, replicas = str(last.tp), list(last.assignment.replicas)
+        name = str(last.tp)
+        replicas = list(last.assignment.replicas)
         for node, report in history.metadata.items():
             if (known := report["metadata"]["partitions"].get(name)) is None:
                 continue
@@ -115,7 +117,8 @@ def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:
 
 def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, int, str]]:
     """Yields (partition, node, reason) where a broker stores a replica, a checkpoint after it confirmed its deletion."""
-    model, replayed = health(history), timelines(history)
+    model = health(history)
+    replayed = timelines(history)
     checkpoint_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(model.config) * 1000 + model.bound_us
     for row in history.rows(BrokerStopReplica):
         if not row["delete"] or row["refused"] != ErrorCode.NONE or (node := node_of(row)) is None:
@@ -139,7 +142,9 @@ def _unrecoverable(history: History) -> dict[str, str]:
     A topic's first partition also stands for the topic's deletion, which waits for such a replica. A partition that
     a selector has left offline is listed too, because `offline-selector-elects` reports that.
     """
-    replayed, failed, tree = timelines(history), with_failed_log_dirs(history), history.tree
+    replayed = timelines(history)
+    failed = with_failed_log_dirs(history)
+    tree = history.tree
     names: dict[str, str] = {}
     for info in tree["partitions"] if tree else ():
         tp = TopicPartition(info["topic"], info["partition"])

@@ -36,7 +36,8 @@ class ControllerInTime(DeadlineInvariant):
                     span, candidate, model.bound_us, seen, {"node": node}, stalls=ALWAYS.spans, signs=signs
                 )
         for term in model.terms:
-            span, able = (term.start_us, _failover_us(history, term)), model.in_term(term)
+            span = (term.start_us, _failover_us(history, term))
+            able = model.in_term(term)
             seen = f"node {term.node} owns /controller, but has not finished its failover"
             signs = () if (term.session, term.epoch) in won else ("unnoticed-election",)
             yield Obligation(span, able, model.bound_us, seen, {"node": term.node}, stalls=ALWAYS.spans, signs=signs)

@@ -27,7 +27,8 @@ class DeadBrokersLeaveIsr(Invariant):
     source = "KAFKA-3143, KAFKA-8152 (fixed in Kafka 2.3)"
 
     def check(self, history: History) -> Verdict:
-        facts, checks = facts_of(history), 0
+        facts = facts_of(history)
+        checks = 0
         found: list[Verdict] = []
         for failover, last_zxid, dead in _failovers(history):
             checks += len(dead)
@@ -48,7 +49,8 @@ class DeadBrokersLeaveIsr(Invariant):
 
 def _failovers(history: History) -> Iterator[tuple[Event, int, list[int]]]:
     """Yields each failover that no other election interrupted, its last zxid, and the dead brokers of any assignment."""
-    facts, failovers = facts_of(history), {event["epoch"]: event for event in history.of(ControllerFailover)}
+    facts = facts_of(history)
+    failovers = {event["epoch"]: event for event in history.of(ControllerFailover)}
     for first, following in pairwise([*(zxid for zxid, epoch in facts.epochs.items() if epoch), FOREVER]):
         if (failover := failovers.get(facts.epochs[first])) is None or following <= failover["zxid"]:
             continue

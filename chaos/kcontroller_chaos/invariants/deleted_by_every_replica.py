@@ -44,7 +44,8 @@ def _partitions(event: Event) -> list[str]:
 
 
 def _violated(checks: int, event: Event, name: str, missing: list[int]) -> Verdict:
-    writer, topic = event["writer"], name.rpartition("-")[0]
+    writer = event["writer"]
+    topic = name.rpartition("-")[0]
     seen = f"{writer} completed the deletion of {topic} before brokers {missing} confirmed deleting {name}"
     witness = {"writer": writer, "seq": event["seq"], "t_us": event["t_us"], "epoch": event["epoch"]}
     return Verdict.violated(checks, seen=seen, where=f"{writer}, topic {topic}", witness=witness | {"missing": missing})

@@ -77,7 +77,8 @@ def _abandoned(facts: Facts, deleted: Mapping[str, int]) -> list[str]:
 
 def _leftover_replicas(history: History, tree: Event, deleted: Mapping[str, int]) -> dict[str, str]:
     """Finds hosted replicas. Those that a reassignment had removed are exempt, because no deletion waits for them."""
-    existing, assigned = {state["topic"] for state in tree["partitions"]}, _last_assignments(history)
+    existing = {state["topic"] for state in tree["partitions"]}
+    assigned = _last_assignments(history)
     leftovers: dict[str, str] = {}
     for (node, partition), role in sorted(hosted(history).items(), key=lambda entry: entry[0]):
         topic = role["topic"]

@@ -26,18 +26,21 @@ class DueWorkIsDone(DeadlineInvariant):
     source = "kafka.controller.KafkaController (its events and timers); KIP-112, KIP-455, KIP-460, KIP-497"
 
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
-        facts, actions = Facts(history), history.of(FaultAsked, AdminInvoke, TestAction, WorkloadStarted)
+        facts = Facts(history)
+        actions = history.of(FaultAsked, AdminInvoke, TestAction, WorkloadStarted)
         set_up_us = actions[0]["t_us"] if actions else FOREVER
         for duty in DUTIES:
             for due in duty(facts):
-                (start_us, end_us), subject = due.span, due.subject
+                (start_us, end_us) = due.span
+                subject = due.subject
                 bound_us = end_us - start_us - 1 if due.wait_us is None else model.bound_us + due.wait_us
                 if end_us - start_us <= bound_us and (
                     end_us <= set_up_us or not due.needs.covers(end_us - 1, model.bound_us)
                 ):
                     continue  # it was part of the set-up, or something other than this work changed the state
                 where = {"path": subject} if isinstance(subject, str) else subject._asdict()
-                seen, witness = f"{due.what} was not done", {"duty": duty.__name__, **where}
+                seen = f"{due.what} was not done"
+                witness = {"duty": duty.__name__, **where}
                 yield Obligation(
                     due.span, due.needs, bound_us, seen, witness, aspect=duty.__name__, signs=due.signs, nodes=due.nodes
                 )

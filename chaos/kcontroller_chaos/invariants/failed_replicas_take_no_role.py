@@ -24,7 +24,8 @@ class FailedReplicasTakeNoRole(Invariant):
             for name in event["partitions"]:
                 failed.setdefault((str(event["writer"]), str(name)), int(event["seq"]))
         for event in history.rows(BrokerBecomeLeader, BrokerBecomeFollower):
-            writer, name = str(event["writer"]), f"{event['topic']}-{event['partition']}"
+            writer = str(event["writer"])
+            name = f"{event['topic']}-{event['partition']}"
             if int(event["seq"]) < failed.get((writer, name), int(event["seq"]) + 1):
                 continue
             role = "leader" if event["kind"] == BrokerBecomeLeader.kind else "follower"

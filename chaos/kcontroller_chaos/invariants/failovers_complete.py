@@ -26,7 +26,9 @@ class FailoversComplete(Invariant):
 
     def check(self, history: History) -> Verdict:
         terms = sorted(history.of(ControllerFailover, ControllerResigned), key=lambda event: int(event["epoch"]))
-        checks, found, failed = 0, list[Verdict](), list[Event]()
+        checks = 0
+        found = list[Verdict]()
+        failed = list[Event]()
         for term in terms:
             if term["kind"] == ControllerFailover.kind:
                 found += _violations(checks, failed, term["t_us"])
@@ -40,8 +42,10 @@ def _violations(checks: int, failed: list[Event], until_us: int) -> Iterator[Vio
     """Yields a violation if there are too many of these consecutive failures. `until_us` is the next success."""
     if len(failed) > MAX_CONSECUTIVE_FAILURES:
         epochs = [event["epoch"] for event in failed[: MAX_CONSECUTIVE_FAILURES + 1]]
-        reason, span = failed[MAX_CONSECUTIVE_FAILURES]["reason"], (failed[0]["t_us"], until_us)
-        seen, witness = f"the controllers of epochs {epochs} resigned: {reason}", {"epochs": epochs, "reason": reason}
+        reason = failed[MAX_CONSECUTIVE_FAILURES]["reason"]
+        span = (failed[0]["t_us"], until_us)
+        seen = f"the controllers of epochs {epochs} resigned: {reason}"
+        witness = {"epochs": epochs, "reason": reason}
         yield Violation(
             checks=checks + 1, seen=seen, where=f"epoch {epochs[0]}", witness=witness, span=span, stall=span
         )

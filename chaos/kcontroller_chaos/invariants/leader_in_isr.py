@@ -35,8 +35,11 @@ class LeaderInIsr(Invariant):
             if change.state is None:
                 continue
             checks += 1
-            write, leader, isr = change.write, change.state.leader, list(change.state.isr)
-            assignment, last = change.assignments.get(change.tp.partition), change.last_readable
+            write = change.write
+            leader = change.state.leader
+            isr = list(change.state.isr)
+            assignment = change.assignments.get(change.tp.partition)
+            last = change.last_readable
             replicas = list(assignment.replicas if assignment else ()) if change.assignments else isr
             before = last.state.isr if last and last.state else ()
             if (leader != NO_LEADER and leader not in isr) or any(r not in replicas and r not in before for r in isr):
@@ -53,7 +56,9 @@ def _forbidden_elections(history: History, checks: int) -> Iterator[Violation]:
     for change in facts_of(history).states:
         if change.state is None or change.before is None:
             continue
-        write, leader, before = change.write, change.state.leader, list(change.before.isr)
+        write = change.write
+        leader = change.state.leader
+        before = list(change.before.isr)
         is_unclean = write.type == "set" and leader not in (NO_LEADER, *before)
         if is_unclean and write.own is not None and not settings.allows_unclean_election(change.tp.topic, write.t_us):
             yield Violation(

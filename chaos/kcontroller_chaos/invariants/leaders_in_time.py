@@ -29,7 +29,8 @@ class LeadersInTime(DeadlineInvariant):
         # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.
         declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
         default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
-        settings, unclean = Settings(history), dict[str, Stretches]()
+        settings = Settings(history)
+        unclean = dict[str, Stretches]()
         for life in timelines(history).lives:
             for since_us, until_us in _leaderless(model, life):
                 until_us = min([until_us, *(t_us for t_us in declined if t_us >= since_us)])
@@ -75,5 +76,6 @@ def _as_candidate(
             since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
             seen = f"{life.tp} {reason} {node}, but no live leader"
             if since_us < end_us:
-                witness, nodes = {"broker": node, **life.witness}, tuple(life.brokers)
+                witness = {"broker": node, **life.witness}
+                nodes = tuple(life.brokers)
                 yield Obligation((since_us, end_us), model.controller, model.bound_us, seen, witness, nodes=nodes)

@@ -34,7 +34,8 @@ class MetadataInTime(DeadlineInvariant):
         states = [(life, _states(life)) for life in timelines(history).lives]
         views = _views(history, own)
         for node in model.nodes:
-            able, starts = model.to_broker(node), [(process.start_us, None) for process in model.processes[node]]
+            able = model.to_broker(node)
+            starts = [(process.start_us, None) for process in model.processes[node]]
             for what, truth in truths.items():
                 seen = f"node {node} has {{view}} as the {what}, but ZooKeeper has {{truth}}"
                 # A controller whose own broker has the wrong brokers has not handled the change itself.
@@ -68,7 +69,8 @@ def _views(history: History, nodes: list[int]) -> dict[tuple[int | None, str, in
     """Maps (node, topic, partition) to the node's views. The controller and the brokers have the partition number -1."""
     views: dict[tuple[int | None, str, int], list[Step]] = {}
     for event in history.of(BrokerMetadata):
-        node, t_us = node_of(event), event["t_us"]
+        node = node_of(event)
+        t_us = event["t_us"]
         views.setdefault((node, "controller", -1), []).append((t_us, [event["controller"]]))
         views.setdefault((node, "brokers", -1), []).append((t_us, [one for one in event["brokers"] if one in nodes]))
         for topic, columns in event["topics"].items():

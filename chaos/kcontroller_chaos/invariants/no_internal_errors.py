@@ -35,9 +35,12 @@ class NoInternalErrors(Invariant):
         if history.schema < FIRST_SCHEMA:
             return Verdict.of(0, "the release that stored the run did not record `node.internal-error`")
         checks = len(history.of(NodeStarted))
-        found, fatal = list[Verdict](), failover_errors(history)
+        found = list[Verdict]()
+        fatal = failover_errors(history)
         for event in history.of(NodeInternalError):
-            node, code, t_us = node_of(event), event["code"], event["t_us"]
+            node = node_of(event)
+            code = event["code"]
+            t_us = event["t_us"]
             found.append(
                 Violation(
                     checks=max(checks, 1),

@@ -31,9 +31,11 @@ class NoIsrJoinDuringShutdown(Invariant):
         for change in facts.states if shutdowns else ():
             if (state := change.state) is None or change.before is None:
                 continue
-            write, joined = change.write, set(state.isr).difference(change.before.isr)
+            write = change.write
+            joined = set(state.isr).difference(change.before.isr)
             for shutdown in (one for one in shutdowns if one["broker"] in joined):
-                broker, removed_at = shutdown["broker"], shutdown["relieved"].get(str(change.tp))
+                broker = shutdown["broker"]
+                removed_at = shutdown["relieved"].get(str(change.tp))
                 registered = [
                     one.zxid for one in facts.brokers.get(broker, ()) if one.zxid <= write.zxid < one.end_zxid
                 ]

@@ -26,7 +26,8 @@ class NoStaleBrokerEpoch(Invariant):
         checks = 0
         for event in history.rows(BrokerBecomeLeader, BrokerBecomeFollower):
             checks += 1
-            broker_epoch, registered = int(event["broker_epoch"]), first.get(str(event["writer"]))
+            broker_epoch = int(event["broker_epoch"])
+            registered = first.get(str(event["writer"]))
             if broker_epoch == UNKNOWN_EPOCH or (registered is not None and broker_epoch >= registered):
                 continue
             status = "not registered yet" if registered is None else f"registered at {registered:#x}"

@@ -51,7 +51,8 @@ class NoStaleEpochWrite(Invariant):
                 found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
         for txn, epoch, own in terms(history):
             if own is not None and own < epoch and _passed_epoch_check(txn):
-                session, zxid = str(txn["session"]), hex(int(txn["zxid"]))
+                session = str(txn["session"])
+                zxid = hex(int(txn["zxid"]))
                 seen = f"{session}, elected with epoch {own}, passed the epoch check after epoch {epoch}"
                 witness = {"zxid": zxid, "session": session, "path": CONTROLLER_EPOCH}
                 witness |= {"epoch": own, "newest_epoch": epoch}

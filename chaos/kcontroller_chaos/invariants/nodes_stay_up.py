@@ -39,7 +39,8 @@ class NodesStayUp(Invariant):
     source = "this project: an unexplained exit makes every other verdict unreliable"
 
     def check(self, history: History) -> Verdict:
-        tree, ready = history.tree, history.of(NodeReady)
+        tree = history.tree
+        ready = history.of(NodeReady)
         if tree is None and not ready and not history.of(RunEnded):
             return Verdict.unknown("the run did not finish: no zk.tree event")
         checks = max(len(history.statuses), len({event["node"] for event in ready}), 1)

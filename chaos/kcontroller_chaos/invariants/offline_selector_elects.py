@@ -32,7 +32,8 @@ class OfflineSelectorElects(Invariant):
             return Verdict.of(0, "the release that stored the run did not record `selector.no-leader`")
         checks = sum(one["calls"] for one in history.of(SelectorCalled) if one["reason"] == ElectionReason.OFFLINE)
         missed = history.of(SelectorNoLeader)
-        count, found = sum(event["affected"] for event in missed), list[Verdict]()
+        count = sum(event["affected"] for event in missed)
+        found = list[Verdict]()
         for event in missed:
             partition = f"{event['topic']}-{event['partition']}"
             seen = (

@@ -24,12 +24,14 @@ class PartitionsOnlineAfterHealing(Invariant):
     def check(self, history: History) -> Verdict:
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
-        live, checks = tree["brokers"], 0
+        live = tree["brokers"]
+        checks = 0
         found: list[Verdict] = []
         for partition in tree["partitions"]:
             if partition["topic"] in tree["deleting"]:
                 continue  # a topic that is being deleted has no leaders
-            leader, isr = partition["leader"], partition["isr"]
+            leader = partition["leader"]
+            isr = partition["isr"]
             candidates = _first_candidates(history, partition) if isr is None else isr
             may_be_led = leader in live or any(broker in live for broker in candidates)
             checks += may_be_led
@@ -44,7 +46,8 @@ class PartitionsOnlineAfterHealing(Invariant):
 
 def _first_candidates(history: History, partition: Event) -> list[int]:
     """Returns the replicas of a partition without a state, except those added since the controller last had to elect."""
-    facts, name = facts_of(history), (partition["topic"], partition["partition"])
+    facts = facts_of(history)
+    name = (partition["topic"], partition["partition"])
     starts_us = [one.start_us for tenures in (facts.controllers, *facts.brokers.values()) for one in tenures]
     moves_us = [e["t_us"] for e in history.of(ReplicasReassigned) if (e["topic"], e["partition"]) == name]
     is_waiting = bool(moves_us) and moves_us[-1] > max(starts_us, default=0)

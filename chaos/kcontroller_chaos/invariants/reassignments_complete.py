@@ -36,8 +36,10 @@ class ReassignmentsComplete(Invariant):
     def check(self, history: History) -> Verdict:
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
-        targets, requested = _requested_targets(history), tree.get("requested", {})
-        checks, replaced = 0, with_replaced_ids(history)
+        targets = _requested_targets(history)
+        requested = tree.get("requested", {})
+        checks = 0
+        replaced = with_replaced_ids(history)
         found: list[Verdict] = []
         for partition in tree["partitions"]:
             name = f"{partition['topic']}-{partition['partition']}"
@@ -57,13 +59,16 @@ class ReassignmentsComplete(Invariant):
 
 
 def _problem(partition: Event, target: list[int] | None, in_progress: bool, live: list[int]) -> str | None:
-    replicas, leader, isr = partition["replicas"], partition["leader"], partition["isr"] or []
+    replicas = partition["replicas"]
+    leader = partition["leader"]
+    isr = partition["isr"] or []
     if in_progress:
         wanted = [replica for replica in replicas if replica not in partition["removing"]]
         wanted += target or []
         if leader not in live or any(replica not in live for replica in wanted):
             return None
-        adding, removing = partition["adding"], partition["removing"]
+        adding = partition["adding"]
+        removing = partition["removing"]
         return f"is still being reassigned: replicas {replicas}, adding {adding}, removing {removing}"
     if target is not None and replicas != target:
         return f"is assigned to {replicas}, but the target was {target}"

@@ -34,10 +34,12 @@ class RemovedReplicasAreGone(Invariant):
     def check(self, history: History) -> Verdict:
         hosted: dict[tuple[str, str], int] = {}
         failed = history.of(BrokerLogDirOffline, BrokerLogDirFailed)
-        checks, deleted = 0, dict[tuple[str, str], Event]()
+        checks = 0
+        deleted = dict[tuple[str, str], Event]()
         events = history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
         for event in sorted(events, key=lambda event: int(event["seq"])):
-            replica, epoch = (str(event["writer"]), f"{event['topic']}-{event['partition']}"), event["leader_epoch"]
+            replica = (str(event["writer"]), f"{event['topic']}-{event['partition']}")
+            epoch = event["leader_epoch"]
             if event["kind"] != BrokerStopReplica.kind:
                 hosted[replica] = epoch
             elif (

@@ -31,9 +31,13 @@ class ReplicasHostedAfterHealing(Invariant):
     def check(self, history: History) -> Verdict:
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
-        roles, orphans, failed = hosted(history), orphaned_replicas(history), with_failed_log_dirs(history)
-        checks, replaced = 0, with_replaced_ids(history)
-        found, excused = list[Verdict](), silent_nodes(history)
+        roles = hosted(history)
+        orphans = orphaned_replicas(history)
+        failed = with_failed_log_dirs(history)
+        checks = 0
+        replaced = with_replaced_ids(history)
+        found = list[Verdict]()
+        excused = silent_nodes(history)
         for partition in tree["partitions"]:
             for node in partition["replicas"]:
                 if partition["leader"] not in tree["brokers"] or node not in history.statuses:

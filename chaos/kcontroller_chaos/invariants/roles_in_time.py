@@ -64,7 +64,8 @@ def _views(history: History) -> dict[tuple[int | None, str, int], list[Step]]:
     """Maps (node, topic, partition) to the roles that the node took. None is a deleted replica."""
     views: dict[tuple[int | None, str, int], list[Step]] = {}
     for event in history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica):
-        node, t_us = node_of(event), event["t_us"]
+        node = node_of(event)
+        t_us = event["t_us"]
         for topic, columns in event["topics"].items():
             for at, number in enumerate(columns["partition"]):
                 view = views.setdefault((node, topic, number), [])

@@ -28,7 +28,8 @@ class StateEpochsGrow(Invariant):
             if change.state is None:
                 continue
             checks += 1
-            write, last = change.write, change.last_readable
+            write = change.write
+            last = change.last_readable
             if (seen := _problem(last.state if last else None, change.state, write.epoch)) is not None:
                 witness = write.witness(before=last and last.write.state, now=write.state, newest_epoch=write.epoch)
                 found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))

@@ -55,7 +55,8 @@ class TopicIdsStable(Invariant):
             if change.topic is None:
                 continue  # the controller skips an unreadable znode too
             checks += 1
-            write, topic_id = change.write, change.topic_id
+            write = change.write
+            topic_id = change.topic_id
             topic = topics.setdefault(change.name, _Topic(write.zxid))
             this = write.path, topic.created
             owner = this if topic_id is None else owners.setdefault(topic_id, this)

@@ -29,7 +29,8 @@ def client_operations(facts: Facts) -> Iterator[Due]:
     starts = [[process.start_us for process in each] for each in facts.health.processes.values()]
     network_errors: dict[tuple[str, int], list[int]] = {}
     for start_us, step, previous in facts.operations:
-        end_us, again = step["t_us"], previous is not None and _fails_again(step, previous)
+        end_us = step["t_us"]
+        again = previous is not None and _fails_again(step, previous)
         client = step["workload"], step["process"]
         if step.get("error") == ErrorCode.NETWORK_EXCEPTION.name:
             network_errors.setdefault(client, []).append(end_us)
@@ -42,7 +43,8 @@ def client_operations(facts: Facts) -> Iterator[Due]:
             or not (again or end_us - start_us > facts.health.bound_us)
         ):
             continue
-        tp, span = TopicPartition(step["topic"], step["partition"]), (start_us - facts.fetch_delay_us, end_us)
+        tp = TopicPartition(step["topic"], step["partition"])
+        span = (start_us - facts.fetch_delay_us, end_us)
         for _, assignment, state in facts.covering(*span, tp):
             if state.leader in state.isr and sorted(state.isr) == sorted(assignment.replicas):
                 what = f"the {step['f']} on {tp} (operation {step['id']}, {step.get('error')})"
@@ -70,7 +72,8 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
 
     A produce reaches the leader within the bound if the leader acknowledged the client's previous one.
     """
-    health, history = facts.health, facts.history
+    health = facts.health
+    history = facts.history
     lag_us = settings.REPLICA_LAG_TIME_MAX_MS.of(health.config) * 1000
     for follower, (cut_us, healed_us) in _data_cuts(history):
         for period, _, state in facts.lasting:

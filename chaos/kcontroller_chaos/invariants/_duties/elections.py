@@ -63,11 +63,13 @@ def _on_request(
 
 def rebalances(facts: Facts) -> Iterator[Due]:
     """Every controller checks the balance INITIAL_DELAY_S after its failover, and then at each interval."""
-    config, bound_us = facts.health.config, facts.health.bound_us
+    config = facts.health.config
+    bound_us = facts.health.bound_us
     if not settings.AUTO_LEADER_REBALANCE.of(config):
         return
     interval_us = settings.LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(config) * 1_000_000
-    delay_us, failovers = INITIAL_DELAY_S * 1_000_000, [e["t_us"] for e in facts.history.of(ControllerFailover)]
+    delay_us = INITIAL_DELAY_S * 1_000_000
+    failovers = [e["t_us"] for e in facts.history.of(ControllerFailover)]
     too_early = [(t_us - bound_us, t_us + delay_us - interval_us) for t_us in failovers if delay_us > interval_us]
     balanced = cache(partial(_balanced, facts))
     first_checks = [(t_us + delay_us - bound_us, t_us + delay_us + bound_us) for t_us in failovers]
@@ -122,14 +124,20 @@ def _unclean_allowed(facts: Facts, period: PartitionPeriod) -> list[Span]:
     The trigger is the loss of the leader, or the notification of a `true`. As in Kafka, the removal of a topic's `false`
     is none. A broker's own config, which counts only while that broker is the controller, is not evaluated.
     """
-    own_path, default_path = config_path(TOPIC_CONFIGS, period.tp.topic), config_path(BROKER_CONFIGS, DEFAULT)
+    own_path = config_path(TOPIC_CONFIGS, period.tp.topic)
+    default_path = config_path(BROKER_CONFIGS, DEFAULT)
     static = settings.UNCLEAN_LEADER_ELECTION.of(facts.health.config)
-    own, default = None, static
+    own = None
+    default = static
     spans: list[Span] = [(0, FOREVER)] if static else []
     for change in facts_of(facts.history).configs_for(period.tp.topic):
-        t_us, path, value, notified = change.write.t_us, change.path, _is_unclean(change), change.notified
+        t_us = change.write.t_us
+        path = change.path
+        value = _is_unclean(change)
+        notified = change.notified
         if path == own_path:
-            own, triggers = value, notified and value is True
+            own = value
+            triggers = notified and value is True
         elif path == default_path:  # the controller caches it until the notification
             enabled = static if value is None else value
             default, triggers = enabled and (default or notified), enabled and notified and not default and own is None
@@ -137,7 +145,8 @@ def _unclean_allowed(facts: Facts, period: PartitionPeriod) -> list[Span]:
             return []
         else:
             continue
-        allowed, is_open = default if own is None else own, bool(spans) and spans[-1][1] == FOREVER
+        allowed = default if own is None else own
+        is_open = bool(spans) and spans[-1][1] == FOREVER
         if is_open and not allowed:
             spans[-1] = (spans[-1][0], t_us)
         elif allowed and not is_open and (triggers or t_us < period.start_us - facts.health.bound_us):

@@ -48,7 +48,9 @@ class Facts:
     """What the duties of one run share."""
 
     def __init__(self, history: History) -> None:
-        self.history, self.health, self.periods = history, health(history), timelines(history)
+        self.history = history
+        self.health = health(history)
+        self.periods = timelines(history)
         self.requests = facts_of(history).requests
         self.maintained = [period for period in self.periods.each_partition() if not period.exempt]
         self.led: list[Led] = [(p, p.assignment, p.state) for p in self.maintained if p.assignment and p.state]

@@ -41,10 +41,8 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
 
     @cache
     def needs(follower: int, leader: int, topic: str) -> Stretches:
-        fetching, copying = (
-            facts.health.serving(follower, leader) & health.replication(follower, leader),
-            health.catching_up(follower, leader),
-        )
+        fetching = facts.health.serving(follower, leader) & health.replication(follower, leader)
+        copying = health.catching_up(follower, leader)
         return fetching & copying if copying.blocks and facts.has_records(topic) else fetching
 
     for period, assignment, state in facts.led:

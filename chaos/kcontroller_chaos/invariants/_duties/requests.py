@@ -68,7 +68,9 @@ def reassignments(facts: Facts) -> Iterator[Due]:
     """An entry of the znode is started or removed, and a reassignment completes once its target is in sync."""
     changed = _changed_plans(facts)
     for period in facts.maintained:
-        tp, assignment, state = period.tp, period.assignment, period.state
+        tp = period.tp
+        assignment = period.assignment
+        state = period.state
         target = assignment.target if assignment and assignment.reassigning else None
         if period.requested not in (None, target):
             what = f"the request in {REASSIGN_PARTITIONS} to move {tp} to {list(period.requested or ())}"
@@ -83,7 +85,9 @@ def accepted_reassignments(facts: Facts) -> Iterator[Due]:
     """A reassignment or cancellation that a controller has accepted from a client is written in that term."""
     failed = [(e["topic"], e["partition"], e["target"]) for e in facts.history.of(ReassignmentFailed)]
     for event in facts.history.of(ReassignmentRequested):
-        t_us, tp, target = event["t_us"], TopicPartition(event["topic"], event["partition"]), event["target"]
+        t_us = event["t_us"]
+        tp = TopicPartition(event["topic"], event["partition"])
+        target = event["target"]
         terms = [(t_us, t.end_us) for t in facts.health.terms if t.node == node_of(event) and t.start_us <= t_us]
         for period, assignment, _ in facts.covering(t_us, t_us, tp):
             if list(assignment.target) != target and (tp.topic, tp.partition, target) not in failed:
