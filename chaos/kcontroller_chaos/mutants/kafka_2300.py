@@ -8,7 +8,8 @@ from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.model.cluster import Broker
 from pytest_kcontroller.seams import Mutant, original, unchanged
 
-RECIPIENTS, RESIGN = "controller.reachable-recipients", "controller.resign-with-unsent-requests"
+RECIPIENTS = "controller.reachable-recipients"
+RESIGN = "controller.resign-with-unsent-requests"
 
 
 def require_all_registered(recipients: Iterable[int], registered: Mapping[int, Broker]) -> list[int]:

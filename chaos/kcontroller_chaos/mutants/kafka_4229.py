@@ -13,7 +13,8 @@ from pytest_kcontroller.controller.events.event import Event
 from pytest_kcontroller.controller.events.register_broker_and_reelect import RegisterBrokerAndReelect
 from pytest_kcontroller.seams import Mutant, original, unchanged
 
-END, ANNOUNCE = "controller.end-session", "controller.announce-session"
+END = "controller.end-session"
+ANNOUNCE = "controller.announce-session"
 
 _expired: WeakKeyDictionary[Controller, int] = WeakKeyDictionary()
 """Controller -> the number of its sessions that have expired since the last callback."""

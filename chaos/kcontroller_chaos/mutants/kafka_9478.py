@@ -8,7 +8,8 @@ from __future__ import annotations
 from pytest_kcontroller.seams import Mutant, unchanged
 from pytest_kcontroller.zookeeper.session import ANY_VERSION, Node, WatchKind
 
-CONCERNS, VERSION = "controller.concerns-reassignments", "controller.reassignments-version"
+CONCERNS = "controller.concerns-reassignments"
+VERSION = "controller.reassignments-version"
 
 
 def ignore_data_changes(kind: WatchKind) -> bool:

@@ -9,7 +9,8 @@ from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition
 from pytest_kcontroller.seams import Mutant, unchanged
 
-SEAM, ASSIGNED = "controller.tell-target", "controller.is-assigned"
+SEAM = "controller.tell-target"
+ASSIGNED = "controller.is-assigned"
 
 
 def keep_all_replicas(context: Context, tp: TopicPartition, done: Assignment) -> None:
