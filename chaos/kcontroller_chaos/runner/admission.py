@@ -205,7 +205,8 @@ class Admission:
             of = await self.injection(action, nodes[0]) if nodes else None
             begin = partial(Injection.on_zookeeper, self.cluster, self.feed, self.clock)
             return [begin(fault=action.id, duration_s=action.duration_s, of=of)]
-        members, errors = list[Injection](), list[KControllerError]()
+        members = list[Injection]()
+        errors = list[KControllerError]()
         for node in nodes:
             try:
                 members.append(await self.injection(action, node))

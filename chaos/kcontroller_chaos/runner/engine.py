@@ -191,7 +191,9 @@ class Engine:
         """
         point, _, count = str(action.when).partition(":")
         timeout_s = scaled(self.duration_s) if action.within_us is None else action.within_us / 1e6
-        points, nodes, refusal = self.cluster.capability(CRASH_POINTS), tuple[int, ...](), ""
+        points = self.cluster.capability(CRASH_POINTS)
+        nodes = tuple[int, ...]()
+        refusal = ""
         try:
             nodes = await self._admission.resolve(action)
             async with within(timeout_s):
@@ -272,7 +274,8 @@ class Engine:
 
     async def _wait_for(self, action: Action, trigger: str, since: int, timeout_s: float) -> str | None:
         """Waits for a trigger for `timeout_s` times KC_TIMEOUT_SCALE. If it does not fire, records and returns why."""
-        why, waited_s = f"{trigger} can no longer happen", 0.0
+        why = f"{trigger} can no longer happen"
+        waited_s = 0.0
         if await self._order.wait_for_named(action.id, trigger.partition(":")[2]):
             began_us = self.clock.now_us()
             try:

@@ -90,11 +90,14 @@ class FaultRunner:
         if_possible: bool = False,
         wrapper: Injectable | None = None,
     ) -> None:
-        self._write, self._members, self._on = record, members, members[0]
+        self._write = record
+        self._members = members
+        self._on = members[0]
         self._fields = identity_fields(self._on.fault, fault, target) | target_fields(members)
         self._parameters = fault.parameters
         self._effects, self._invalid = _recorded_effects(fault)
-        self._if_possible, self._may_miss = if_possible, fault.may_miss and not noop
+        self._if_possible = if_possible
+        self._may_miss = fault.may_miss and not noop
         self.nodes = tuple(member.node for member in members if member.node != NO_NODE)
         self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
         restarts = fault.on_zookeeper or self.exit_statuses is not None
@@ -247,7 +250,9 @@ class _StepFailedError(Exception):
     """A step of a fault failed: with a KControllerError (`reported`), by timeout (`timed_out`), or else by a bug."""
 
     def __init__(self, why: str, *, reported: bool = False, timed_out: bool = False) -> None:
-        self.why, self.reported, self.timed_out = why, reported, timed_out
+        self.why = why
+        self.reported = reported
+        self.timed_out = timed_out
         super().__init__(why)
 
 

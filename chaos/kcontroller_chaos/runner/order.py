@@ -33,7 +33,8 @@ class Order:
     """Tracks the progress of a schedule's actions by id, from now on. An action only waits for earlier ones to start."""
 
     def __init__(self, schedule: Schedule, clock: Clock) -> None:
-        self._follows, self._during = schedule.follows, schedule.during
+        self._follows = schedule.follows
+        self._during = schedule.during
         self._actions = {action.id: action for action in schedule.actions}  # a shrunk schedule lacks some of the file's
         self._positions = {name: at for at, name in enumerate(self._actions)}
         self._begun = defaultdict[str, asyncio.Event](asyncio.Event)
@@ -46,7 +47,8 @@ class Order:
         self._delayed: dict[str, None] = {}
         self._blocking: set[str] = set()
         """Faults that hold a claim which a later fault is waiting for."""
-        self._clock, self._zero_us = clock, clock.now_us()
+        self._clock = clock
+        self._zero_us = clock.now_us()
 
     def begin(self, fault: Action) -> int:
         """Marks the fault as started. Returns how long earlier faults delayed it in microseconds, or 0 if negligible."""

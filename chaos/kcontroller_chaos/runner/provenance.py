@@ -19,7 +19,8 @@ from pytest_kcontroller.model.text import printable
 
 COMMIT_VARIABLE = "KC_COMMIT"
 #: A run records the first digits of its nearest ancestors. Reports reach older ones through other tested commits.
-ABBREVIATED, MAX_ANCESTORS = 10, 200
+ABBREVIATED = 10
+MAX_ANCESTORS = 200
 _NO_GIT = "git is not on the PATH; install it before the checkout"
 _HASH = re.compile(r"[0-9a-f]{4,64}")
 #: The path from a repository's page to its commits. The layout of other hosts is not known.
@@ -86,13 +87,15 @@ def provenance() -> dict[str, str | None]:
     With a commit, it adds `branch` and `ancestors`. Raises UsageError if `KC_COMMIT` is not a hash.
     """
     service = next((one for one in _SERVICES if os.environ.get(one.marker)), _NO_SERVICE)
-    given, of_service = os.environ.get(COMMIT_VARIABLE, "").strip().lower(), _fill(service.commit).lower()
+    given = os.environ.get(COMMIT_VARIABLE, "").strip().lower()
+    of_service = _fill(service.commit).lower()
     if given and not _HASH.fullmatch(given):
         raise UsageError(f"{given!r} is not a commit hash", where=COMMIT_VARIABLE, hint="use 4 to 64 hex digits")
     directory = _working_directory()
     commit, committed, ancestors = _resolve(directory, given or "HEAD")
     commit = commit or given or (of_service if _HASH.fullmatch(of_service) else None)
-    commits_url, branch = None, ""
+    commits_url = None
+    branch = ""
     if commit and of_service.startswith(commit):  # otherwise the checkout may be of another repository
         commits_url = web_url(_fill(service.commits_url)) or _commits_url(_fill(service.remote))
         branch = _fill(service.branch).removeprefix("refs/heads/").removeprefix("origin/")

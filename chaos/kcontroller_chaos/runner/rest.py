@@ -52,14 +52,16 @@ def _stored(cluster: Cluster) -> dict[str, list[str]]:
 
 async def _come_to_rest(feed: Feed, clock: Clock, timing: Event) -> int | None:
     """Waits until a balance check, if enabled, has passed without a write. Returns the last zxid if none does."""
-    quiet_us, first_check_us = timing["bound_us"] + MARGIN_US, 0
+    quiet_us = timing["bound_us"] + MARGIN_US
+    first_check_us = 0
     if AUTO_LEADER_REBALANCE.of(timing["config"]):
         first_check_us = INITIAL_DELAY_S * 1_000_000 + quiet_us
         if (interval_s := LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(timing["config"])) <= MAX_INTERVAL_S:
             quiet_us += interval_s * 1_000_000
     waits_us = {ZkTxn.kind: quiet_us, FaultHealed.kind: quiet_us, ControllerFailover.kind: first_check_us}
     limit_us = clock.now_us() + first_check_us + ROUNDS * quiet_us + RECHECKS * timing["bound_us"]
-    until_us, seen = 0, 0
+    until_us = 0
+    seen = 0
     while True:
         events, seen = feed.events[seen : (position := feed.position)], position
         until_us = max([until_us, *(e["t_us"] + waits_us[e["kind"]] for e in events if e["kind"] in waits_us)])

@@ -57,7 +57,10 @@ class WorkloadRunner:
     def __init__(
         self, cluster: Cluster, clock: Clock, record: Record, recorder: OperationRecorder, tasks: Nursery
     ) -> None:
-        self._cluster, self._clock, self._record, self._tasks = cluster, clock, record, tasks
+        self._cluster = cluster
+        self._clock = clock
+        self._record = record
+        self._tasks = tasks
         self._recorder = recorder
         self._first, self._last = _Group(), _Group()
         """A user's consumers stop last."""
@@ -135,7 +138,8 @@ class WorkloadRunner:
         self._recorder.abandon_open(group.running)
 
     async def _catch_up(self, name: str) -> None:
-        consumer, recorder = self._consumers[name], self._recorder
+        consumer = self._consumers[name]
+        recorder = self._recorder
         operation = recorder.invoke(name, 0, CATCH_UP, {})
         deadline_us = self._clock.now_us() + round(scaled(consumer.catch_up_s) * 1e6)
         missing = {topic: recorder.acknowledged[topic] for topic in consumer.consumes}

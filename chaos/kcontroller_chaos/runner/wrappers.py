@@ -17,7 +17,8 @@ class Group:
     """Injects and heals a fault on several nodes (`others`, `rack:NAME`), ignoring `on`. One node's evidence is enough."""
 
     def __init__(self, fault: Injectable, members: Sequence[Injection]) -> None:
-        self._fault, self._members = fault, members
+        self._fault = fault
+        self._members = members
 
     async def inject(self, on: Injection) -> None:
         for member in self._members:
@@ -64,9 +65,12 @@ class AtPoint:
     """Injects a fault into a node that is paused at a crash point, and resumes the node `pause_us` later."""
 
     def __init__(self, fault: Injectable, pause_us: int) -> None:
-        self._fault, self._pause_us = fault, pause_us
-        self.observe, self.within_s = fault.observe, fault.within_s
-        self.verify_active, self.heal = fault.verify_active, fault.heal
+        self._fault = fault
+        self._pause_us = pause_us
+        self.observe = fault.observe
+        self.within_s = fault.within_s
+        self.verify_active = fault.verify_active
+        self.heal = fault.heal
 
     async def inject(self, on: Injection) -> None:
         try:
@@ -81,7 +85,9 @@ class Noop:
 
     def __init__(self, fault: Injectable) -> None:
         self._fault = fault
-        self.observe, self.within_s, self.verify_active = fault.observe, fault.within_s, fault.verify_active
+        self.observe = fault.observe
+        self.within_s = fault.within_s
+        self.verify_active = fault.verify_active
 
     async def inject(self, on: Injection) -> None:
         """Injects nothing, but resumes a node that is paused at a crash point."""

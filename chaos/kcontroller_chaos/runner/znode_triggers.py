@@ -7,7 +7,9 @@ from kcontroller_chaos.checking import accepted
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import WIPE, ZkTxn
 
-CREATED, DELETED, CHANGED = "znode.created", "znode.deleted", "znode.changed"
+CREATED = "znode.created"
+DELETED = "znode.deleted"
+CHANGED = "znode.changed"
 
 
 class _Matcher:
@@ -15,7 +17,8 @@ class _Matcher:
 
     def __init__(self, trigger: str, since: int) -> None:
         self._name, _, path = trigger.partition(":")
-        self._pattern, self._to_skip = Pattern(path), since
+        self._pattern = Pattern(path)
+        self._to_skip = since
         self._existing: dict[str, str | None] = {}
         """The matching znodes, with the owning session of an ephemeral one."""
 
