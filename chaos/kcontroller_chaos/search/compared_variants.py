@@ -97,7 +97,8 @@ def _rewritten(
 
 def _system_variant(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any], where: str) -> RunSpec:
     document = tomllib.loads(campaign.text)
-    system, env = document["system"], {}
+    system = document["system"]
+    env = {}
     for key, value in settings.items():
         group, _, name = key.partition(".")
         if group == "env" and name:
@@ -140,7 +141,8 @@ def _set_plan(document: dict[str, Any], name: str) -> None:
 
 def _set_layout(document: dict[str, Any], name: str, campaign: Campaign) -> None:
     """Replaces the replicas. The nodes and the order of the topics stay, because the generator depends on them."""
-    layout, cluster = read_layout(Path(name)), document.setdefault("cluster", {})
+    layout = read_layout(Path(name))
+    cluster = document.setdefault("cluster", {})
     tables = {table["name"]: table for table in document.get("topics", ())}
     replaced = dict.fromkeys((campaign.layout or {}).get("topics", tables))
     counts = {

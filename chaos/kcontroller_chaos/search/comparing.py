@@ -30,7 +30,8 @@ from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError, UsageError
 
 DEFAULT_SEEDS = range(1, 51)
-_RECOVERY, _FAILOVER = "recovery_ms", "failover_ms"
+_RECOVERY = "recovery_ms"
+_FAILOVER = "failover_ms"
 
 
 @dataclass(slots=True)

@@ -87,7 +87,8 @@ def run_coverage(campaign: Campaign, history: History, steps: Sequence[Step]) ->
         combinations.update((event, transition, fault) for _, event, transition in steps[first:end])
         without_fault.difference_update(range(first, end))
     combinations.update((steps[index][1], steps[index][2], "") for index in sorted(without_fault))
-    faults, succeeded = {fault for fault, _, _ in applied}, {event["action"] for event in history.of(AdminOk)}
+    faults = {fault for fault, _, _ in applied}
+    succeeded = {event["action"] for event in history.of(AdminOk)}
     return {
         "combinations": [list(one) for one in sorted(combinations)],
         "faults": {name: name in faults for name in _fault_names(campaign)},

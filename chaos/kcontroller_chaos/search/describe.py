@@ -131,7 +131,8 @@ def failure_lines(run: RunSummary, reason: str) -> list[str]:
 def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[str]:
     """Yields a line such as `selector mine (offline): 12 calls` for each plugin. `scope` follows the count."""
     for entry in entries:
-        name, calls = entry["name"], entry["calls"]
+        name = entry["name"]
+        calls = entry["calls"]
         subject = f"selector {name} ({entry['reason']})" if entry["reason"] else f"assignment strategy {name}"
         count = f"{calls:,} {inflect(calls, 'call')}{scope}"
         if not calls:
@@ -201,7 +202,9 @@ def _listed(names: Iterable[str]) -> str:
 
 
 def _failover_line(entry: Failover) -> str:
-    node, path, after = f"node {entry['node']}", entry["path"], f"after {entry['elapsed_us'] / 1e6:.3f} s"
+    node = f"node {entry['node']}"
+    path = entry["path"]
+    after = f"after {entry['elapsed_us'] / 1e6:.3f} s"
     outcomes = {
         "replaced": f"{path} passed from {node} to node {format_value(entry['successor'])} {after}",
         "regained": f"{node} owned {path} again {after}",

@@ -106,7 +106,8 @@ def _event_difference(old: History, new: History) -> str:
             if _event(original) != _event(event):
                 return f"the first event that differs: {_event(event)}; in the original: {_event(original)}"
             key = next(one for one in (*event, *original) if event.get(one, ...) != original.get(one, ...))
-            value, old_value = short_repr(event.get(key)), short_repr(original.get(key))
+            value = short_repr(event.get(key))
+            old_value = short_repr(original.get(key))
             return f"the first event that differs: {_event(event)} has {key} {value}; in the original: {old_value}"
     for longer, shorter, name in ((old, new, "original"), (new, old, "replay")):
         if extra := longer.events[len(shorter.events) :]:

@@ -83,7 +83,9 @@ class LocalExecutor:
 
     def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
         """See `Executor.run`. An abandoned run heals its cluster and keeps its directory, with the verdict *unknown*."""
-        pending, context, elapsed_s = iter(specs), _context(), stopwatch()
+        pending = iter(specs)
+        context = _context()
+        elapsed_s = stopwatch()
         if any(worker.context != context or worker.process.poll() is not None for worker in self._idle):
             self.close()
         busy: list[_Worker] = []
@@ -215,9 +217,11 @@ class _Worker:
             if int(code) == ExitCode.OK:
                 return replace(RunSummary.from_json(payload), output=self._printed())
             known = {kind.exit_status: kind for kind in (UsageError, EnvironmentFailure)}
-            kind, message = known.get(int(code), KControllerError), json.loads(payload)
+            kind = known.get(int(code), KControllerError)
+            message = json.loads(payload)
         else:  # a plugin may have called os._exit(), with any status
-            kind, message = KControllerError, f"the worker process exited with status {self.process.wait()}"
+            kind = KControllerError
+            message = f"the worker process exited with status {self.process.wait()}"
             if lines := self._printed().splitlines()[-OUTPUT_LINES:]:
                 message += "\n    ".join(["; last lines of its output:", *lines])
         return kind(f"{spec.name}: {message}{reproduce_hint(spec)}")

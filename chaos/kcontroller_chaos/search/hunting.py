@@ -28,7 +28,8 @@ from pytest_kcontroller.runtime.rng import MAX_SEED
 
 MAX_FAILURES = 10
 """A hunt stops after this many failing runs without a violation: more would only repeat them."""
-KNOWN, NOTHING_TESTED = "known", "nothing tested"
+KNOWN = "known"
+NOTHING_TESTED = "nothing tested"
 
 
 class MutantResult(StrEnum):

@@ -118,19 +118,23 @@ class _InMemoryRunner(_Runner):
         super().__init__(template)
         settings = check(self.campaign, template)
         self._plugins = load_plugins(template.plugins)
-        self._mutant, self._compat_mutants = mutant_of(settings), compat_mutants_of(settings)
+        self._mutant = mutant_of(settings)
+        self._compat_mutants = compat_mutants_of(settings)
 
     def run(self, spec: RunSpec) -> RunSummary:
         from kcontroller_chaos.backends.sim import Simulation, as_stored, simulate_within
 
         schedule = schedule_of(spec, self.campaign)
-        campaign, start, elapsed_s = self.campaign, RunStart.now(), stopwatch()
+        campaign = self.campaign
+        start = RunStart.now()
+        elapsed_s = stopwatch()
         log = OperationLog(None)
 
         async def scenario(run: Run) -> None:
             await run_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited, log)
 
-        settings, no_directory = replace(cluster_settings(campaign, spec), seed=spec.seed), Path("(no run directory)")
+        settings = replace(cluster_settings(campaign, spec), seed=spec.seed)
+        no_directory = Path("(no run directory)")
         simulation = Simulation(
             settings,
             no_directory,

@@ -77,8 +77,10 @@ class StoredRun:
     @classmethod
     def load(cls, path: str | Path, *, out: str | Path = "runs") -> Self:
         """Reads a run directory. New runs go under `out`. Raises UsageError if it lacks anything that a replay needs."""
-        directory, warnings = RunDirectory.open(Path(path)), list[str]()
-        metadata, file = directory.read_run(), Path(path) / "run.json"
+        directory = RunDirectory.open(Path(path))
+        warnings = list[str]()
+        metadata = directory.read_run()
+        file = Path(path) / "run.json"
         if not probe_path(directory.campaign):
             hint = "run its campaign file instead: kcontroller replay FILE --seed N"
             raise UsageError("this run has no campaign.toml", where=str(path), hint=hint)
@@ -208,7 +210,9 @@ def _check_schema(schema: object, file: Path) -> None:
 
 def _recorded_env(metadata: Mapping[str, Any], file: Path) -> dict[str, str]:
     """Returns the variables that select the run's Kafka release or image. Raises UsageError if another image is set."""
-    backend, versions, env = backends.backend(metadata["backend"]), metadata.get("versions"), dict[str, str]()
+    backend = backends.backend(metadata["backend"])
+    versions = metadata.get("versions")
+    env = dict[str, str]()
     for name, variable in backend.version_variables.items():
         where = f"{file}: `versions.{name}`"
         recorded = versions.get(name) if isinstance(versions, dict) else None

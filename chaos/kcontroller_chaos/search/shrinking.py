@@ -81,7 +81,8 @@ class Shrink:
         self.test_error: str = ""
         """Why `export_test` produced no test."""
         self._known = self.invariant in _known(stored.verdicts or {})
-        self._max_runs, self._elapsed_s = max_runs, stopwatch()
+        self._max_runs = max_runs
+        self._elapsed_s = stopwatch()
         self._max_seconds = REAL_MAX_SECONDS if max_seconds is None and not self.spec.simulated else max_seconds
 
     @property
@@ -98,7 +99,8 @@ class Shrink:
 
         def violates(actions: Sequence[Any]) -> bool:
             candidate = replace(self.spec, schedule=replace(original, actions=tuple(actions)))
-            verdicts, violated = list[Outcome](), False
+            verdicts = list[Outcome]()
+            violated = False
             while not violated and len(verdicts) < self.tries:
                 self.stopped = self.stopped or self._limit_reached()
                 if self.stopped:
@@ -124,11 +126,13 @@ class Shrink:
         and in simulation with up to 20 more seeds.
         """
         standalone = self._standalone_spec()
-        campaign, actions = standalone.load_campaign(), self.actions
+        campaign = standalone.load_campaign()
+        actions = self.actions
         comment = f"{self.spec.name}, minimised by `kcontroller shrink`. It violates {self._shown}."
         template = replace(standalone, file=file, schedule=None, thresholds=None)
         others = [seed for seed in range(1, EXPORT_SEEDS + 1) if seed != self.spec.seed and self.spec.simulated]
-        tried, cut_short = list[int](), ""
+        tried = list[int]()
+        cut_short = ""
         try:
             for seed in (seed for seed in (self.spec.seed, *others) for _ in range(self.tries)):
                 if tried and self._limit_reached():
@@ -171,7 +175,8 @@ class Shrink:
         """Returns the spec with its defaults stated in the campaign, and only the options that the original lacks."""
         campaign = self.spec.load_campaign()
         campaign = replace(campaign, concurrent_topics=schedule_of(self.spec, campaign).concurrent_topics)
-        program, settings = campaign.program, cluster_settings(campaign, self.spec)
+        program = campaign.program
+        settings = cluster_settings(campaign, self.spec)
         if any(one.timed and one.name == self.invariant for one in campaign.invariants):
             settings = replace(settings, timed_invariants=True)  # otherwise each backend keeps its own default
         return replace(
@@ -245,7 +250,8 @@ def _target_invariant(stored: StoredRun) -> str:
 
 def ddmin(items: Sequence[T], violates: Callable[[Sequence[T]], bool]) -> list[T]:
     """Returns a subsequence that still violates, and from which no single item can be removed. `items` must violate."""
-    remaining, size = list(items), len(items)
+    remaining = list(items)
+    size = len(items)
     # After a removal the pass continues: starting again would mostly repeat the attempts that just failed.
     while (size := -(-min(size, len(remaining)) // 2)) > 1:
         start = 0
@@ -258,7 +264,8 @@ def ddmin(items: Sequence[T], violates: Callable[[Sequence[T]], bool]) -> list[T
     while needed < len(remaining):
         index %= len(remaining)
         if violates(candidate := remaining[:index] + remaining[index + 1 :]):
-            remaining, needed = candidate, 0
+            remaining = candidate
+            needed = 0
         else:
             index, needed = index + 1, needed + 1
     return remaining

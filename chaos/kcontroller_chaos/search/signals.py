@@ -54,7 +54,8 @@ class _SignalHandler:
     """Handles a signal in the main thread between two bytecodes, so it works even while the event loop is blocked."""
 
     def __init__(self, task: asyncio.Task[Any], on_signal: Callable[[], object]) -> None:
-        self._task, self._on_signal = task, on_signal
+        self._task = task
+        self._on_signal = on_signal
         self.called = self._cancelled = self._handled = self._blocked = False
 
     def __call__(self, number: int, frame: FrameType | None) -> None:

@@ -145,7 +145,8 @@ class RunSpec(Options):
 
     def load_campaign(self) -> Campaign:
         """Imports the plugins and parses the campaign, as this seed varies it. Raises UsageError if either fails."""
-        data, catalogue = self.campaign.encode(errors="surrogateescape"), load_catalogue(self.plugins)
+        data = self.campaign.encode(errors="surrogateescape")
+        catalogue = load_catalogue(self.plugins)
         stored = self.schedule is not None
         campaign = parse_campaign(data, Path(self.file), catalogue, directory=self.program_directory, stored=stored)
         campaign = campaign.for_seed(self.seed)

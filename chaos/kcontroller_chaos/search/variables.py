@@ -14,9 +14,11 @@ class _Turns:
     """Admits any number of blocks with equal variables. The first sets the variables, and the last restores them."""
 
     def __init__(self) -> None:
-        self._queue, self._changed = threading.Lock(), threading.Condition()
+        self._queue = threading.Lock()
+        self._changed = threading.Condition()
         self._variables: dict[str, str] = {}
-        self._blocks, self._restore = 0, ExitStack()
+        self._blocks = 0
+        self._restore = ExitStack()
 
     @contextmanager
     def take(self, variables: dict[str, str]) -> Iterator[None]:

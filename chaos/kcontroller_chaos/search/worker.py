@@ -31,7 +31,8 @@ COLLECT_EVERY = 20
 
 def main() -> int:
     # Move the protocol to private descriptors, so that plugins can use stdin and stdout.
-    stdin, responses = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "w", encoding="utf-8")
+    stdin = os.fdopen(os.dup(0), "rb")
+    responses = os.fdopen(os.dup(1), "w", encoding="utf-8")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
     for progress in map(int, sys.argv[1:]):  # the parent shows stderr only after the run
@@ -43,7 +44,8 @@ def main() -> int:
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
     gc.enable()
-    executor, completed = InProcessExecutor(), itertools.count(1)
+    executor = InProcessExecutor()
+    completed = itertools.count(1)
     try:
         while request := requests.get().strip():
             try:
