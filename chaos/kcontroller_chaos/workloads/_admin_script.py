@@ -62,8 +62,11 @@ class Step:
 
 def script(topic: str, brokers: int, timeout_ms: int, draw: Random) -> Iterator[Step]:
     """Yields the life of a topic that does not exist yet. Each step assumes that the earlier ones went as expected."""
-    count, replicas, size = draw.randint(1, 2), draw.randint(1, min(3, brokers)), str(draw.randint(2**20, 2**21))
-    unknown, invalid = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_CONFIG
+    count = draw.randint(1, 2)
+    replicas = draw.randint(1, min(3, brokers))
+    size = str(draw.randint(2**20, 2**21))
+    unknown = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    invalid = ErrorCode.INVALID_CONFIG
 
     def create(what: str, error: ErrorCode = ErrorCode.NONE, partitions: int = count, *, dry: bool = False) -> Step:
         new = CreatableTopic(

@@ -52,7 +52,8 @@ class RecordWorkload(Workload):
     @contextmanager
     def _client(self, on: Process) -> Iterator[tuple[Client, TopicPartition]]:
         """Yields the process's client and partition. A request gets half of the timeout, which leaves time to retry."""
-        name, timeout_s = f"{on.workload}-{on.number}", scaled(self.timeout_s) / 2
+        name = f"{on.workload}-{on.number}"
+        timeout_s = scaled(self.timeout_s) / 2
         with closing(Client(on.cluster, client_id=name, request_timeout_s=timeout_s)) as client:
             yield client, on.partitions[on.number % len(on.partitions)]
 

@@ -24,7 +24,8 @@ class Consume(RecordWorkload):
     rate: float = parameter(2, "fetches per second of each client", least=0.01, most=MAX_RATE)
 
     async def run(self, on: Process) -> None:
-        max_wait_s, timeout_s = min(MAX_WAIT_S, self.timeout_s / 4), scaled(self.timeout_s)
+        max_wait_s = min(MAX_WAIT_S, self.timeout_s / 4)
+        timeout_s = scaled(self.timeout_s)
         with self._client(on) as (client, partition):
             consumer = Consumer(client, partition)
             while await on.tick(self.rate):

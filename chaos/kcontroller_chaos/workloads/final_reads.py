@@ -45,7 +45,8 @@ class FinalRead:
     process: int
 
     async def run(self) -> None:
-        name, timeout_s = f"{WORKLOAD}-{self.process}", scaled(READ_S)
+        name = f"{WORKLOAD}-{self.process}"
+        timeout_s = scaled(READ_S)
         with closing(Client(self.cluster, client_id=name, request_timeout_s=timeout_s / 2)) as client:
             log_end = await self._wait_for_catch_up(client)
             at_end = {} if log_end is None else {"log_end": log_end}
@@ -56,7 +57,8 @@ class FinalRead:
 
     async def _read_leader(self, client: Client, at_end: dict[str, Any]) -> AsyncIterator[Fetched]:
         """If the log has offsets without a record, such as transaction markers, adds `uncommitted` to `at_end`."""
-        timeout_s, offsets = scaled(READ_S), set[int]()
+        timeout_s = scaled(READ_S)
+        offsets = set[int]()
         async for chunk in read_log(client, self.partition, timeout_s=timeout_s):
             offsets.update(record.offset for record in chunk.records)
             if chunk.last and len(offsets) < chunk.next_offset:
@@ -69,7 +71,8 @@ class FinalRead:
     async def _wait_for_catch_up(self, client: Client) -> int | None:
         """Waits until all records are committed and on every running replica. Returns the leader's log end, if known."""
         timeout_s = scaled(READ_S)
-        deadline_us, log_end = self.clock.now_us() + round(scaled(CATCH_UP_S) * 1e6), None
+        deadline_us = self.clock.now_us() + round(scaled(CATCH_UP_S) * 1e6)
+        log_end = None
         while self.clock.now_us() < deadline_us:
             with suppress(ClientError):
                 state = await self._state(client)

@@ -34,7 +34,8 @@ class OperationRecorder:
     """Numbers and timestamps the operations of all workloads of a run."""
 
     def __init__(self, log: OperationLog, clock: Clock) -> None:
-        self._log, self._clock = log, clock
+        self._log = log
+        self._clock = clock
         self._count = 0
         self.succeeded = Counter[str]()
         """The number of `ok` operations of each workload."""

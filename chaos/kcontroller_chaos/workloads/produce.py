@@ -41,7 +41,8 @@ class Produce(RecordWorkload):
     async def run(self, on: Process) -> None:
         with self._client(on) as (client, partition):
             producer = Producer(client, acks=self._acks, idempotent=self.idempotent)
-            numbers, needs_key = count(), False
+            numbers = count()
+            needs_key = False
             while await on.tick(self.rate):
                 for _ in range(up_to(on.rng, self.burst)):
                     values = [f"{on.workload}/{on.number}/{next(numbers)}" for _ in range(up_to(on.rng, self.batch))]

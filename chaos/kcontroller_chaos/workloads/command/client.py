@@ -55,7 +55,9 @@ class Client:
     """A running client. `follow` passes each of its steps to `on_step`."""
 
     def __init__(self, launch: Launch, process: Supervised, file: BinaryIO, clock: Clock, parser: StepParser) -> None:
-        self._launch, self._process, self._parser = launch, process, parser
+        self._launch = launch
+        self._process = process
+        self._parser = parser
         self._reader = LineReader(file, clock.now_us, started_us=parser.started_us, max_bytes=MAX_LINE_BYTES)
         self.steps = 0
         self.stopped = False

@@ -26,7 +26,10 @@ class Pairing:
     def __init__(
         self, recorder: OperationRecorder, workload: str, *, copy: int, copies: int, started_us: int, final: bool
     ) -> None:
-        self._recorder, self._workload, self._copy, self._copies = recorder, workload, copy, copies
+        self._recorder = recorder
+        self._workload = workload
+        self._copy = copy
+        self._copies = copies
         self._started_us = started_us
         self._marker = {"final": True} if final else {}
         self._open: dict[int, _Open] = {}

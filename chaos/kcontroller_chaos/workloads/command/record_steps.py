@@ -14,7 +14,8 @@ def record_fields(
     printed: Mapping[str, Any], consumes: Collection[str], invalid: Callable[[str, str], ValueError]
 ) -> dict[str, Any]:
     """Returns the fields to record. Raises the result of `invalid(field, expected)`."""
-    topic, value = printed.get("topic"), printed.get("value")
+    topic = printed.get("topic")
+    value = printed.get("value")
     if not isinstance(topic, str) or not topic:
         raise invalid("topic", "the name of the record's topic")
     if printed["f"] == CONSUME and topic not in consumes:

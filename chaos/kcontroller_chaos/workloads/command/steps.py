@@ -80,7 +80,9 @@ class StepParser:
             raise InvalidStepError(line.number, str(error)) from None
 
     def _step(self, line: Line, printed: Mapping[str, Any]) -> Step:
-        kind, f, process = printed.get("type"), printed.get("f"), int_or_none(printed.get("process", 0))
+        kind = printed.get("type")
+        f = printed.get("f")
+        process = int_or_none(printed.get("process", 0))
         if kind not in (INVOKE, OK, FAIL, INFO):
             raise _invalid(printed, "type", "invoke, ok, fail or info")
         if not isinstance(f, str) or not f:
@@ -96,7 +98,8 @@ class StepParser:
         if process is None or not 0 <= process <= MAX_PROCESS:
             raise _invalid(printed, "process", "an integer, 0 or more")
         _check_value(printed)
-        at_us, start_us = self._time(printed, "at_ns", line), self._time(printed, "start_ns", line)
+        at_us = self._time(printed, "at_ns", line)
+        start_us = self._time(printed, "start_ns", line)
         if at_us is not None and start_us is not None and start_us > at_us:
             raise ValueError("`start_ns` is later than `at_ns`")
         return Step(

@@ -104,7 +104,8 @@ class Command(Workload):
             raise InvalidProgramError("expect", "the nodes of [system] have no Kafka records", "remove `expect`")
         known = Placeholders(PLACEHOLDERS, ports=() if program is None else program.ports)
         commands = {"command": self.command} | ({"final_command": self.final_command} if self.final_command else {})
-        env, cwd = parse_environment(self.env), self._cwd(program)
+        env = parse_environment(self.env)
+        cwd = self._cwd(program)
         for key, text in (*commands.items(), *(("env", value) for value in env.values())):
             known.check(key, text)
             if program is not None and not program.listens and (used := known.used(text) & {"nodes", "bootstrap"}):
@@ -156,9 +157,11 @@ class Command(Workload):
         """Retries `final_command` until it succeeds. Records only that attempt, since a partial read looks like a loss."""
         if not self.final_command:
             return
-        timeout_s, attempt = scaled(self.final_timeout_s), 1
+        timeout_s = scaled(self.final_timeout_s)
+        attempt = 1
         launch = self._final_launch(on, attempt)
-        reported, outcome = launch, "it was still running"
+        reported = launch
+        outcome = "it was still running"
         try:
             async with within(timeout_s):
                 while problem := await self._attempt(on, launch):
@@ -171,7 +174,8 @@ class Command(Workload):
 
     async def _attempt(self, on: Process, launch: Launch) -> str | None:
         """Runs `final_command` once. Returns why it should be retried, or records its operations."""
-        parser, steps = _parser(on), list[Step]()
+        parser = _parser(on)
+        steps = list[Step]()
         async with running(launch, on.clock, parser) as client:
             status = await client.follow(steps.append)
         if status:
@@ -223,7 +227,8 @@ def _parser(on: Process, consumes: Collection[str] | None = None) -> StepParser:
 
 def _cluster_values(cluster: RealCluster) -> dict[str, object]:
     """Returns the placeholders that describe the cluster. The nodes' addresses lead over the client links."""
-    program, links = cluster.settings.program, cluster.links
+    program = cluster.settings.program
+    links = cluster.links
     values: dict[str, object] = {"zk": cluster.zookeeper.connect_string, "seed": cluster.settings.seed}
     values["bootstrap"] = ",".join(str(links.client_address(node)) for node in cluster.nodes)
     values["nodes"] = ",".join(f"{node}={links.client_address(node)}" for node in cluster.nodes)

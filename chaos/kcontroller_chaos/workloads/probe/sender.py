@@ -45,7 +45,10 @@ class Sender:
     """Each method sends one request without a retry, and raises ClientError if there is no response."""
 
     def __init__(self, on: Process, view: View, timeout_s: float, *, other_topics: bool) -> None:
-        self._on, self._view, self._draw, self._timeout_s = on, view, on.rng, timeout_s
+        self._on = on
+        self._view = view
+        self._draw = on.rng
+        self._timeout_s = timeout_s
         self._batches = Batches(on, view)
         self.is_acknowledged = False
         """Whether a `produce` operation has succeeded."""
@@ -56,7 +59,8 @@ class Sender:
         self._view.update(await to.request(self._metadata, self._timeout_s))
 
     async def read(self, to: Connection, tps: Sequence[TopicPartition]) -> None:
-        view, draw = self._view, self._draw
+        view = self._view
+        draw = self._draw
         if (kind := draw.random()) < 0.5:
             request = reads.fetch(view, tps, draw, round(self._timeout_s * 1000))
             await self.fetch(to, request, self._version(request))
@@ -86,7 +90,8 @@ class Sender:
         """Only the workload's own partitions get `produce` operations, and only until a batch is acknowledged."""
         draw = self._draw
         await to.open(self._timeout_s)
-        acks, timeout_ms = draw.choice(ACKS), round(self._timeout_s * draw.choice((0, 1, 100, *[1000] * 5)))
+        acks = draw.choice(ACKS)
+        timeout_ms = round(self._timeout_s * draw.choice((0, 1, 100, *[1000] * 5)))
         batches = {
             tp: self._batches.idempotent(tp)
             if acks == ACKS_ALL and draw.random() < IDEMPOTENT
@@ -122,7 +127,8 @@ class Sender:
                 self.is_acknowledged |= sent.type == OK and tp in operations
 
     def _outcome(self, to: Connection, batch: Batch, result: PartitionProduceResponse, acks: int, version: int) -> Sent:
-        known, code = self._view.partitions[batch.partition], result.error_code
+        known = self._view.partitions[batch.partition]
+        code = result.error_code
         if not code:
             known.end = result.base_offset + len(batch.values)
             if result.log_append_time_ms >= 0:

@@ -32,13 +32,15 @@ class View:
     """`own` are the workload's partitions, and `others` the remaining ones in the last Metadata response."""
 
     def __init__(self, own: Iterable[TopicPartition]) -> None:
-        self.own, self.others = list(own), list[TopicPartition]()
+        self.own = list(own)
+        self.others = list[TopicPartition]()
         self.partitions = defaultdict[TopicPartition, Known](Known)
         self.is_stale = True
 
     def update(self, response: MetadataResponse) -> None:
         """Ignores an older leader epoch, except in other partitions, whose topic may have been recreated."""
-        self.others, self.is_stale = [], False
+        self.others = []
+        self.is_stale = False
         for topic in response.topics:
             for entry in () if topic.is_internal or topic.name is None else topic.partitions:
                 known = self.partitions[tp := TopicPartition(str(topic.name), entry.partition_index)]

@@ -76,7 +76,8 @@ async def _write_one(on: Process, client: Client, tp: TopicPartition) -> None:
     """Without any acknowledged record, the record invariants would be `unknown`."""
     value = f"{on.workload}/{on.number}/last"
     operations = invoke_batch(on, tp, [value], acks=1, idempotent=False, probe=True)
-    data, producer = [value.encode()], Producer(client, acks=1)
+    data = [value.encode()]
+    producer = Producer(client, acks=1)
     sent = await producer.send(tp, data, data, timestamp_ms=on.clock.wall_ms(), timeout_s=scaled(LAST_WRITE_S))
     complete_batch(operations, sent)
 

@@ -59,7 +59,10 @@ class Batches:
     """The batches of one process. Its producer id is random and far above those that brokers assign."""
 
     def __init__(self, on: Process, view: View) -> None:
-        self._on, self._view, self._draw, self._numbers = on, view, on.rng, count()
+        self._on = on
+        self._view = view
+        self._draw = on.rng
+        self._numbers = count()
         self._producer_id = on.rng.randrange(2**40, 2**62)
         self._producers: dict[TopicPartition, _Producer] = {}
 
@@ -78,7 +81,8 @@ class Batches:
             return producer.sent[-up_to(draw, len(producer.sent))]
         if draw.random() < NEW_EPOCH:
             producer.begin_epoch()
-        values, first = self._values(), (producer.next + (draw.random() < SEQUENCE_GAP)) % SEQUENCES
+        values = self._values()
+        first = (producer.next + (draw.random() < SEQUENCE_GAP)) % SEQUENCES
         producer.next = (first + len(values)) % SEQUENCES
         data = self._build(tp, values, self._producer_id, producer.epoch, first)
         return Batch(tp, values, data, (producer.epoch, producer.next))
@@ -101,11 +105,13 @@ class Batches:
 
     def _build(self, tp: TopicPartition, values: list[str], producer_id: int, epoch: int, sequence: int) -> bytes:
         """Timestamps are not in order. Keys are unique, so that compaction keeps every record."""
-        draw, data = self._draw, [value.encode() for value in values]
+        draw = self._draw
+        data = [value.encode() for value in values]
         timestamp_ms = max(0, self._on.clock.wall_ms() + draw.choice(SKEWS_MS))
         delays_ms = [0, *(draw.choice((0, 1, 7, 2000)) for _ in values[1:])]
         self._view.partitions[tp].timestamps.append(timestamp_ms + draw.choice(delays_ms))
-        last_key, headers = None if draw.random() < KEYLESS else data[-1], draw.choice(HEADERS)
+        last_key = None if draw.random() < KEYLESS else data[-1]
+        headers = draw.choice(HEADERS)
 
         def build(padding: int) -> bytes:
             return build_batch(
