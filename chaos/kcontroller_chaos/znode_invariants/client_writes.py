@@ -23,7 +23,8 @@ from pytest_kcontroller.model.wording import inflect
 MAX_GAP_S = 5.0
 _LISTED = 3
 """The number of lost writes in a message and in a witness."""
-_START, _END = attrgetter("start_us"), attrgetter("end_us")
+_START = attrgetter("start_us")
+_END = attrgetter("end_us")
 
 
 @dataclass(kw_only=True, eq=False)
@@ -52,7 +53,8 @@ class NoLostWrites(ZnodeInvariant):
         by_node: dict[int | None, list[Call]] = {}
         for write in lost:
             by_node.setdefault(write.node, []).append(write)
-        first, read = lost[0], analysis.missing[lost[0]]
+        first = lost[0]
+        read = analysis.missing[lost[0]]
         parts = [
             f"{'the service' if node is None else f'node {node}'} acknowledged {len(writes):,} {_span(writes)}"
             for node, writes in by_node.items()
@@ -95,7 +97,8 @@ class OneWriter(ZnodeInvariant):
                 for before, _, after in found
             )
         before, write, after = overlaps[0]
-        nodes, episode = [write.node, before.node], [write]
+        nodes = [write.node, before.node]
+        episode = [write]
         for other, later, _ in overlaps[1:]:
             if {other.node, later.node} == {*nodes} and later.end_us - episode[-1].end_us <= self.max_gap_s * US_PER_S:
                 episode.append(later)
@@ -120,7 +123,8 @@ class OneWriter(ZnodeInvariant):
             for node, writer in writers.items():
                 if node == write.node or (around := writer.around(write)) is None:
                     continue
-                from_us, to_us = around[0].start_us, around[1].end_us
+                from_us = around[0].start_us
+                to_us = around[1].end_us
                 if writer.may_have_rejected(from_us, to_us):
                     continue
                 returns = failbacks.get((node, write.node), ())
@@ -198,7 +202,8 @@ def _witness(write: Call) -> dict[str, Any]:
 
 
 def _span(writes: Sequence[Call]) -> str:
-    first, last = seconds(writes[0].end_us), seconds(writes[-1].end_us)
+    first = seconds(writes[0].end_us)
+    last = seconds(writes[-1].end_us)
     return f"at {first}" if first == last else f"from {first} to {last}"
 
 

@@ -41,13 +41,17 @@ class OnlyOwnerWrites(ZnodeInvariant):
     written_path: str = parameter(..., "the znodes that only the owner may write, such as /my/data/**")
 
     def check(self, history: History) -> Verdict:
-        pattern, nodes = Pattern(self.path), session_nodes(history)
+        pattern = Pattern(self.path)
+        nodes = session_nodes(history)
         owned = {lock: one for lock, one in timelines(history, pattern).items() if one.owners}
-        writes, processes = list(_writes(history, Pattern(self.written_path))), _processes(history)
+        writes = list(_writes(history, Pattern(self.written_path)))
+        processes = _processes(history)
         own = [write for write in writes if nodes is None or write[1] in nodes]
         locks_of = self._locks_of({path for _, _, path in own}, owned)
         wipes = [int(txn["zxid"]) for txn in history.txns if txn["type"] == WIPE]
-        checked, violations, doubt = dict[int, None](), list[Verdict](), ""
+        checked = dict[int, None]()
+        violations = list[Verdict]()
+        doubt = ""
         for zxid, session, path in own:
             locks = [owned[lock] for lock in locks_of[path]]
             set_up = [_precedes_first_owner(one, zxid, wipes) for one in locks]
@@ -93,7 +97,8 @@ class OnlyOwnerWrites(ZnodeInvariant):
 
     def _locks_of(self, paths: Collection[str], locks: Collection[str]) -> dict[str, list[str]]:
         """Maps each written znode to the locks that can protect it: those with corresponding names, or else all."""
-        pattern, written = Pattern(self.path), Pattern(self.written_path)
+        pattern = Pattern(self.path)
+        written = Pattern(self.written_path)
         names = {lock: _variable_names(pattern, lock) for lock in locks}
         result: dict[str, list[str]] = {}
         for path in paths:
@@ -135,7 +140,8 @@ def _owners_at(timeline: Timeline, zxid: int) -> list[str]:
 
 def _processes(history: History) -> dict[str, set[str]]:
     """Maps each session of a program to all sessions that its node opened between the same two exits."""
-    current, result = dict[int, set[str]](), dict[str, set[str]]()
+    current = dict[int, set[str]]()
+    result = dict[str, set[str]]()
     for event in history.of(SessionGranted, ProcessExited):
         if event["kind"] == ProcessExited.kind:
             current.pop(event["node"], None)

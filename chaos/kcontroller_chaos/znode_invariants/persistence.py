@@ -55,7 +55,9 @@ class ValueNeverDecreases(ZnodeInvariant):
         binary = set[str]()
         """Paths that have held a binary integer. They stay binary even if later bytes happen to be decimal digits."""
         checks = unreadable = 0
-        written, compared, doubt = set[str](), set[str](), ""
+        written = set[str]()
+        compared = set[str]()
+        doubt = ""
         for txn, path, data in values(history, Pattern(self.path)):
             written.add(path)
             value = self._number(data)
@@ -69,7 +71,8 @@ class ValueNeverDecreases(ZnodeInvariant):
                         f"the data of {path} at zxid {txn['zxid']:#x} has no integer to compare with {last[path][0]}"
                     )
                 continue
-            before, last[path] = last.get(path), (value, txn)
+            before = last.get(path)
+            last[path] = (value, txn)
             if before is None:
                 continue
             checks += 1
@@ -99,9 +102,11 @@ class ValueNeverDecreases(ZnodeInvariant):
 def _decode_binary(data: Any, *, printable: bool) -> int | None:
     """Decodes a signed big-endian integer of 4 or 8 bytes. Printable text is rejected unless `printable` is true."""
     if isinstance(data, str):
-        text, content = data, data.encode()
+        text = data
+        content = data.encode()
     else:
-        text, content = "\0", base64.b64decode(data["base64"]) if isinstance(data, dict) else b""
+        text = "\0"
+        content = base64.b64decode(data["base64"]) if isinstance(data, dict) else b""
     if len(content) not in (4, 8) or (text.strip().isprintable() and not printable):
         return None
     return int.from_bytes(content, "big", signed=True)
@@ -155,7 +160,9 @@ class EphemeralBackWithin(ZnodeInvariant):
         return Verdict.of(0, f"no ephemeral znode {self.path} was created")
 
     def _absences(self, history: History) -> Iterator[_Absence]:
-        pattern, nodes, last_us = Pattern(self.path), nodes_of_sessions(history), end_us(history)
+        pattern = Pattern(self.path)
+        nodes = nodes_of_sessions(history)
+        last_us = end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
         lost = [(znode, znode.to_us) for znode in matching if znode.to_us is not None and znode.end != DELETED]
         by_node = {node: _able(history, node) for node in dict.fromkeys(nodes.get(znode.session) for znode, _ in lost)}
