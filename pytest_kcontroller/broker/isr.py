@@ -34,8 +34,11 @@ class IsrSender:
     """The task that sends ISR changes. Call `wake` when a leader or the set of live brokers changes."""
 
     def __init__(self, state: BrokerState, transport: Transport, *, request_timeout_us: int) -> None:
-        self._state, self._replicas, self._metadata = state, state.replicas, state.metadata
-        self._transport, self._request_timeout_us = transport, request_timeout_us
+        self._state = state
+        self._replicas = state.replicas
+        self._metadata = state.metadata
+        self._transport = transport
+        self._request_timeout_us = request_timeout_us
         self._wake = asyncio.Event()
         self._client: RequestClient | None = None
         self._client_key: tuple[int, int, Address] | None = None
@@ -93,7 +96,8 @@ class IsrSender:
             for topic in response.topics
             for partition in topic.partitions
         }
-        done, changed = True, list[Replica]()
+        done = True
+        changed = list[Replica]()
         for item in pending:
             partition = results.get((item.topic_id, item.tp.partition))
             if partition is None:

@@ -71,7 +71,9 @@ class LogDir:
         """Partition -> its cached checkpoint line, in creation order. Every change rewrites the whole file."""
         self.logs: dict[TopicPartition, Log] = {}
         self.failed = False
-        self._disk, self._fail, self._flush_limits = disk, fail, flush_limits
+        self._disk = disk
+        self._fail = fail
+        self._flush_limits = flush_limits
 
     def read(self, name: str) -> bytes | None:
         path = self._path(name)
@@ -173,7 +175,8 @@ class LogDirs:
         self.several = count > 1
         self.on_offline: Callable[[Iterable[TopicPartition]], list[TopicPartition]] = lambda _: []
         """Called with the partitions of a failed directory, unless it was the last. Returns those that were hosted."""
-        self._notify_due, self._unreported = asyncio.Event(), False
+        self._notify_due = asyncio.Event()
+        self._unreported = False
         self._all_failed = asyncio.Event()
         self._halted: LogDirFailedError | None = None
 
@@ -330,7 +333,8 @@ class LogDirs:
         self._notify_due.set()
 
     def _fail(self, log_dir: LogDir, file: str, error: OSError) -> None:
-        why, code = error.strerror or str(error), errno.errorcode.get(error.errno or 0, "")
+        why = error.strerror or str(error)
+        code = errno.errorcode.get(error.errno or 0, "")
         log_dir.failed = self._unreported = True
         lost, log_dir.partitions = log_dir.partitions, {}
         for tp, log in log_dir.logs.items():

@@ -115,11 +115,13 @@ class MetadataCache:
         self._names.pop(self._ids.pop(name, ZERO_TOPIC_ID), None)
 
     def _update(self, topic: UpdateMetadataTopicState) -> None:
-        name, topic_id = topic.topic_name, topic.topic_id
+        name = topic.topic_name
+        topic_id = topic.topic_id
         if topic_id != self.topic_id(name):
             self._names.pop(self._ids.pop(name, ZERO_TOPIC_ID), None)
             if topic_id != ZERO_TOPIC_ID:
-                self._ids[name], self._names[topic_id] = topic_id, name
+                self._ids[name] = topic_id
+                self._names[topic_id] = name
         known = self._topics.setdefault(name, {})
         for entry in topic.partition_states:
             number = entry.partition_index

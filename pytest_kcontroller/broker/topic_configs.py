@@ -92,7 +92,8 @@ class TopicConfigs:
         """Switches to the store of a new session, or to none when the session or the node ends."""
         if self._loading is not None:
             self._loading.cancel()
-        self._store, self._loading = store, None
+        self._store = store
+        self._loading = None
         self._reload(list(self._values))
 
     def on_zookeeper_event(self, event: SessionEvent) -> None:

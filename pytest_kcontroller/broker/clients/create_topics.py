@@ -104,7 +104,8 @@ async def _plan(context: ClientContext, requested: CreatableTopic, load: Load) -
         )
     assignment = _assign(context, requested, load)
     store = context.session_store()
-    existing, marked = await store.children(TOPICS), await store.children(DELETE_TOPICS)
+    existing = await store.children(TOPICS)
+    marked = await store.children(DELETE_TOPICS)
     check_new_topic(name, existing.names if existing else (), marked.names if marked else ())
     check_replicas(assignment)
     config = {each.name: str(each.value) for each in requested.configs}
@@ -114,7 +115,8 @@ async def _plan(context: ClientContext, requested: CreatableTopic, load: Load) -
 
 
 def _assign(context: ClientContext, requested: CreatableTopic, load: Load) -> dict[int, tuple[int, ...]]:
-    partitions, replicas = requested.num_partitions, requested.replication_factor
+    partitions = requested.num_partitions
+    replicas = requested.replication_factor
     if requested.assignments:
         if (partitions, replicas) != (USE_DEFAULT, USE_DEFAULT):
             raise RejectedError(

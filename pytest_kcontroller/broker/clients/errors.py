@@ -22,7 +22,8 @@ class RejectedError(Exception):
     """One topic or resource of a request is rejected. The others may still succeed."""
 
     def __init__(self, error: ErrorCode, message: str | None = None) -> None:
-        self.error, self.message = error, message
+        self.error = error
+        self.message = message
         super().__init__(f"{error.name}: {message}")
 
     @classmethod

@@ -103,12 +103,14 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
 
 def _new_value(key: ConfigKey, config: AlterableConfig, current: str | None) -> str:
     """Returns the value after SET, APPEND or SUBTRACT. An unset list starts from its default. Raises RejectedError."""
-    value, operation = str(config.value), Operation(config.config_operation)
+    value = str(config.value)
+    operation = Operation(config.config_operation)
     if operation is not Operation.SET:
         if key.values.type is not ConfigType.LIST:
             what = f"Config value {operation.name.lower()} is not allowed for config key: {key.name}"
             raise RejectedError(ErrorCode.INVALID_CONFIG, what)
-        items, given = split_list((key.default or "") if current is None else current), split_list(value)
+        items = split_list((key.default or "") if current is None else current)
+        given = split_list(value)
         if operation is Operation.APPEND:
             value = ",".join(items + [item for item in given if item not in items])
         else:

@@ -57,7 +57,8 @@ async def _requested(
     context: ClientContext, request: MetadataRequest, topics: Sequence[MetadataRequestTopic]
 ) -> list[MetadataResponseTopic]:
     """Returns each topic once. As in Kafka, a request with topic ids gets only those topics."""
-    cache, version = context.state.metadata, request.version
+    cache = context.state.metadata
+    version = request.version
     ids = dict.fromkeys(each.topic_id for each in topics if each.topic_id != ZERO_TOPIC_ID)
     if version < FIRST_VERSION_WITH_IDS and (ids or any(each.name is None for each in topics)):
         return [_unknown(each.name or "", ErrorCode.INVALID_REQUEST, each.topic_id) for each in topics]
@@ -104,12 +105,15 @@ def _partitions(
 ) -> list[MetadataResponsePartition]:
     found: list[MetadataResponsePartition] = []
     for number, entry in sorted(entries.items()):
-        error, leader = ErrorCode.NONE, entry.leader
-        replicas, isr = tuple(entry.replicas), tuple(entry.isr)
+        error = ErrorCode.NONE
+        leader = entry.leader
+        replicas = tuple(entry.replicas)
+        isr = tuple(entry.isr)
         if version == 0:  # these clients do not expect replicas that are missing from the broker list
             replicas, isr = (tuple(broker for broker in each if cache.live(broker)) for each in (replicas, isr))
         if not cache.live(leader):
-            error, leader = ErrorCode.LEADER_NOT_AVAILABLE, NO_LEADER
+            error = ErrorCode.LEADER_NOT_AVAILABLE
+            leader = NO_LEADER
         elif len(replicas) < len(entry.replicas) or len(isr) < len(entry.isr):
             error = ErrorCode.REPLICA_NOT_AVAILABLE
         found.append(

@@ -55,7 +55,8 @@ def _apply(
     state: BrokerState, topic: LeaderAndIsrTopicState, changed: list[Replica]
 ) -> list[LeaderAndIsrPartitionError]:
     """Applies one topic of the request and returns its error codes. Appends replicas with a new role to `changed`."""
-    topic_id, errors = topic_id_text(topic.topic_id), list[LeaderAndIsrPartitionError]()
+    topic_id = topic_id_text(topic.topic_id)
+    errors = list[LeaderAndIsrPartitionError]()
     for entry in topic.partition_states:
         tp = TopicPartition(topic.topic_name, entry.partition_index)
         error, replica = state.replicas.lead_or_follow(tp, topic_id, entry, state.metadata.live)
@@ -66,7 +67,8 @@ def _apply(
 
 
 def _record_roles(state: BrokerState, changed: Sequence[Replica], request: LeaderAndIsrRequest) -> None:
-    epoch, broker_epoch = request.controller_epoch, request.broker_epoch
+    epoch = request.controller_epoch
+    broker_epoch = request.broker_epoch
     led = [replica for replica in changed if replica.leader == state.broker]
     followed = [replica for replica in changed if replica.leader != state.broker]
     if led:

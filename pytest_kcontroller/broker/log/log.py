@@ -62,13 +62,17 @@ class Log:
         checkpoint: Callable[[], None],
     ) -> None:
         """`segment` is new or recovered. `checkpoint` stores the high watermark after a truncation has lowered it."""
-        self.tp, self.topic_id = tp, topic_id
-        self._segment, self._flush_limits, self._checkpoint = segment, flush_limits, checkpoint
+        self.tp = tp
+        self.topic_id = topic_id
+        self._segment = segment
+        self._flush_limits = flush_limits
+        self._checkpoint = checkpoint
         self._high_watermark = 0
         self._flushed_offset = 0
         """A recovered log counts as unflushed, because the previous process may have been killed."""
         self._flush_timer: asyncio.TimerHandle | None = None
-        self._epochs, self._producers = LeaderEpochCache(), ProducerStates()
+        self._epochs = LeaderEpochCache()
+        self._producers = ProducerStates()
         self._track(segment.batches)
 
     @property

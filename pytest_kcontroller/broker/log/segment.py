@@ -27,7 +27,9 @@ class Segment:
     """An I/O error raises LogError. Unless it is an append to a full disk, it is reported to `fail` first."""
 
     def __init__(self, disk: Disk, path: str, fail: Callable[[str, OSError], None]) -> None:
-        self._disk, self._path, self._fail = disk, path, fail
+        self._disk = disk
+        self._path = path
+        self._fail = fail
         self.batches: list[BatchHeader] = []
         self._offsets, self._positions = [0], [0]
         """The first offset and the file position of each batch, and then those of the end."""
@@ -44,12 +46,14 @@ class Segment:
     @seam("broker.recover-log")
     def recover(self) -> None:
         """Indexes the file, and cuts it before the first batch that is incomplete, corrupt or out of sequence."""
-        data, at = b"", 0
+        data = b""
+        at = 0
 
         def peek(count: int) -> bytes:
             nonlocal data, at
             if len(data) - at < count:
-                data, at = self._read(self.size, max(count, RECOVERY_READ_BYTES)), 0
+                data = self._read(self.size, max(count, RECOVERY_READ_BYTES))
+                at = 0
             return data[at : at + count]
 
         while start := peek(HEADER_SIZE):

@@ -56,7 +56,8 @@ def validate_records(batch: bytes, header: BatchHeader, rules: RecordRules, now_
 def _check_rules(rules: RecordRules, timestamps: list[int], keyless: list[int], now_ms: int) -> None:
     problems = dict.fromkeys(keyless if rules.needs_key else (), "a compacted topic needs a key")
     error = ErrorCode.INVALID_RECORD
-    first, last = now_ms - rules.before_max_ms, now_ms + rules.after_max_ms
+    first = now_ms - rules.before_max_ms
+    last = now_ms + rules.after_max_ms
     if not rules.log_append_time and not first <= min(timestamps) <= max(timestamps) <= last:
         for index, timestamp in enumerate(timestamps):
             if timestamp != NO_TIMESTAMP and not first <= timestamp <= last and index not in problems:
@@ -74,7 +75,8 @@ def _scan(header: BatchHeader, data: bytes) -> tuple[list[int], list[int]]:
     """
     timestamps: list[int] = []
     keyless: list[int] = []
-    at, base = 0, header.base_timestamp
+    at = 0
+    base = header.base_timestamp
     for index in range(header.record_count):
         size, at = (n, at + 1) if (n := data[at]) < 0x80 else _read_varint(data, at)
         end = at + (size >> 1)

@@ -26,7 +26,8 @@ class Announcer:
     """The task for one follower. `unfetched` returns the led partitions that the follower is not fetching."""
 
     def __init__(self, follower: Peer, unfetched: Callable[[], Sequence[Replica]]) -> None:
-        self._follower, self._unfetched = follower, unfetched
+        self._follower = follower
+        self._unfetched = unfetched
         self._wake = asyncio.Event()
 
     def wake(self) -> None:

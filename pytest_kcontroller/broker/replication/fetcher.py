@@ -60,7 +60,10 @@ class Fetcher:
     """The task that replicates all partitions from one leader, with one request in flight."""
 
     def __init__(self, state: BrokerState, leader: Peer, clock: Clock, settings: ReplicationSettings) -> None:
-        self._state, self._leader, self._clock, self._settings = state, leader, clock, settings
+        self._state = state
+        self._leader = leader
+        self._clock = clock
+        self._settings = settings
         self._partitions: _Partitions = {}
         self._wake = asyncio.Event()
         self._poll: Timeout | None = None
@@ -152,7 +155,8 @@ class Fetcher:
         if result.error_code != ErrorCode.NONE:
             return False
         log = followed.log
-        end_offset, high_watermark = log.end_offset, log.high_watermark
+        end_offset = log.end_offset
+        high_watermark = log.high_watermark
         offset, final = truncation_point(log, result.leader_epoch, result.end_offset)
         try:
             log.truncate_to(offset)
@@ -176,7 +180,8 @@ class Fetcher:
     # --- fetching
 
     async def _fetch(self, partitions: _Partitions) -> None:
-        request, timeout_us = self._fetch_request(partitions), self._settings.fetch_wait_us + REQUEST_TIMEOUT_US
+        request = self._fetch_request(partitions)
+        timeout_us = self._settings.fetch_wait_us + REQUEST_TIMEOUT_US
         response = None
         try:
             with contextlib.suppress(TimeoutError):  # interrupted

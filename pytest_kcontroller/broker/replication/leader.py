@@ -32,7 +32,9 @@ class Follower:
             self.caught_up_us = now_us
         elif self.fetched_us is not None and offset >= self.leader_end_at_fetch:
             self.caught_up_us = self.fetched_us
-        self.end_offset, self.fetched_us, self.leader_end_at_fetch = offset, now_us, leader_end
+        self.end_offset = offset
+        self.fetched_us = now_us
+        self.leader_end_at_fetch = leader_end
 
     def is_caught_up(self, leader_end: int, since_us: int) -> bool:
         """Whether the follower has the whole log, or had it at some time since `since_us`."""
@@ -43,7 +45,9 @@ class Leader:
     """Lives for as long as the broker leads the partition without interruption, which may span leader epochs."""
 
     def __init__(self, log: Log, replica: Replica, max_lag_us: int, now_us: int) -> None:
-        self.log, self.replica, self._max_lag_us = log, replica, max_lag_us
+        self.log = log
+        self.replica = replica
+        self._max_lag_us = max_lag_us
         self.resigned = False
         """Set when leadership ends. The log may then be truncated, so its high watermark acknowledges nothing."""
         self.configured_min_isr: int | None = None
@@ -84,7 +88,8 @@ class Leader:
         lowest = leader_end = log.end_offset
         if log.high_watermark == leader_end or self.is_under_min_isr:
             return False
-        in_sync, since_us = self.replica.maximal_isr, now_us - self._max_lag_us
+        in_sync = self.replica.maximal_isr
+        since_us = now_us - self._max_lag_us
         if any(member != self.replica.leader and member not in self.followers for member in in_sync):
             return False  # a reassignment is removing this member, which can be elected until it has left the ISR
         for broker, follower in self.followers.items():
@@ -97,14 +102,17 @@ class Leader:
 
     def expanded_isr(self, broker: int) -> tuple[int, ...] | None:
         """Returns the ISR with a follower that has just fetched, or None if it is a member or too far behind."""
-        isr, end_offset = self.replica.isr, self.followers[broker].end_offset
+        isr = self.replica.isr
+        end_offset = self.followers[broker].end_offset
         if broker in isr or not may_join_isr(end_offset, self.log.high_watermark, self.epoch_start_offset):
             return None
         return (*isr, broker)
 
     def shrunk_isr(self, now_us: int) -> tuple[int, ...] | None:
         """Returns the ISR without its lagging and unassigned members, or None if it has none."""
-        replica, leader_end, since_us = self.replica, self.log.end_offset, now_us - self._max_lag_us
+        replica = self.replica
+        leader_end = self.log.end_offset
+        since_us = now_us - self._max_lag_us
         isr = tuple(
             member
             for member in replica.isr

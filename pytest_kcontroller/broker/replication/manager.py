@@ -40,7 +40,8 @@ class PartitionError(Exception):
 
     def __init__(self, code: ErrorCode, message: str | None = None) -> None:
         super().__init__(message or code.name)
-        self.code, self.message = code, message
+        self.code = code
+        self.message = message
 
 
 class Readable(NamedTuple):
@@ -74,10 +75,17 @@ class ReplicaManager:
         link: Callable[[int], Address | None],
     ) -> None:
         """`link` returns the address of a node's data proxy, or None to use its registered address."""
-        self.configs, self.purgatory = configs, Purgatory()
-        self.broker, self.refusals, self.wall_ms = state.broker, state.refusals, runtime.clock.wall_ms
-        self._clock, self._transport, self._link = runtime.clock, runtime.transport, link
-        self._state, self._log_dirs, self._settings = state, log_dirs, settings
+        self.configs = configs
+        self.purgatory = Purgatory()
+        self.broker = state.broker
+        self.refusals = state.refusals
+        self.wall_ms = runtime.clock.wall_ms
+        self._clock = runtime.clock
+        self._transport = runtime.transport
+        self._link = link
+        self._state = state
+        self._log_dirs = log_dirs
+        self._settings = settings
         self._leaders: dict[TopicPartition, Leader] = {}
         self._followed: dict[TopicPartition, Fetcher] = {}
         self._fetchers: dict[int, Fetcher] = {}
@@ -122,7 +130,8 @@ class ReplicaManager:
             self._follow(log, replica, self._tasks)
 
     def _lead(self, log: Log, replica: Replica, tasks: Nursery) -> None:
-        leader, now_us = self._leaders.get(replica.tp), self._clock.now_us()
+        leader = self._leaders.get(replica.tp)
+        now_us = self._clock.now_us()
         is_new_epoch = leader is None or leader.replica.leader_epoch != replica.leader_epoch
         if leader is None:
             leader = self._leaders[replica.tp] = Leader(log, replica, self._settings.max_lag_us, now_us)
@@ -243,14 +252,17 @@ class ReplicaManager:
         """Returns a replica's whole log. After a restart, a selector needs it before the first LeaderAndIsr."""
         if self._log_dirs.halted:
             raise PartitionError(ErrorCode.KAFKA_STORAGE_ERROR, "the replica is in a failed log directory")
-        metadata, log = self._state.metadata, self._log_dirs.logs.get(tp)
+        metadata = self._state.metadata
+        log = self._log_dirs.logs.get(tp)
         entry = metadata.topics.get(tp.topic, {}).get(tp.partition)
         is_expected = log is not None or (entry is not None and self._state.broker in entry.replicas)
         if is_expected and self._state.replicas.is_unknown(tp):
-            topic_id, leader_epoch = topic_id_text(metadata.topic_id(tp.topic)), NO_LEADER_EPOCH
+            topic_id = topic_id_text(metadata.topic_id(tp.topic))
+            leader_epoch = NO_LEADER_EPOCH
         else:
             replica = self._hosted(tp)
-            topic_id, leader_epoch = replica.topic_id, replica.leader_epoch
+            topic_id = replica.topic_id
+            leader_epoch = replica.leader_epoch
         if log is None or (topic_id and log.topic_id and topic_id != log.topic_id):
             return Readable(None, 0, leader_epoch)
         return Readable(log, log.end_offset, leader_epoch)

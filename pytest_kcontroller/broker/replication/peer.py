@@ -21,7 +21,9 @@ class Peer:
         self, broker: int, transport: Transport, address: Callable[[], Address | None], client_id: str
     ) -> None:
         self.id = broker
-        self._transport, self._address, self._client_id = transport, address, client_id
+        self._transport = transport
+        self._address = address
+        self._client_id = client_id
         self._client: RequestClient | None = None
 
     async def request(self, message: Request[R], timeout_us: int) -> R:

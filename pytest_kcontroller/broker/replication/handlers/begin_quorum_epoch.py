@@ -26,7 +26,10 @@ async def handle(manager: ReplicaManager, request: BeginQuorumEpochRequest) -> B
 
 
 def _begin(manager: ReplicaManager, topic: str, entry: BeginQuorumEpochPartition) -> BeginQuorumEpochPartitionResult:
-    number, leader, epoch, code = entry.partition_index, entry.leader_id, entry.leader_epoch, ErrorCode.NONE
+    number = entry.partition_index
+    leader = entry.leader_id
+    epoch = entry.leader_epoch
+    code = ErrorCode.NONE
     try:
         manager.start_fetching(TopicPartition(topic, number), leader, epoch)
     except PartitionError as error:

@@ -88,12 +88,14 @@ def _is_ready(manager: ReplicaManager, request: FetchRequest, wanted: _Wanted) -
 
 def _read_all(manager: ReplicaManager, request: FetchRequest) -> FetchResponse:
     """The response's first batch may exceed both size limits, so that a large batch cannot block a reader."""
-    limit, size = min(request.max_bytes, MAX_BYTES), 0
+    limit = min(request.max_bytes, MAX_BYTES)
+    size = 0
     responses: list[FetchableTopicResponse] = []
     for topic in request.topics:
         partitions: list[FetchedPartition] = []
         for entry in topic.partitions:
-            tp, max_bytes = TopicPartition(topic.topic, entry.partition), min(entry.partition_max_bytes, limit - size)
+            tp = TopicPartition(topic.topic, entry.partition)
+            max_bytes = min(entry.partition_max_bytes, limit - size)
             try:
                 result = _read(*_locate(manager, request, tp, entry), entry, max_bytes, min_one=size == 0)
                 result.aborted_transactions = [] if request.isolation_level == READ_COMMITTED else None
@@ -114,7 +116,8 @@ def _read(
     readable: Readable, diverging: DivergingEpoch | None, entry: FetchPartition, max_bytes: int, *, min_one: bool
 ) -> FetchedPartition:
     log, until, _ = readable
-    records, high_watermark = b"", 0 if log is None else log.high_watermark
+    records = b""
+    high_watermark = 0 if log is None else log.high_watermark
     if log is not None and diverging is None and entry.fetch_offset < until:
         records = log.read(entry.fetch_offset, max(0, max_bytes), until, min_one=min_one)
     return FetchedPartition(

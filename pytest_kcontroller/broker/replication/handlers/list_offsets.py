@@ -19,7 +19,9 @@ from pytest_kcontroller.wire.messages import (
     ListOffsetsTopicResponse,
 )
 
-LATEST, EARLIEST, MAX_TIMESTAMP = -1, -2, -3
+LATEST = -1
+EARLIEST = -2
+MAX_TIMESTAMP = -3
 FIRST_VERSIONS = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7}
 """The first version that has each negative timestamp."""
 FIRST_VERSION_WITH_OFFSET_NOT_AVAILABLE = 5
@@ -78,7 +80,8 @@ def _look_up(
     """
     is_debugging = replica_id == DEBUGGING_ID
     readable = manager.readable(tp, entry.current_leader_epoch, DEBUGGING_ID if is_debugging else CONSUMER_ID)
-    log, leader_epoch = readable.log, readable.leader_epoch
+    log = readable.log
+    leader_epoch = readable.leader_epoch
     until = readable.until if replica_id == CONSUMER_ID else readable.end_offset
     if entry.timestamp == EARLIEST:
         return -1, 0, leader_epoch if log is None else log.epoch_at(0)

@@ -28,7 +28,9 @@ from pytest_kcontroller.wire.messages import (
 )
 from pytest_kcontroller.wire.records import InvalidBatchError, validate_produced
 
-ACKS_NONE, ACKS_LEADER, ACKS_ALL = 0, 1, -1
+ACKS_NONE = 0
+ACKS_LEADER = 1
+ACKS_ALL = -1
 FIRST_VERSION_WITH_STORAGE_ERROR = 4
 FIRST_VERSION_WITH_ZSTD = 7
 MIN_CONFIG_WAIT_MS = 1000
