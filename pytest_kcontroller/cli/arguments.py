@@ -136,7 +136,8 @@ def plugin_choice(text: str, option: str) -> str | dict[str, Any]:
         return table
     if (match := _NAME_BEFORE_OPTIONS.match(text)) is None:
         return text
-    table, rest = {"name": match[1]}, text[match.end() :]
+    table = {"name": match[1]}
+    rest = text[match.end() :]
     while rest:
         key, _, rest = rest.partition("=")
         if not match[1] or not re.fullmatch(r"[\w.-]+", key := key.strip()):

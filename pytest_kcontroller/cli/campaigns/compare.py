@@ -81,7 +81,8 @@ def run(args: argparse.Namespace) -> int:
     keep = args.keep or args.executor == executors.SPARK
     if args.out:
         storage.prepare_directory(args.out)
-    screen, finished = Screen(sys.stdout), 0
+    screen = Screen(sys.stdout)
+    finished = 0
     document: dict[str, Any] = {"comparison": None}
     violation: RunSummary | None = None
 

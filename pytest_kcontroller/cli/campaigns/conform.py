@@ -92,7 +92,9 @@ class _Command:
     def __init__(self, args: argparse.Namespace, controller: Controller) -> None:
         from kcontroller_chaos.search.coverage import Coverage
 
-        self._args, self._controller, self._screen = args, controller, Screen(sys.stdout)
+        self._args = args
+        self._controller = controller
+        self._screen = Screen(sys.stdout)
         self._results: list[Result] = []
         self._saved: dict[str, Path] = {}
         self._digests: dict[str, str] = {}
@@ -199,7 +201,8 @@ class _Command:
         }
 
     def _scenario_document(self, result: Result) -> dict[str, Any]:
-        comparison, saved = result.comparison, self._saved.get(result.recording.name)
+        comparison = result.comparison
+        saved = self._saved.get(result.recording.name)
         return {
             "name": result.recording.name,
             "against": result.against,

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
     from kcontroller_chaos.search import Executor
     from pytest_kcontroller.cli.output.screen import Screen
 
-LOCAL, SPARK = "local", "spark"
+LOCAL = "local"
+SPARK = "spark"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -69,7 +69,8 @@ class Finding:
     def _minimize(self, max_seconds: float, screen: Screen) -> None:
         from kcontroller_chaos.search import LocalExecutor, Shrink, StoredRun, describe, regression
 
-        directory, spec = self.run.directory, self.run.spec
+        directory = self.run.directory
+        spec = self.run.spec
         assert directory is not None
         shrink = self.shrink = Shrink(StoredRun.load(directory, out=spec.out), max_seconds=max_seconds)
         screen.print(f"shrinking for up to {max_seconds:g} s; Ctrl-C keeps the finding")

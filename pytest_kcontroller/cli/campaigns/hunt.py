@@ -69,7 +69,8 @@ def run(args: argparse.Namespace) -> int:
         raise NotOnThisBackend(error.what, where=error.where, hint=hint) from None
     executors.check(args, spec.backend)
     hunt = Hunt(replace(spec, seed=args.from_seed))
-    findings, screen = list[Finding](), Screen(sys.stdout)
+    findings = list[Finding]()
+    screen = Screen(sys.stdout)
     return run_documented(
         "hunt", args.json, lambda: _hunt(hunt, findings, args, screen), lambda: _document(hunt, findings, args)
     )
@@ -179,7 +180,8 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
 def _continue_command(hunt: Hunt, args: argparse.Namespace) -> str:
     from kcontroller_chaos.search.describe import command_line, flags
 
-    spec, options = hunt.spec, [*flags(hunt.spec), *executors.flags(args)]
+    spec = hunt.spec
+    options = [*flags(hunt.spec), *executors.flags(args)]
     return command_line(spec, "kcontroller", "hunt", spec.file, "--from-seed", str(hunt.next_seed), *options)
 
 

@@ -98,7 +98,8 @@ def _checked_request(args: argparse.Namespace, submitted: bool) -> _Request:
     if not args.store and not args.directories:
         raise UsageError("no runs were given", hint="pass directories or URLs that contain runs, or --store")
     inputs = [Location.of(text) for text in args.directories]
-    out, store = Location.of(args.out), Location.of(args.store) if args.store else None
+    out = Location.of(args.out)
+    store = Location.of(args.store) if args.store else None
     spark_options = arguments.spark_options(args)
     check_directories(at.local for at in inputs if at.local)
     if store:

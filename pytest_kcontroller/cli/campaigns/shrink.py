@@ -90,7 +90,9 @@ class _Command:
     def execute(self) -> int:
         from kcontroller_chaos.search import InProcessExecutor, describe, regression
 
-        shrink, spec, executor = self.shrink, self.shrink.spec, InProcessExecutor()
+        shrink = self.shrink
+        spec = self.shrink.spec
+        executor = InProcessExecutor()
         print(f"{spec.name}: {self.actions} faults and actions, which violate {plain_name(shrink.invariant)}")
         try:
             self._minimize(executor)
@@ -125,7 +127,9 @@ class _Command:
             print_error(error)
 
     def _print_attempt(self, attempt: Attempt) -> None:
-        shrink, subset, tries = self.shrink, f"{attempt.actions} of {self.actions}", len(attempt.verdicts)
+        shrink = self.shrink
+        subset = f"{attempt.actions} of {self.actions}"
+        tries = len(attempt.verdicts)
         if attempt.violated:
             on_try = f", on try {tries} of {shrink.tries}" if shrink.tries > 1 else ""
             directory = "" if shrink.run is None else f"  {shrink.run.directory}"

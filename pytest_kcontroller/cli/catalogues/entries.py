@@ -137,7 +137,8 @@ def plugin_entries(offers: Any, example: Callable[[str, str], str]) -> list[Entr
 
 
 def _plugin_entry(name: str, offers: Any, example: Callable[[str, str], str]) -> Entry:
-    offer, plugin = offers.get(name), offers.plugin_of(name)
+    offer = offers.get(name)
+    plugin = offers.plugin_of(name)
     parameters = _options(offer)
     facts = [("plugin", plugin)]
     if parameters:

@@ -35,7 +35,8 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _entry(mutant: Mutant, offers: Offers[Mutant], requested: Sequence[str]) -> Entry:
-    plugin, breaks = offers.plugin_of(mutant.name), ", ".join(map(plain_name, mutant.breaks))
+    plugin = offers.plugin_of(mutant.name)
+    breaks = ", ".join(map(plain_name, mutant.breaks))
     option = f" --plugin {plugin}" if plugin in requested else ""
     seams = [seam for seam, _ in mutant.replacements]
     if mutant.in_kafka:

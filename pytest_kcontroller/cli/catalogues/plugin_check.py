@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 
 HELP = "check a leader selector or an assignment strategy against its contract, without a cluster"
 
-_SELECTOR, _STRATEGY = "selector", "strategy"
+_SELECTOR = "selector"
+_STRATEGY = "strategy"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -80,7 +81,8 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.testing.selector_rules import SelectorRules
     from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
-    plugins, choice = load_plugins(args.plugin), arguments.choice_with_options(args.name, args.option)
+    plugins = load_plugins(args.plugin)
+    choice = arguments.choice_with_options(args.name, args.option)
     args.name = choice["name"]
     kind = _kind(args, plugins)
     rules: SelectorRules | StrategyRules

@@ -63,7 +63,8 @@ def _record(item: Item, failed: str, dry_run: bool) -> dict[str, object]:
 
 
 def _text(found: list[Found], failed: dict[Item, str], dry_run: bool) -> list[str]:
-    lines, orphans = [], 0
+    lines = []
+    orphans = 0
     for item in (item for each in found for item in each.items):
         line = f"{item.kind} {item.name}  {_shortened(item.detail)}".rstrip()
         if item.kept:

@@ -39,7 +39,8 @@ LOCATION_VARIABLES = {
     "proxies": (CHOICE_VARIABLE, URL_VARIABLE),
 }
 """The environment variables that select where to search for leftovers, by kind of resource."""
-KILL_TIMEOUT_S, KILL_POLLS = 5.0, 100
+KILL_TIMEOUT_S = 5.0
+KILL_POLLS = 100
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -18,7 +18,8 @@ from pytest_kcontroller.model.text import printable
 
 HELP = "run one node in the foreground"
 
-HOST, PORT = "127.0.0.1", 9092
+HOST = "127.0.0.1"
+PORT = 9092
 MAX_ID = 2**31 - 1
 """Broker ids are 32-bit integers in Kafka's protocol."""
 OPTIONS = {"node_id": "--id", "zookeeper": "--zookeeper", "listen": "--host and --port"}
@@ -99,7 +100,8 @@ def _from_options(args: argparse.Namespace) -> dict[str, Any]:
     if missing := [option for option, value in required.items() if value is None]:
         what = f"the following arguments are required: {', '.join(missing)}"
         raise UsageError(what, hint="add them, or pass a server.properties file")
-    host, port = HOST if args.host is None else args.host, PORT if args.port is None else args.port
+    host = HOST if args.host is None else args.host
+    port = PORT if args.port is None else args.port
     if not 0 <= args.node_id <= MAX_ID:
         raise UsageError(f"a broker id must be 0 to {MAX_ID}, not {args.node_id}", where="--id")
     if not 0 <= port <= 65535:

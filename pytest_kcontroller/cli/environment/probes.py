@@ -78,7 +78,8 @@ def _zookeeper(name: str) -> Finding:
         zookeeper_version,
     )
 
-    home, classpath = os.environ.get(ZOOKEEPER_HOME), zookeeper_classpath()
+    home = os.environ.get(ZOOKEEPER_HOME)
+    classpath = zookeeper_classpath()
     folder = Path(classpath.partition(":")[0]).parent
     source = f"${ZOOKEEPER_HOME}" if home else "from pyspark" if "pyspark" in folder.parts else "from the system"
     version = zookeeper_version()
@@ -156,7 +157,8 @@ def _kafka(name: str) -> Finding:
     installed = ", ".join(paths.installed())
     if paths.jars is not None:
         return Finding(name, OK, f"releases in {paths.jars} (${JARS_VARIABLE}): {installed or 'none'}")
-    releases, mirror = f"releases in {paths.cache}: {installed or 'none yet'}", Mirror.configured()
+    releases = f"releases in {paths.cache}: {installed or 'none yet'}"
+    mirror = Mirror.configured()
     try:
         fetcher = find_fetcher("a Kafka release", f"set {JARS_VARIABLE} to a directory with the jars")
     except EnvironmentFailure:

@@ -11,7 +11,8 @@ from typing import TextIO
 from pytest_kcontroller.cli.output.streams import tolerant
 
 CLEAR_LINE = "\r\x1b[K"
-TERMINAL_INTERVAL_S, LOG_INTERVAL_S = 1.0, 10.0
+TERMINAL_INTERVAL_S = 1.0
+LOG_INTERVAL_S = 10.0
 _COLOURS = {"held": "32", "violated": "1;31", "environment": "33", "unknown": "33"}
 """Verdict -> ECMA-48 SGR parameters."""
 

@@ -54,8 +54,10 @@ def _add(found: LogDirs, broker: int, replica: object, path: Path) -> None:
         case {"isFuture": True}:
             pass
         case {"partition": str(name), "size": int(size)} if size >= 0 and (parts := _PARTITION.fullmatch(name)):
-            topic, number = parts[1], int(parts[2])
-            sizes, hosted = found.sizes.setdefault(topic, {}), found.replicas[broker]
+            topic = parts[1]
+            number = int(parts[2])
+            sizes = found.sizes.setdefault(topic, {})
+            hosted = found.replicas[broker]
             sizes[number] = max(size, sizes.get(number, 0))
             hosted[topic, number] = max(size, hosted.get((topic, number), 0))
         case _:
@@ -63,7 +65,8 @@ def _add(found: LogDirs, broker: int, replica: object, path: Path) -> None:
 
 
 def _directories(path: Path) -> Iterator[tuple[int, object]]:
-    text, end = read_text(path, max_bytes=MAX_BYTES), 0
+    text = read_text(path, max_bytes=MAX_BYTES)
+    end = 0
     while start := _DOCUMENT.search(text, end):
         try:
             document, end = json.JSONDecoder().raw_decode(text, start.start())

@@ -85,7 +85,8 @@ def _balance(
 
 def summary_lines(strategy: str, figures: Mapping[str, Any]) -> list[str]:
     """Formats the result of `figures_of`."""
-    moved, sized = figures["replicas_moved"], figures["bytes_moved"] is not None
+    moved = figures["replicas_moved"]
+    sized = figures["bytes_moved"] is not None
     volume = f" ({_size(figures['bytes_moved'])})" if sized else ""
     lines = [
         f"{strategy} moves {pluralize(moved, 'replica')}{volume} and changes"

@@ -32,7 +32,8 @@ def add_arguments(verbs: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.builtin import PREFIX
 
-    file, hint = str(args.file), "choose another file name"
+    file = str(args.file)
+    hint = "choose another file name"
     if file.startswith(PREFIX):
         raise UsageError(f"{PREFIX} is reserved for the built-in campaigns", where=file, hint=hint)
     name = "-".join(re.findall(r"[A-Za-z0-9]+", args.file.stem))[:MAX_NAME] or "campaign"

@@ -53,7 +53,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     _check_name(args.name, args.kind)
-    directory, files = Path(args.name), _files(args.name, args.kind)
+    directory = Path(args.name)
+    files = _files(args.name, args.kind)
     with creating(directory, "choose another name, or run the command in another directory"):
         directory.mkdir()
         try:
