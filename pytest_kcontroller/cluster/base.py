@@ -213,10 +213,12 @@ class BaseCluster(Cluster):
     _traits = NodeTraits()
 
     def __init__(self, settings: ClusterSettings, directory: Path, plugins: Plugins | None = None) -> None:
-        self.settings, self.directory = settings, directory
+        self.settings = settings
+        self.directory = directory
         self._randrange = NamedRng(settings.seed).stream("cluster/topics").randrange
         self._plugins = plugins or load_plugins(settings.plugins)
-        limit_s, racks = scale_timeout(settings.plugin_limit_s), settings.rack_aware_default
+        limit_s = scale_timeout(settings.plugin_limit_s)
+        racks = settings.rack_aware_default
         self._assigner = assigner_for(self._plugins, settings.assignment, self._randrange, racks=racks, limit_s=limit_s)
         """Replica assigner with a time limit. A strategy that exceeds the limit is not called again."""
 
@@ -366,7 +368,8 @@ class BaseCluster(Cluster):
     async def add_partitions(
         self, name: str, *, partitions: int = 1, assignment: Mapping[int, Sequence[int]] | None = None
     ) -> StrategyBadAnswer | None:
-        bad_answer, brokers = None, await self._registered_brokers()
+        bad_answer = None
+        brokers = await self._registered_brokers()
         topic, version = await self.write("a topic was read", partial(read_topic, name=name))
         if assignment is None:
             assignment, bad_answer = self.assign_replicas(added_partitions_request(topic, brokers, partitions))
@@ -556,7 +559,8 @@ class BaseCluster(Cluster):
             if not self.has(REPORTS):
                 return None
             counts = await self.capability(REPORTS).metrics(controller) or {}
-            known, due = counts.get("ActiveBrokerCount", 0), len(self.running)
+            known = counts.get("ActiveBrokerCount", 0)
+            due = len(self.running)
             if due < len(self.nodes):  # the count includes a killed node until its session expires
                 due = len({*self.running, *(await self.tree()).brokers})
             return None if known >= due else f"the controller, node {controller}, knows {known} of {due} nodes"
@@ -580,14 +584,16 @@ class BaseCluster(Cluster):
         return None
 
     async def _check_converged(self) -> str | None:
-        tree, sessions = await self.tree(), self._connected_sessions()
+        tree = await self.tree()
+        sessions = self._connected_sessions()
         reason = self._check_connected(sessions) or unsettled(tree, sessions, self.nodes)
         if reason is not None or not self.has(REPORTS):
             return reason
         return await self._check_reports(tree, sessions)
 
     async def unfinished(self) -> dict[str, str]:
-        tree, sessions = await self.tree(), self._connected_sessions()
+        tree = await self.tree()
+        sessions = self._connected_sessions()
         if (reason := self._check_connected(sessions)) is not None:
             return {WHOLE_CLUSTER: reason}
         if tree.corrupt:  # the controller skips such a znode, so the tree does not show what is due
@@ -626,7 +632,8 @@ class BaseCluster(Cluster):
         return pending_work(status for status in last.values() if status is not None)
 
     async def not_ready_reason(self, node: int) -> str | None:
-        owner, session = await self.broker_owner(node), self.session(node)
+        owner = await self.broker_owner(node)
+        session = self.session(node)
         if session is None:
             return "it has no ZooKeeper session yet"
         if self.has(REPORTS) and await self.capability(REPORTS).status(node) is None:

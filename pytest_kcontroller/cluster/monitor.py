@@ -20,7 +20,9 @@ class FailureMonitor:
     """
 
     def __init__(self, logs: Path, export_logs: Callable[[], None], abort: Callable[[], Awaitable[None]]) -> None:
-        self._logs, self._export_logs, self._abort = logs, export_logs, abort
+        self._logs = logs
+        self._export_logs = export_logs
+        self._abort = abort
         self._watches: list[asyncio.Task[None]] = []
         self._failed = asyncio.Event()
         self.failure: EnvironmentFailure | None = None

@@ -153,7 +153,8 @@ class Tree:
         if not info.assignment.reassigning:
             message = f"the request to reassign {tp} waits for {self._controller_name}"
             return Reason(Unfinished.REASSIGNMENT, message) if tp in self.requested else None
-        target, isr = info.assignment.target, () if info.state is None else info.state.isr
+        target = info.assignment.target
+        isr = () if info.state is None else info.state.isr
         waits = f"the reassignment of {tp} to {list(target)} waits for"
         missing = next((replica for replica in target if replica not in isr), None)
         if missing is None:
@@ -221,7 +222,8 @@ async def read_tree(session: ZkSession) -> Tree:
         session, [CONTROLLER, CONTROLLER_EPOCH, PREFERRED_ELECTION, REASSIGN_PARTITIONS]
     )
     ids = sorted(id_ for name in await _children(session, BROKER_IDS) if (id_ := broker_of(name)) is not None)
-    topics, deleting = await _children(session, TOPICS), await _children(session, DELETE_TOPICS)
+    topics = await _children(session, TOPICS)
+    deleting = await _children(session, DELETE_TOPICS)
     decoder = _Decoder()
     found = await _nodes(session, [broker_path(b) for b in ids])
     brokers = decoder.decode(ids, found, lambda broker, node: _broker(broker, node.data, node.stat.czxid))
@@ -406,7 +408,8 @@ def _check_partition(
     tree: Tree, tp: TopicPartition, running: Mapping[int, int], external: Collection[int]
 ) -> str | None:
     """Checks that a partition has converged. Skips the ISR check if a replica is on an external broker."""
-    live, info = [*running, *external], tree.partitions[tp]
+    live = [*running, *external]
+    info = tree.partitions[tp]
     if info.state is None:
         return Reason(Unfinished.LEADER, f"{tp} has no state{tree.why_no_leader(tp) or ' yet'}")
     alive = [replica for replica in info.assignment.replicas if replica in live]
@@ -457,7 +460,8 @@ def metadata_pairs(tree: Mapping[str, Any], metadata: Any) -> list[tuple[str, An
         if info["leader"] is not None and info["topic"] not in tree["deleting"]
     }
     for name in sorted(in_zookeeper | metadata["partitions"]):
-        info, known = in_zookeeper.get(name), metadata["partitions"].get(name)
+        info = in_zookeeper.get(name)
+        known = metadata["partitions"].get(name)
         expected = info and {cache_key: info[tree_key] for cache_key, tree_key in _STATE.items()}
         pairs.append((name, expected, known and {cache_key: known[cache_key] for cache_key in _STATE}))
     return pairs

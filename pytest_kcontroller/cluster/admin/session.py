@@ -31,7 +31,9 @@ async def open_session(connector: KazooConnector, servers: str, listener: Listen
 
 class AdminSession:
     def __init__(self, connector: KazooConnector, servers: str, session: ZkSession) -> None:
-        self._connector, self._servers, self.session = connector, servers, session
+        self._connector = connector
+        self._servers = servers
+        self.session = session
         self.ids: list[int] = [session.session_id]
         self._opened = [session]
 

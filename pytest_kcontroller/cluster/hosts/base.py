@@ -54,7 +54,8 @@ class Machine(ABC):
     """Runs the successive processes of one node. The directory `work` survives restarts."""
 
     def __init__(self, node: int, work: Path) -> None:
-        self.node, self.work = node, work
+        self.node = node
+        self.work = work
         self.data = self.mounted_data = work / "data"
         """A built-in node's data directory: `data` as the harness sees it, `mounted_data` as the node does."""
         work.mkdir(parents=True, exist_ok=True)

@@ -249,7 +249,8 @@ class InfraPool:
     """Keeps up to `size` idle infrastructures for the clusters of one event loop."""
 
     def __init__(self, size: int = 1) -> None:
-        self._size, self._free = size, list[Infra]()
+        self._size = size
+        self._free = list[Infra]()
 
     async def take(self, settings: ClusterSettings) -> Infra | None:
         """Returns a healthy infrastructure that fits the settings, or None."""

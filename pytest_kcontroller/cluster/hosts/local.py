@@ -135,7 +135,9 @@ class LocalHost(Host):
         await infra.links.use({node: infra.relays.addresses[node] for node in settings.ids})
 
     async def _start_new(self, config: HostConfig) -> None:
-        settings, logs, environment = config.settings, config.logs, infra_environment()
+        settings = config.settings
+        logs = config.logs
+        environment = infra_environment()
         self._work = work = new_directory(short_temp_dir())
         self._zookeeper = zookeeper = await Ensemble.start(
             settings.zookeeper,

@@ -45,7 +45,8 @@ async def start_module(
     """Spawns a module and polls `ready`. On a timeout or an early exit, kills the process and raises StartError."""
     process = await spawn(name, arguments, log)
     try:
-        deadline, phase = Deadline(scaled(START_S), process.pid), "no response"
+        deadline = Deadline(scaled(START_S), process.pid)
+        phase = "no response"
         while deadline.remaining_s:
             if process.returncode is not None:
                 phase = f"it exited with status {process.returncode}"

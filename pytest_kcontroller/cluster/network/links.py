@@ -53,8 +53,11 @@ class Links:
         relayed: bool,
         data_links: bool = False,
     ) -> None:
-        self._zookeeper, self._client, self._process = dict(zookeeper), client, process
-        self._by_name, self._relayed = by_name, relayed
+        self._zookeeper = dict(zookeeper)
+        self._client = client
+        self._process = process
+        self._by_name = by_name
+        self._relayed = relayed
         self.peer_planes = (CONTROL_PLANE, DATA_PLANE) if data_links else (CONTROL_PLANE,)
         """The planes on which each pair of nodes has a link."""
         self._addresses: dict[Link, Address] = {}

@@ -54,7 +54,8 @@ class SessionObserver(ConnectionObserver):
 
 
 async def serve(zookeeper: list[Address], nodes: list[int], file: Path, host: str) -> None:
-    stop, connections = asyncio.Event(), itertools.count()
+    stop = asyncio.Event()
+    connections = itertools.count()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
     with file.open("a", buffering=1, encoding="utf-8") as lines:

@@ -93,7 +93,8 @@ class SessionRelays:
     _process: Child
 
     def __init__(self, file: Path, nodes: Sequence[int]) -> None:
-        self._file, self._offset = file, 0
+        self._file = file
+        self._offset = 0
         self._links = {node: LinkSessions() for node in nodes}
         self.addresses: dict[int, tuple[Address, ...]] = {}
         """Each node's relay address for each ZooKeeper server."""

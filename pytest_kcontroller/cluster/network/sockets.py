@@ -15,9 +15,14 @@ from typing import NamedTuple
 End = tuple[str, int]
 """An IP address and a port. An IPv4-mapped IPv6 address is written as IPv4."""
 
-ESTABLISHED, SYN_SENT, LISTEN = 0x1, 0x2, 0xA
-NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, DUMP_REQUEST = 4, 20, 0x301
-SHOW_PEER, PEER_ATTRIBUTE = 4, 2
+ESTABLISHED = 0x1
+SYN_SENT = 0x2
+LISTEN = 0xA
+NETLINK_SOCK_DIAG = 4
+SOCK_DIAG_BY_FAMILY = 20
+DUMP_REQUEST = 0x301
+SHOW_PEER = 4
+PEER_ATTRIBUTE = 2
 NETLINK_HEADER = struct.Struct("=IHHII")
 UNIX_REQUEST = struct.Struct("=BBHIIIQ")
 UNIX_RESPONSE = struct.Struct("=4xI8xHHI")

@@ -51,8 +51,11 @@ class NodeKind(ABC, Generic[N]):
     """Connects the harness to a node over a link between nodes."""
 
     def __init__(self, context: NodeContext) -> None:
-        self._context, self._cluster, self._host = context, context.cluster, context.host
-        self._settings, self._directory = context.cluster.settings, context.cluster.directory
+        self._context = context
+        self._cluster = context.cluster
+        self._host = context.host
+        self._settings = context.cluster.settings
+        self._directory = context.cluster.directory
         self.nodes = NodeTable[N]()
 
     @abstractmethod

@@ -29,7 +29,8 @@ START_S = 15.0
 CONTROL_S = 2.0
 """Timeout for a request on the control socket, before KC_TIMEOUT_SCALE."""
 INTRODUCE_S = 10.0
-FIRST_LINE_S, FIRST_LINE_POLL_S = 0.5, 0.005
+FIRST_LINE_S = 0.5
+FIRST_LINE_POLL_S = 0.005
 
 
 class BuiltinNode(SupervisedNode):
@@ -42,7 +43,8 @@ class BuiltinNode(SupervisedNode):
         python: str = sys.executable,
     ) -> None:
         super().__init__(machine, run, on_exit, start_s=START_S + settings.session_timeout_ms / 1000)
-        self.data, self.log_dirs = machine.data, log_dir_names(settings.log_dirs)
+        self.data = machine.data
+        self.log_dirs = log_dir_names(settings.log_dirs)
         self._python = python
         self.settings = replace(
             settings,

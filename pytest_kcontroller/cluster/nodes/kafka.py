@@ -141,8 +141,10 @@ class KafkaNodes(NodeKind[KafkaNode]):
             await self._relays.stop()
 
     def create(self, node: int) -> KafkaNode:
-        machine, links = self._host.machine(node), self._host.links
-        run, on_exit = self._directory, self._context.on_exit
+        machine = self._host.machine(node)
+        links = self._host.links
+        run = self._directory
+        on_exit = self._context.on_exit
         files: dict[str, Any] = {
             "id": node,
             "zookeeper": links.connect_string(node),
@@ -156,7 +158,8 @@ class KafkaNodes(NodeKind[KafkaNode]):
             machine = HostNetworkMachine(node, machine.work, self._image.id)
             return ImageNode(self._image.words, BrokerFiles(**files), machine, run, on_exit)
         jvm = (*JVM, f"-Djdk.net.hosts.file={write_hosts(links, machine, self._ids_with(node))}")
-        version, classpath = self._source.value, f"{self._jars}/*"
+        version = self._source.value
+        classpath = f"{self._jars}/*"
         settings = BrokerSettings(**files, version=version, java=find_java(), classpath=classpath, jvm=jvm)
         return JarsNode(settings, machine, run, on_exit)
 

@@ -41,7 +41,8 @@ class InternalTopic:
 
     async def create(self, cluster: BaseCluster, settings: Mapping[str, str]) -> None:
         """Places replicas on all initial nodes, live or not. Raises UsageError if the topic exists."""
-        ids, replicas = cluster.settings.ids, int(settings[f"{self.prefix}.replication.factor"])
+        ids = cluster.settings.ids
+        replicas = int(settings[f"{self.prefix}.replication.factor"])
         assignment = {
             partition: [ids[(partition + replica) % len(ids)] for replica in range(replicas)]
             for partition in range(int(settings.get(f"{self.prefix}.num.partitions", PARTITIONS)))

@@ -25,7 +25,8 @@ class KafkaNode(SupervisedNode):
 
     def __init__(self, files: BrokerFiles, machine: Machine, run: Path, on_exit: OnExit) -> None:
         super().__init__(machine, run, on_exit, start_s=START_S)
-        self.data, self.log_dirs = files.directory / "logs", log_dir_names(files.log_dirs)
+        self.data = files.directory / "logs"
+        self.log_dirs = log_dir_names(files.log_dirs)
         self._files = files
 
     def _prepare(self) -> None:
@@ -68,7 +69,8 @@ class CommandNode(KafkaNode, MultiProcessNode):
 
     def __init__(self, words: list[str], files: BrokerFiles, machine: Machine, run: Path, on_exit: OnExit) -> None:
         super().__init__(files, machine, run, on_exit)
-        self._command, self._cwd = with_properties(words, files.properties_file), Path.cwd()
+        self._command = with_properties(words, files.properties_file)
+        self._cwd = Path.cwd()
 
     @property
     def _spec(self) -> ProcessSpec:

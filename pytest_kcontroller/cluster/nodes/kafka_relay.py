@@ -22,7 +22,8 @@ from pytest_kcontroller.cluster.nodes.program.tunnel import Connection, splice
 
 CONTROL_PORT, DATA_PORT = 0, 1
 """The indexes in `NodeAddresses.advertised`."""
-SEPARATE, SHARED = "the controller uses the control listener", "the controller uses the inter-broker listener"
+SEPARATE = "the controller uses the control listener"
+SHARED = "the controller uses the inter-broker listener"
 
 
 class ListenerRelay(AdvertiseRelay):

@@ -66,7 +66,8 @@ class ListenerRelays(RelayProcess):
         return True if kafka_relay.SEPARATE in log else False if kafka_relay.SHARED in log else None
 
     def _publish(self) -> None:
-        links, nodes = self._host.links, self._nodes
+        links = self._host.links
+        nodes = self._nodes
         self._table.data_proxies = {(a, b): links.address(str(a), str(b), DATA_PLANE) for a in nodes for b in nodes}
         self._table.client_proxies = {node: links.client_address(node) for node in nodes}
         super()._publish()

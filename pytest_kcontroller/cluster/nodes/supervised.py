@@ -39,10 +39,13 @@ class SupervisedNode(ABC):
     """The signal for the end of a run. SIGINT skips controlled shutdown, because no node is left to take over."""
 
     def __init__(self, machine: Machine, run: Path, on_exit: Callable[[int, int], None], *, start_s: float) -> None:
-        self.node, self.machine = machine.node, machine
+        self.node = machine.node
+        self.machine = machine
         self.data, self.log_dirs = machine.work, log_dir_names(1)
         """The node's disk, and the names of the log directories in it."""
-        self._run, self._on_exit, self._start_s = run, on_exit, start_s
+        self._run = run
+        self._on_exit = on_exit
+        self._start_s = start_s
         self._process: Child | None = None
         self._status: int | None = None
         """The exit status of the latest start."""
@@ -146,7 +149,8 @@ class SupervisedNode(ABC):
         return ""
 
     def start_error(self, phase: str, seconds: float) -> StartError:
-        command, hint = self.machine.shell_command(self._spec), self.machine.start_hint(self._spec)
+        command = self.machine.shell_command(self._spec)
+        hint = self.machine.start_hint(self._spec)
         return StartError(f"node {self.node}", phase=phase, seconds=seconds, log=self.log, command=command, hint=hint)
 
     async def kill(self, timeout_s: float) -> int:

@@ -27,7 +27,8 @@ PEERS_HINT = "use {peers} in its command or env, or publish {advertise}"
 """The hint for a fault that needs links between the program's nodes."""
 SIGNALS = ("SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2")
 KILL_MODES = ("all", "mixed")
-READY_S, STOP_S = 30.0, 10.0
+READY_S = 30.0
+STOP_S = 10.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

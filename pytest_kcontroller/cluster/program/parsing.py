@@ -40,7 +40,8 @@ def parse_program(
     Raises InvalidProgramError, also if the executable is missing, so that nothing is started in vain. The contents of
     an `image` are not checked. With an `image`, `templates` are relative to `root`, by default the current directory.
     """
-    variables, names = parse_environment(env or {}), _port_names(ports)
+    variables = parse_environment(env or {})
+    names = _port_names(ports)
     if not names:
         variables = {name: escape_named_ports(value) for name, value in variables.items()}
         command = (
@@ -128,7 +129,8 @@ def _check_addresses(program: Program) -> None:
         {str(ready)} if ready.kind == "port" else Placeholders.used(ready.argument) if ready.kind == "http" else ()
     )
     for suffix in ("", *(f":{name}" for name in program.ports)):
-        port, peers = f"port{suffix}", f"peers{suffix}"
+        port = f"port{suffix}"
+        peers = f"peers{suffix}"
         if port in awaited and not (program.uses(port) or program.uses(peers) if suffix else program.listens):
             message = f"{nowhere} contains {{{port}}} or {{{peers}}}, so the program does not know where to listen"
             hint = f'pass {{{port}}} as an argument, or set env = {{ PORT = "{{{port}}}" }}'

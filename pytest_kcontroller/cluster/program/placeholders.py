@@ -80,7 +80,8 @@ class Placeholders:
 
     def check_name(self, key: str, name: str) -> None:
         """Raises InvalidProgramError for `key` unless `{name}` has a value."""
-        form, argument = general(name), name.partition(":")[2]
+        form = general(name)
+        argument = name.partition(":")[2]
         if form not in self.names:
             hint = f"{nearest(name, self._concrete)}; for literal braces write {{{{{name}}}}}"
             raise InvalidProgramError(key, f"unknown placeholder {{{name}}}", hint)

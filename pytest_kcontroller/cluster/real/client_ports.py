@@ -19,14 +19,16 @@ class ClientPorts:
     """Enables or disables the proxy of each client link. `is_down` tells whether a broker has no process."""
 
     def __init__(self, host: Host, is_down: Callable[[int], bool]) -> None:
-        self._host, self._is_down = host, is_down
+        self._host = host
+        self._is_down = is_down
         self._disabled = set[int]()
         self._updating = asyncio.Lock()
         self._tasks = dict[asyncio.Task[None], None]()
 
     async def update(self, node: int) -> None:
         """A link with a toxic stays enabled, because a refusal must not cross a cut."""
-        link, links = (CLIENT, str(node), CLIENT_PLANE), self._host.links
+        link = (CLIENT, str(node), CLIENT_PLANE)
+        links = self._host.links
         async with self._updating:
             if self._is_down(node) and not await links.toxics(*link):
                 self._disabled.add(node)

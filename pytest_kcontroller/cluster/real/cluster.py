@@ -101,7 +101,8 @@ class RealCluster(BaseCluster):
         return cluster
 
     async def _start(self, zookeeper_log: Path | None) -> None:
-        host, kind = self.host, self._kind
+        host = self.host
+        kind = self._kind
         for name in ("history", "logs"):
             (self.directory / name).mkdir(parents=True, exist_ok=True)
         await kind.prepare()

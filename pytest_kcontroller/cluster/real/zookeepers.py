@@ -68,7 +68,8 @@ class ZooKeeperServers(ZooKeepers):
 
     async def wait_paused_externally(self) -> str:
         """Waits until all servers have been paused from outside for MAX_PAUSE_S. Returns part of a message."""
-        loop, limit_s = asyncio.get_running_loop(), scaled(MAX_PAUSE_S)
+        loop = asyncio.get_running_loop()
+        limit_s = scaled(MAX_PAUSE_S)
         since_s = loop.time()
         while loop.time() - since_s < limit_s:
             await asyncio.tasks.sleep(POLL_S)

@@ -53,7 +53,8 @@ class Client:
         self, cluster: Cluster, *, client_id: str = "kcontroller", request_timeout_s: float = REQUEST_TIMEOUT_S
     ) -> None:
         check_supported(cluster)
-        self.cluster, self.request_timeout_s = cluster, request_timeout_s
+        self.cluster = cluster
+        self.request_timeout_s = request_timeout_s
         self._client_id = client_id
         self._connections: dict[int, Connection] = {}
         self._topics: dict[str, _Topic] = {}
@@ -61,7 +62,8 @@ class Client:
         """The partitions whose last request failed."""
         self._avoid_until: dict[int, float] = {}
         """For each node that did not respond, the loop time until which other nodes are preferred for metadata."""
-        self._refreshes, self._metadata_share = 0, FIRST_METADATA_SHARE
+        self._refreshes = 0
+        self._metadata_share = FIRST_METADATA_SHARE
 
     def connection(self, node: int) -> Connection:
         if node not in self._connections:
@@ -158,7 +160,8 @@ class Client:
             topic = self._topics[name] = _Topic(found.topic_id, {})  # a recreated topic starts at epoch 0 again
         topic.refreshed_at = _now()
         for entry in found.partitions:
-            epoch, cached = entry.leader_epoch if has_epochs else NO_EPOCH, topic.partitions.get(entry.partition_index)
+            epoch = entry.leader_epoch if has_epochs else NO_EPOCH
+            cached = topic.partitions.get(entry.partition_index)
             if cached is None or epoch >= cached.leader_epoch:
                 topic.partitions[entry.partition_index] = PartitionInfo(
                     leader=entry.leader_id, leader_epoch=epoch, replicas=entry.replica_nodes, isr=entry.isr_nodes

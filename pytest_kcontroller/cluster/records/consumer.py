@@ -14,7 +14,8 @@ class Consumer:
     """A consumer without a group. After each leader change, it validates its position with the new leader (KIP-320)."""
 
     def __init__(self, client: Client, partition: TopicPartition, offset: int = 0) -> None:
-        self._client, self.partition = client, partition
+        self._client = client
+        self.partition = partition
         self.position = offset
         """The offset of the next record."""
         self._epochs: list[tuple[int, int]] = []

@@ -41,7 +41,8 @@ class ClientError(EnvironmentFailure):
     """A request failed. `code` is Kafka's error code and `error` its name; `retriable` means that it may pass."""
 
     def __init__(self, code: int, what: str, *, retriable: bool = False) -> None:
-        self.code, self.error = code, _NAMES.get(code, f"ERROR_{code}")
+        self.code = code
+        self.error = _NAMES.get(code, f"ERROR_{code}")
         self.retriable = retriable or code in _RETRIABLE
         super().__init__(f"{self.error}: {what}")
 
@@ -51,7 +52,8 @@ async def retrying(attempt: Callable[[], Awaitable[T]], timeout_s: float) -> T:
 
     An attempt is bounded by its request timeouts, and is never cut short. That would make a known outcome unknown.
     """
-    loop, backoff_s = asyncio.get_running_loop(), FIRST_BACKOFF_S
+    loop = asyncio.get_running_loop()
+    backoff_s = FIRST_BACKOFF_S
     deadline = loop.time() + timeout_s
     while True:
         try:

@@ -157,7 +157,8 @@ class Source:
         self, data: bytes, offset: int, aborted: Sequence[AbortedTransaction]
     ) -> tuple[tuple[ConsumedRecord, ...], int]:
         """Returns the records from `offset` on, and the offset after them. The first batch can start earlier."""
-        records, next_offset = list[ConsumedRecord](), offset
+        records = list[ConsumedRecord]()
+        next_offset = offset
         try:
             for header, batch, is_aborted in _mark_aborted(data, aborted):
                 records += (
@@ -189,7 +190,8 @@ def _marker_offsets(data: bytes) -> tuple[int, ...]:
 
 def _mark_aborted(data: bytes, aborted: Sequence[AbortedTransaction]) -> Iterator[tuple[BatchHeader, bytes, bool]]:
     """Yields each batch, and whether it is in an aborted transaction, which lasts until its producer's next marker."""
-    ahead, aborting = sorted(aborted, key=lambda each: -each.first_offset), set[int]()
+    ahead = sorted(aborted, key=lambda each: -each.first_offset)
+    aborting = set[int]()
     for header, batch in split_batches(data):
         while ahead and ahead[-1].first_offset < header.next_offset:
             aborting.add(ahead.pop().producer_id)

@@ -47,7 +47,8 @@ async def read_replica(
 
     Apache Kafka serves only records below the replica's high watermark, so the read waits for that to reach the end.
     """
-    source, end = _replica(client, partition, node), await log_end_offset(client, partition, node, timeout_s=timeout_s)
+    source = _replica(client, partition, node)
+    end = await log_end_offset(client, partition, node, timeout_s=timeout_s)
     while True:
         fetched = await retrying(partial(_chunk, source, offset, end), timeout_s)
         yield fetched

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-_SEED, _MULTIPLIER, _MASK = 0x9747B28C, 0x5BD1E995, 2**32 - 1
+_SEED = 0x9747B28C
+_MULTIPLIER = 0x5BD1E995
+_MASK = 2**32 - 1
 
 
 def partition_of(key: bytes, partitions: int) -> int:
@@ -11,7 +13,8 @@ def partition_of(key: bytes, partitions: int) -> int:
 
 def murmur2(data: bytes) -> int:
     """Returns Austin Appleby's 32-bit MurmurHash2, unsigned, with Kafka's seed."""
-    value, whole = _SEED ^ len(data), len(data) & ~3
+    value = _SEED ^ len(data)
+    whole = len(data) & ~3
     for at in range(0, whole, 4):
         word = int.from_bytes(data[at : at + 4], "little") * _MULTIPLIER & _MASK
         value = (value * _MULTIPLIER ^ (word ^ word >> 24) * _MULTIPLIER) & _MASK

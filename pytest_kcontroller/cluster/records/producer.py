@@ -112,7 +112,9 @@ class Producer:
             raise UsageError(f"acks={acks!r} is invalid", hint="use 0, 1 or -1 (all)")
         if idempotent and acks != ACKS_ALL:
             raise UsageError(f"an idempotent producer cannot use acks={acks}", hint="use acks=all")
-        self._client, self._acks, self._idempotent = client, acks, idempotent
+        self._client = client
+        self._acks = acks
+        self._idempotent = idempotent
         self._sequences: dict[TopicPartition, _Sequence] = {}
 
     async def send(

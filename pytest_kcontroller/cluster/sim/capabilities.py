@@ -82,7 +82,8 @@ class SimCrashPoints(CrashPoints):
 
 class _Machines(crash_points.Machines):
     def __init__(self, nodes: Mapping[int, SimNode], phases: Phases) -> None:
-        self._nodes, self._phases = nodes, phases
+        self._nodes = nodes
+        self._phases = phases
 
     def phase(self, machine: str) -> str | None:
         node = self._nodes[_node_id(machine)]
@@ -106,7 +107,8 @@ def _node_id(machine: str) -> int:
 
 class SimDisks(Disks, SizedDisks):
     def __init__(self, nodes: Mapping[int, SimNode], log_dirs: int) -> None:
-        self._nodes, self._names = nodes, log_dir_names(log_dirs)
+        self._nodes = nodes
+        self._names = log_dir_names(log_dirs)
 
     def files(self, node: int) -> Mapping[str, int]:
         return self._nodes[node].disk.files
@@ -142,7 +144,8 @@ class SimDisks(Disks, SizedDisks):
 
 class SimFaults(SimulatorFaults):
     def __init__(self, world: World, nodes: Mapping[int, SimNode]) -> None:
-        self._world, self._nodes = world, nodes
+        self._world = world
+        self._nodes = nodes
 
     def revert_last_write(self, node: int, *, torn: bool) -> str | None:
         return self._nodes[node].disk.lose_last_write(torn=torn)

@@ -50,7 +50,8 @@ class SimCluster(BaseCluster):
         plugins: Plugins | None,
     ) -> None:
         super().__init__(settings, directory, plugins)
-        self._world, self._on_exit = world, on_exit
+        self._world = world
+        self._on_exit = on_exit
         self._nodes = NodeTable()  # BaseCluster only reads it
         self._connector = SimConnector(world.zookeeper, loop, timeout_ms=TIMEOUT_MS)
         self.control, self.disks = SimControl(self._nodes), SimDisks(self._nodes, settings.log_dirs)

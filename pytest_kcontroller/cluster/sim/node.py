@@ -29,7 +29,9 @@ class SimNode:
     """A simulated machine and its current process. The process's loop is named like its history file, e.g. `node-1.2`."""
 
     def __init__(self, world: World, settings: NodeSettings, exited: Callable[[int, int], None]) -> None:
-        self._world, self._settings, self._exited = world, settings, exited
+        self._world = world
+        self._settings = settings
+        self._exited = exited
         self.machine = f"node-{settings.node_id}"
         self._starts = 0
         self._loop: SimLoop | None = None
@@ -87,7 +89,8 @@ class SimNode:
         self._starts += 1
         self._paused = self.stopping = False
         name = self.machine if self._starts == 1 else f"{self.machine}.{self._starts}"
-        self.status, self.reason = None, ""
+        self.status = None
+        self.reason = ""
         self._loop = loop = self._world.scheduler.process(name)
         self._runtime = self._world.runtime(loop, self.machine, session_timeout_ms=self._settings.session_timeout_ms)
         self._node = Node(self._runtime, self._settings, plugins)  # type: ignore[arg-type]
@@ -141,7 +144,8 @@ class SimNode:
         self._update_scheduling()
 
     def freeze_write(self) -> None:
-        self._in_flight, self.write_held = self.zookeeper_link.in_flight, True
+        self._in_flight = self.zookeeper_link.in_flight
+        self.write_held = True
         self.freeze(None)
 
     def thaw(self) -> None:

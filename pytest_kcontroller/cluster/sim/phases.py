@@ -51,7 +51,8 @@ class Phases:
 
     def _new_phases(self) -> list[tuple[int, str, str, float]]:
         """Returns the start time, machine, name and maximum duration of each phase that began since the last call."""
-        events, txns = self._world.events, self._world.zookeeper.txns
+        events = self._world.events
+        txns = self._world.zookeeper.txns
         phases: list[tuple[int, str, str, float]] = []
         for event in events[self._events_read :]:
             ended = event["kind"] == ZkState.kind and event["state"] in (SessionState.EXPIRED, SessionState.CLOSED)

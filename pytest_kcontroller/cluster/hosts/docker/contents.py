@@ -43,7 +43,8 @@ def requirements() -> tuple[str, ...]:
     """Returns the additional distributions, paths and variables of the project. A path with spaces must be quoted."""
     words = shlex.shlex(os.environ.get(REQUIREMENTS_VARIABLE, ""), posix=True, punctuation_chars=False)
     words.whitespace += ","
-    words.whitespace_split, words.commenters = True, ""
+    words.whitespace_split = True
+    words.commenters = ""
     try:
         return tuple(words)
     except ValueError as error:
@@ -137,7 +138,8 @@ def with_compiled(files: Mapping[str, Path]) -> Files:
 def _with_dependencies(wanted: Iterable[str]) -> Iterator[Distribution]:
     from packaging.requirements import InvalidRequirement, Requirement
 
-    root, seen = "the node image", set[tuple[str, tuple[str, ...]]]()
+    root = "the node image"
+    seen = set[tuple[str, tuple[str, ...]]]()
     try:
         pending = [(Requirement(each), root) for each in wanted]
     except InvalidRequirement as error:

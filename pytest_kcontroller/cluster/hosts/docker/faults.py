@@ -28,7 +28,9 @@ MEMORY_FILES = {
 
 class ContainerFaults(Containers, SizedDisks):
     def __init__(self, network: ContainerNetwork, machines: Mapping[int, ContainerMachine]) -> None:
-        self._network, self._bridge, self._machines = network, network.bridge, machines
+        self._network = network
+        self._bridge = network.bridge
+        self._machines = machines
 
     async def fill_disk(self, node: int) -> None:
         await self._machines[node].fill_disk()
@@ -44,7 +46,8 @@ class ContainerFaults(Containers, SizedDisks):
             await _call(lambda client: client.networks.get(self._bridge.name).disconnect(machine.name, force=True))
 
     async def connect(self, node: int) -> None:
-        name, address = self._machines[node].name, self._bridge.address(self._network.host_number(node))
+        name = self._machines[node].name
+        address = self._bridge.address(self._network.host_number(node))
         if self.interfaces(node) == ():
             await _call(lambda client: client.networks.get(self._bridge.name).connect(name, ipv4_address=address))
 

@@ -43,7 +43,8 @@ class DockerHost(Host):
         return started(self._network, "network")
 
     async def start(self, config: HostConfig) -> None:
-        settings, logs = config.settings, config.logs
+        settings = config.settings
+        logs = config.logs
         self._work = work = new_directory(short_temp_dir())
         # Only built-in nodes need a conftest's hooks, and the image rejects those.
         plugins = tuple(one for one in settings.plugins if settings.program is None or not is_conftest(one))

@@ -144,7 +144,8 @@ class ContainerMachine(_InContainer):
         return self._container
 
     def _container_spec(self, spec: ProcessSpec) -> ContainerSpec:
-        network, work = self._network, str(self.work)
+        network = self._network
+        work = str(self.work)
         container = network.spec(
             f"node-{self.node}", network.host_number(self.node), environment=dict(spec.env), command=tuple(spec.command)
         )

@@ -111,7 +111,8 @@ class ContainerNetwork:
 
     async def start_proxies(self, seed: int) -> tuple[SupervisedContainer, str]:
         """Returns the proxy container and the URL of its API. Raises StartError."""
-        choice, log = proxy_server_choice(), self.directory / "logs" / "toxiproxy.log"
+        choice = proxy_server_choice()
+        log = self.directory / "logs" / "toxiproxy.log"
         ports = tuple(CLIENT_PORTS + position for position in range(self.published))
         options = ("--host", ALL_INTERFACES, "--port", str(API_PORT), "--seed", str(seed))
         spec = self.spec(
@@ -140,7 +141,8 @@ class ContainerLinks(Links):
         super().__init__(
             zookeeper, ToxiproxyClient(url), process, by_name=False, relayed=relayed, data_links=data_links
         )
-        self._network, self._published = network, process.container.published
+        self._network = network
+        self._published = process.container.published
         self._port_numbers = {"": NODE_PORT}
 
     def _reserve_all(self, node: int) -> None:

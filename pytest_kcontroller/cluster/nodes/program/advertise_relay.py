@@ -42,8 +42,10 @@ MAX_DROPPED = 5
 
 class AdvertiseRelay:
     def __init__(self, table: Callable[[], RouteTable]) -> None:
-        self._table, self._dropped = table, 0
-        self._nodes, self._finder = table().nodes, SourceFinder()
+        self._table = table
+        self._dropped = 0
+        self._nodes = table().nodes
+        self._finder = SourceFinder()
         self.stopped: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         """Its result is the error message, if there is one."""
 
@@ -75,7 +77,8 @@ class AdvertiseRelay:
         return await asyncio.start_server(accept, address.host, address.port, backlog=1024)
 
     async def _from_link(self, node: int, link: Connection) -> None:
-        head, listen = await link[0].readexactly(PORT.size), self._nodes[node].listen
+        head = await link[0].readexactly(PORT.size)
+        listen = self._nodes[node].listen
         if (port := PORT.unpack(head)[0]) < len(listen):
             await carry(await _connect(listen[port]), link)
         elif head + await link[0].readexactly(len(PROBE_MARKER) - PORT.size) == PROBE_MARKER:

@@ -15,7 +15,10 @@ PR_SET_PDEATHSIG = 1
 
 
 def main() -> int:
-    uid, gid, groups, command = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3].split(","), sys.argv[4:]
+    uid = int(sys.argv[1])
+    gid = int(sys.argv[2])
+    groups = sys.argv[3].split(",")
+    command = sys.argv[4:]
     supervisor = os.getppid()
     os.get_exec_path()  # imports what execvp needs, while the standard library is still readable
     try:

@@ -58,21 +58,26 @@ class BypassDetector:
     """Polls the connections of a cluster's nodes while any fault is on its links."""
 
     def __init__(self, context: NodeContext, program: Program, nodes: Mapping[int, ProgramNode]) -> None:
-        self._host, self._monitor, self._program, self._nodes = context.host, context.monitor, program, nodes
+        self._host = context.host
+        self._monitor = context.monitor
+        self._program = program
+        self._nodes = nodes
         self._watches: dict[LinkWatch, _Watched] = {}
         self._polling: asyncio.Task[None] | None = None
         self._traffic = Traffic(())
         self._bypasses: list[tuple[Pair, Connection, BypassError]] = []
         self._hidden = set[int]()
         self._used = set[Pair]()
-        self._taken_at, self._cost_s = float("-inf"), 0.0
+        self._taken_at = float("-inf")
+        self._cost_s = 0.0
         linked = PEERS in program.capabilities and not self._host.containers
         self._earlier = {each.key for each in local_traffic({}).connections} if linked else set[Key]()
         """The connections that an earlier cluster may have left at the same proxies."""
 
     def check_link(self, source: str, target: str) -> None:
         """Adds the link to the current watch. Raises BypassError if its ends are connected around the proxy."""
-        pair, watch = frozenset((source, ZOOKEEPER if target.startswith(ZOOKEEPER) else target)), current_watch.get()
+        pair = frozenset((source, ZOOKEEPER if target.startswith(ZOOKEEPER) else target))
+        watch = current_watch.get()
         watched = None if watch is None else self._watches.get(watch)
         if source in (CLIENT, target) or (watched is not None and pair in watched.pairs):
             return
@@ -118,7 +123,8 @@ class BypassDetector:
 
     def _reader(self) -> Callable[[], tuple[Traffic, float, float]]:
         """Returns a thread-safe function that returns a snapshot, the time at which it began, and its CPU time."""
-        at, began_s = asyncio.get_running_loop().time(), time.thread_time()
+        at = asyncio.get_running_loop().time()
+        began_s = time.thread_time()
         pids = {node: [each.pid for each in process.processes()] for node, process in self._nodes.items()}
         hosts = {Address.parse(self._host.links.listen(node)).host: node for node in pids}
         listing_s = time.thread_time() - began_s
@@ -137,7 +143,8 @@ class BypassDetector:
         began_s = time.thread_time()
         # A process that is exiting is hidden for a moment.
         self._hidden = {node for node, _ in traffic.hidden & self._traffic.hidden}
-        self._traffic, self._taken_at = traffic, at
+        self._traffic = traffic
+        self._taken_at = at
         self._bypasses = list(self._classify(traffic))
         for watch, watched in self._watches.items():
             for pair, connection, error in self._bypasses:
@@ -154,7 +161,8 @@ class BypassDetector:
 
     def _classify(self, traffic: Traffic) -> Iterator[tuple[Pair, Connection, BypassError]]:
         """Yields the connections that bypass a link, and records the links that are in use."""
-        proxies, zookeepers = self._proxies(), self._zookeepers()
+        proxies = self._proxies()
+        zookeepers = self._zookeepers()
         for each in sorted(traffic.connections, key=lambda each: not each.outgoing):
             source, target = proxies.get(each.remote, ("", ""))
             if source and each.local[0] != PROBE_HOST and each.key not in self._earlier:
@@ -163,9 +171,11 @@ class BypassDetector:
                 continue
             node = str(each.node)
             if each.peer not in (None, each.node):
-                target, how = str(each.peer), _describe(each)
+                target = str(each.peer)
+                how = _describe(each)
             elif each.protocol == "tcp" and each.remote in zookeepers:
-                target, how = ZOOKEEPER, _describe(each)
+                target = ZOOKEEPER
+                how = _describe(each)
             elif source and node not in (source, target):
                 how = f"at {_format(each.remote)}, the proxy for {'clients' if source == CLIENT else f'node {source}'}"
             else:
@@ -178,7 +188,8 @@ class BypassDetector:
 
     def _proxies(self) -> dict[End, tuple[str, str]]:
         """Maps the address of each proxy to the source and target of its link."""
-        links, names = self._host.links, [str(node) for node in self._nodes]
+        links = self._host.links
+        names = [str(node) for node in self._nodes]
         found = {address: (name, ZOOKEEPER) for name in names for address in links.to_zookeeper(int(name))}
         found |= {links.address(CLIENT, name, CLIENT_PLANE): (CLIENT, name) for name in names}
         found |= {links.address(a, b, CONTROL_PLANE): (a, b) for a in names for b in names}
@@ -223,7 +234,8 @@ class BypassDetector:
 
     def _proxied(self, node: int) -> set[object]:
         """Returns the node's ports that other nodes reach through proxies. The relays' connections end there."""
-        values, uses = self._nodes[node].values, self._program.uses
+        values = self._nodes[node].values
+        uses = self._program.uses
         names = [name for name in self._program.ports if uses(f"advertise:{name}") or uses(f"peers:{name}")]
         return {values["port"], *(values[f"port:{name}"] for name in names)}
 

@@ -16,7 +16,8 @@ def prepare_directory(directory: Path, program: Program, values: Mapping[str, ob
     Only the image knows the uid of a container's user, so there everyone gets the owner's permissions instead. On this
     machine, the directory above keeps other users out.
     """
-    account, shared = program.account, bool(program.image) and program.switches_user
+    account = program.account
+    shared = bool(program.image) and program.switches_user
     try:
         if account is not None:
             os.chown(directory, account.uid, account.gid)

@@ -50,10 +50,14 @@ class LineReader:
     """Follows a file that was empty at `started_us`. A line's times come from `poll`, however late it is read."""
 
     def __init__(self, file: BinaryIO, now_us: Callable[[], int], *, started_us: int, max_bytes: int) -> None:
-        self._file, self._now_us, self._max_bytes = file, now_us, max_bytes
+        self._file = file
+        self._now_us = now_us
+        self._max_bytes = max_bytes
         self._marks = deque([_Mark(0, started_us, started_us)])
         """The recorded file sizes, starting with the last one before the next unread byte."""
-        self._rest, self._count, self._skipping = bytearray(), 0, False
+        self._rest = bytearray()
+        self._count = 0
+        self._skipping = False
         self._rest_us = started_us, started_us
         """The times between which the last byte of the unfinished line was printed."""
         self.offset = 0
@@ -98,7 +102,8 @@ class LineReader:
     def take_rest(self) -> Line:
         """Returns what was read since the last newline. Call it at the end, because the last line may lack one."""
         self._count += 1
-        text, (earliest_us, latest_us) = bytes(self._rest), self._rest_us
+        text = bytes(self._rest)
+        (earliest_us, latest_us) = self._rest_us
         self._rest.clear()
         truncated = len(text) > self._max_bytes
         return Line(number=self._count, text=text, earliest_us=earliest_us, latest_us=latest_us, truncated=truncated)

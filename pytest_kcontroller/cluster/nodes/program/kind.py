@@ -104,7 +104,8 @@ class ProgramNodes(NodeKind[ProgramNode]):
 
     def create(self, node: int) -> ProgramNode:
         assert self._output is not None
-        values, machine = self._values(node, self._ids_with(node)), self._host.machine(node)
+        values = self._values(node, self._ids_with(node))
+        machine = self._host.machine(node)
         return ProgramNode(self._program, values, machine, self._directory, self._on_exit, self._output)
 
     async def introduce(self, node: int) -> None:

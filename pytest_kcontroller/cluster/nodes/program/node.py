@@ -38,7 +38,8 @@ class ProgramNode(MultiProcessNode):
         output: Output,
     ) -> None:
         super().__init__(machine, run, on_exit, start_s=program.ready_s)
-        self._program, self._output = program, output
+        self._program = program
+        self._output = output
         self._account = program.account
         self.values = values
         """The placeholder values for the next start."""
@@ -62,7 +63,8 @@ class ProgramNode(MultiProcessNode):
 
     async def run_beside(self, words: Sequence[str], log: Path) -> Child:
         """Starts a command on this machine with the node's placeholders, environment, user and working directory."""
-        name, command = f"a command of node {self.node}", self._as_user([*map(self.substitute, words)])
+        name = f"a command of node {self.node}"
+        command = self._as_user([*map(self.substitute, words)])
         return await Supervised.start(name, command, log=log, cwd=self._program.cwd, env=self._spec.env)
 
     def _as_user(self, command: Sequence[str]) -> Sequence[str]:
@@ -138,7 +140,8 @@ class ProgramNode(MultiProcessNode):
     async def _poll_alive(self, name: str) -> None:
         """Records until when the program certainly ran, because its exit is recorded some time after it happened."""
         while True:
-            now_us, pid = self._output.now_us(), self.pid
+            now_us = self._output.now_us()
+            pid = self.pid
             if state_of(pid) if pid is not None else self._daemonizes and self.machine.pids():
                 self._output.note_alive(name, now_us)
             await asyncio.tasks.sleep(ALIVE_POLL_S)

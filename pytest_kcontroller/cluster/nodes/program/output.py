@@ -48,7 +48,9 @@ class Output:
 
     def __init__(self, history: Path, start: RunStart, failed: Callable[[str], None], delay_s: float = 0) -> None:
         self.delay_us = round(delay_s * 1e6)
-        self._history, self._start, self._failed = history, start, failed
+        self._history = history
+        self._start = start
+        self._failed = failed
         self._clock = RealClock(start)
         self._streams: dict[str, _Stream] = {}
         self._non_json: dict[int, _NonJson] = {}
@@ -107,7 +109,8 @@ class Output:
         non_json.count += 1
         brace = b"{" in line.text
         if non_json.count == 1 or (brace and not non_json.brace):
-            non_json.shown, non_json.brace = non_json.count, brace
+            non_json.shown = non_json.count
+            non_json.brace = brace
             non_json.text = printable(line.text[:MAX_QUOTED].decode(errors="replace").strip())
             non_json.text += f"... (longer than {MAX_LINE_BYTES >> 10} KiB)" if line.truncated else ""
 
@@ -152,7 +155,8 @@ class Output:
 
     def _poll(self) -> bool:
         """Reads one chunk from each stream. Returns True if more output is available."""
-        streams, more = list(self._streams.items()), False
+        streams = list(self._streams.items())
+        more = False
         for _, stream in streams:
             stream.mark()
         for name, stream in streams:
@@ -178,11 +182,17 @@ class _Stream:
     """The output of one process. Only the reader thread reads it."""
 
     def __init__(self, node: int, name: str, stdout: Path, stderr: Path, history: Path, output: Output) -> None:
-        self._node, self._name, self._output = node, name, output
-        self._stdout, self._stderr, self._history_file = stdout, stderr, history / f"{name}.jsonl"
+        self._node = node
+        self._name = name
+        self._output = output
+        self._stdout = stdout
+        self._stderr = stderr
+        self._history_file = history / f"{name}.jsonl"
         self._file = stdout.open("rb", buffering=0)
         self._history: BinaryIO | None = None
-        self._event_count, self._abandoned, self._oversized = 0, False, False
+        self._event_count = 0
+        self._abandoned = False
+        self._oversized = False
         self._read_to = 0
         """How far the file was recorded."""
         self._began_us = self._polled_us = output.now_us()
@@ -210,9 +220,11 @@ class _Stream:
         """Records the file's current size."""
         if self.size_final:
             return
-        ended, before_us = self.ended, self._output.now_us()
+        ended = self.ended
+        before_us = self._output.now_us()
         size = self._reader.poll()
-        self.size_final, self._polled_us = ended, before_us
+        self.size_final = ended
+        self._polled_us = before_us
         printed = size + (self._stderr.stat().st_size if self._stderr.exists() else 0)
         if printed > MAX_OUTPUT_BYTES and not self._abandoned:
             self._oversized = True
@@ -306,8 +318,10 @@ class Search:
     """Searches a growing file for a string, reading only new data on each call."""
 
     def __init__(self, path: Path, text: bytes) -> None:
-        self._path, self._text = path, text
-        self._offset, self._found = 0, False
+        self._path = path
+        self._text = text
+        self._offset = 0
+        self._found = False
 
     def finds(self) -> bool:
         if self._found or not self._path.exists():

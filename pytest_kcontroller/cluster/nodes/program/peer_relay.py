@@ -48,7 +48,8 @@ def keep_current_task() -> None:
 
 class PeerRelay:
     def __init__(self, listen: Address, target: Address) -> None:
-        self._listen, self._target = listen, target
+        self._listen = listen
+        self._target = target
 
     async def start(self) -> asyncio.Server:
         return await asyncio.start_server(self._accept, self._listen.host, self._listen.port)

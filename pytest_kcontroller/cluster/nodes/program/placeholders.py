@@ -12,7 +12,9 @@ from pytest_kcontroller.model.cluster import Address
 
 def placeholder_values(context: NodeContext, program: Program, node: int, nodes: Sequence[int]) -> Mapping[str, object]:
     """Returns the values for `node` in a cluster of `nodes`."""
-    host, links, settings = context.host, context.host.links, context.cluster.settings
+    host = context.host
+    links = context.host.links
+    settings = context.cluster.settings
     advertised = program.advertises
 
     def address(peer: int, port: str) -> Address:

@@ -76,7 +76,8 @@ class MultiProcessNode(SupervisedNode):
 
     def zookeeper_clients(self) -> list[int]:
         """Returns the processes that are connected to ZooKeeper."""
-        servers, found = self._zookeeper.split(","), list[int]()
+        servers = self._zookeeper.split(",")
+        found = list[int]()
         for process in self.processes():
             with contextlib.suppress(psutil.Error):
                 remotes = (each.raddr for each in process.net_connections("tcp") if each.raddr)
@@ -134,7 +135,8 @@ class MultiProcessNode(SupervisedNode):
 
     def request_exit(self, number: signal.Signals) -> None:
         self._check_has_processes(number)
-        self.exit_requested, self._keep_others = True, False
+        self.exit_requested = True
+        self._keep_others = False
         if number == signal.SIGKILL:
             self._killed = True
             try:
@@ -212,7 +214,8 @@ class NodeMainProcesses(MainProcesses):
     """Implements the capability for a cluster's nodes. `stop_s` is the unscaled timeout after the stop signal."""
 
     def __init__(self, nodes: Mapping[int, MultiProcessNode], stop_s: float) -> None:
-        self._nodes, self._stop_s = nodes, stop_s
+        self._nodes = nodes
+        self._stop_s = stop_s
 
     def main_pid(self, node: int) -> int:
         return self._nodes[node].main_pid()

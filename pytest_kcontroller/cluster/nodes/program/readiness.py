@@ -35,7 +35,9 @@ class Readiness:
     """Evaluates `Program.ready`. Every check also requires a connected ZooKeeper session."""
 
     def __init__(self, context: NodeContext, program: Program) -> None:
-        self._cluster, self._host, self._program = context.cluster, context.host, program
+        self._cluster = context.cluster
+        self._host = context.host
+        self._program = program
         self._probing: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._next_probe: dict[int, float] = {}
 
@@ -68,7 +70,9 @@ class Readiness:
 
     async def _probe(self, process: ProgramNode) -> str | None:
         """Runs one command or request per node at a time, and waits PERIOD_S after a failed one."""
-        node, ready, now = process.node, self._program.ready, asyncio.get_running_loop().time
+        node = process.node
+        ready = self._program.ready
+        now = asyncio.get_running_loop().time
         timeout_s = scaled(min(PROBE_S, self._program.ready_s / 2))
         async with self._probing[node]:
             await asyncio.tasks.sleep(self._next_probe.pop(node, 0) - now())
@@ -116,7 +120,8 @@ async def check_url(url: str, timeout_s: float, host: str | None = None) -> str 
     try:
         async with within(timeout_s), _connection(host or parts.hostname, parts.port) as (reader, writer):
             writer.write(f"GET {target} HTTP/1.1\r\nHost: {parts.netloc}\r\nConnection: close\r\n\r\n".encode())
-            line, rest = await reader.readline(), b""
+            line = await reader.readline()
+            rest = b""
             with contextlib.suppress(OSError, TimeoutError):  # a server logs an error if its response is not read
                 async with within(BODY_S):
                     while len(rest) < 1 << 16 and (part := await reader.read(1 << 16)):

@@ -22,7 +22,9 @@ class RelayProcess:
     """A relay's process, and the route table that it reads."""
 
     def __init__(self, context: NodeContext, nodes: Mapping[int, SupervisedNode]) -> None:
-        self._context, self._host, self._nodes = context, context.host, nodes
+        self._context = context
+        self._host = context.host
+        self._nodes = nodes
         self._log = context.cluster.directory / "logs" / "peer-relay.log"
         self._process: Child | None = None
         self._table = RouteTable()
@@ -59,7 +61,8 @@ class RelayProcess:
             self._publish()
 
     def _publish(self) -> None:
-        links, nodes = self._host.links, self._nodes
+        links = self._host.links
+        nodes = self._nodes
         self._table.roots = {pid: node for node, process in nodes.items() for pid in process.root_pids}
         self._table.proxies = {(a, b): links.address(str(a), str(b), CONTROL_PLANE) for a in nodes for b in nodes}
         self._table.write(self._table_file)
@@ -79,7 +82,8 @@ class Relays(RelayProcess):
             check_supported()
 
     async def start(self) -> None:
-        links, nodes = self._host.links, self._host.relays.nodes
+        links = self._host.links
+        nodes = self._host.relays.nodes
         routes = links.relays(nodes)
         if self._program.advertises:
             ports = ("", *self._program.ports)

@@ -21,7 +21,10 @@ Source = int | Literal["client", "closed"]
 """A node id, "client" for a process outside the nodes, or "closed" if no process has the socket any more."""
 
 RECENT = 8
-NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, TCP_LISTEN = 4, 20, 1, 10
+NETLINK_SOCK_DIAG = 4
+SOCK_DIAG_BY_FAMILY = 20
+NLM_F_REQUEST = 1
+TCP_LISTEN = 10
 ANY = 0xFFFFFFFF
 REQUEST = struct.Struct("=IHHII BBxxI 4s16s16sIII")
 """nlmsghdr and inet_diag_req_v2; see sock_diag(7)."""
@@ -71,7 +74,8 @@ class SourceFinder:
         """
         if (inode := socket_inode(local, remote)) is None:
             return "closed"
-        name, denied = f"socket:[{inode}]", dict[int, int]()
+        name = f"socket:[{inode}]"
+        denied = dict[int, int]()
         for pid in self._candidates(lambda: socket_inode(local, remote) == inode):
             try:
                 if not _holds(pid, name):
@@ -134,7 +138,9 @@ def _holds_as_owner(pid: int, name: str) -> bool | None:
 @contextlib.contextmanager
 def _as_owner_of(pid: int) -> Iterator[None]:
     """Switches to the process's user. Root in a container lacks CAP_SYS_PTRACE, so it cannot inspect a node's `user`."""
-    owner, uid, gid = Path(f"/proc/{pid}").stat(), os.geteuid(), os.getegid()
+    owner = Path(f"/proc/{pid}").stat()
+    uid = os.geteuid()
+    gid = os.getegid()
     try:
         os.setegid(owner.st_gid)
         os.seteuid(owner.st_uid)

@@ -21,7 +21,8 @@ from pytest_kcontroller.cluster.network.sockets import (
 K = TypeVar("K")
 
 LOOPBACK = ("127.0.0.1", "::1")
-ANY_IPV4, ANY_IPV6 = "0.0.0.0", "::"
+ANY_IPV4 = "0.0.0.0"
+ANY_IPV6 = "::"
 UNIX: End = ("unix", 0)
 
 
@@ -61,7 +62,9 @@ def local_traffic(pids: Mapping[int, Sequence[int]]) -> Traffic:
     held: list[tuple[int, int]] = []
     hidden = set[tuple[int, int]]()
     # Tables first: a socket that is in a table is then also in its process, unless it has been closed.
-    tcp, udp, unix = ip_sockets("tcp"), ip_sockets("udp"), unix_peers()
+    tcp = ip_sockets("tcp")
+    udp = ip_sockets("udp")
+    unix = unix_peers()
     for node, processes in pids.items():
         for pid in processes:
             try:
@@ -88,7 +91,8 @@ def _without_closed_inodes(tcp: list[Socket], owners: Mapping[int, int]) -> list
     No process has it then, so it would pass for a socket of a process outside the nodes.
     """
     listening = [each.local for each in tcp if each.state == LISTEN and each.inode in owners]
-    ports, hosts = {port for _, port in listening}, {host for host, _ in listening}.difference(LOOPBACK)
+    ports = {port for _, port in listening}
+    hosts = {host for host, _ in listening}.difference(LOOPBACK)
     unowned = {
         each.inode
         for each in tcp
