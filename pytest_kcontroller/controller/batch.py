@@ -54,7 +54,9 @@ class Requests:
     """Creates and sends the active controller's request batches, one at a time."""
 
     def __init__(self, controller: int, context: Context, send: Callable[[int, BrokerRequest], None]) -> None:
-        self._controller, self._context, self._send = controller, context, send
+        self._controller = controller
+        self._context = context
+        self._send = send
         self._open: Batch | None = None
         """The batch that has not been sent completely."""
 
@@ -90,7 +92,8 @@ class Batch:
     """One batch of controller requests. `controller` is the sender's broker id."""
 
     def __init__(self, controller: int, context: Context) -> None:
-        self._controller, self._context = controller, context
+        self._controller = controller
+        self._context = context
         self._leader_and_isr: dict[int, dict[TopicPartition, LeaderAndIsr]] = {}
         self._new: dict[int, dict[TopicPartition, None]] = {}
         """Broker -> the partitions in its LeaderAndIsr that are new to it."""
@@ -177,7 +180,9 @@ class Batch:
             await yielder.after(CHUNK_SIZE if self._entries else 0)
 
     def _build_leader_and_isr(self, broker: int, tps: Sequence[TopicPartition]) -> LeaderAndIsrRequest:
-        states, new, brokers = self._leader_and_isr[broker], self._new.get(broker, {}), self._context.brokers
+        states = self._leader_and_isr[broker]
+        new = self._new.get(broker, {})
+        brokers = self._context.brokers
         leaders = dict.fromkeys(states[tp].leader for tp in tps)
         return LeaderAndIsrRequest(
             controller_id=self._controller,
@@ -220,7 +225,9 @@ class Batch:
 
     def _build_update_metadata(self) -> Iterator[tuple[int, UpdateMetadataRequest]]:
         """Yields the UpdateMetadata requests, which differ between brokers only in the broker epoch."""
-        brokers, leadership, by_topic = self._context.brokers, self._context.leadership, self._metadata
+        brokers = self._context.brokers
+        leadership = self._context.leadership
+        by_topic = self._metadata
         if not (recipients := sorted(brokers) if self._metadata_to_all else reachable(self._metadata_to, brokers)):
             return
         live = [_live_broker(brokers[broker]) for broker in sorted(brokers)]

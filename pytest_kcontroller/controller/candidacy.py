@@ -86,7 +86,8 @@ async def _try_register(store: Store, node: int, clock: Clock) -> ElectedEpoch |
 
 async def step_down(store: Store) -> None:
     """Deletes this session's /controller to trigger an election. The epoch fence protects a successor's znode."""
-    epoch, znode = await store.get(CONTROLLER_EPOCH), await store.get(CONTROLLER)
+    epoch = await store.get(CONTROLLER_EPOCH)
+    znode = await store.get(CONTROLLER)
     if epoch is None or znode is None or znode.stat.ephemeral_owner != store.session.session_id:
         return
     try:

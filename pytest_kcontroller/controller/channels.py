@@ -90,8 +90,12 @@ class Channels:
         timeout_us: int,
         holds: Holds,
     ) -> None:
-        self._tasks, self._transport, self._clock = tasks, transport, clock
-        self._address_of, self._on_response, self._timeout_us = address_of, on_response, timeout_us
+        self._tasks = tasks
+        self._transport = transport
+        self._clock = clock
+        self._address_of = address_of
+        self._on_response = on_response
+        self._timeout_us = timeout_us
         self._holds = holds
         self._queues: dict[int, _Queue] = {}
         self._senders: dict[int, asyncio.Task[Any]] = {}

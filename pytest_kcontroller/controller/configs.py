@@ -44,7 +44,8 @@ class Configs:
     """The active controller's dynamic configs. `unclean` is the node's static unclean.leader.election.enable."""
 
     def __init__(self, store: Store, node: int, skipped: Skipped, *, unclean: bool) -> None:
-        self._store, self._skipped = store, skipped
+        self._store = store
+        self._skipped = skipped
         self._setting = self._default = unclean
         self._broker_paths = [config_path(BROKER_CONFIGS, name) for name in (str(node), DEFAULT)]
         """The broker-level config paths, highest precedence first."""

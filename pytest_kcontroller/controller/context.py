@@ -42,7 +42,9 @@ class _Placement(Mapping[int, tuple[int, ...]]):
     def __init__(
         self, topic: str, partitions: Sequence[TopicPartition], assignments: Mapping[TopicPartition, Assignment]
     ) -> None:
-        self._topic, self._partitions, self._assignments = topic, partitions, assignments
+        self._topic = topic
+        self._partitions = partitions
+        self._assignments = assignments
 
     def __getitem__(self, number: int) -> tuple[int, ...]:
         if (assignment := self._assignments.get(TopicPartition(self._topic, number))) is None:
@@ -66,7 +68,8 @@ class Context:
     """The active controller's cluster state. `epoch_version`, the version of /controller_epoch, fences every write."""
 
     def __init__(self, epoch: int, epoch_version: int) -> None:
-        self.epoch, self.epoch_version = epoch, epoch_version
+        self.epoch = epoch
+        self.epoch_version = epoch_version
         self._brokers: dict[int, Broker] = {}
         self.racks: dict[int, str | None] = {}
         """Broker -> its last known rack. Entries stay when a broker unregisters."""
@@ -369,12 +372,14 @@ class Context:
     @property
     def offline_partition_count(self) -> int:
         """Kafka's OfflinePartitionsCount, which excludes topics whose deletion has started."""
-        offline, started = self._in_state[PartitionState.OFFLINE], self.deletions.started
+        offline = self._in_state[PartitionState.OFFLINE]
+        started = self.deletions.started
         return sum(tp.topic not in started for tp in offline) if started else len(offline)
 
     def set_partition_state(self, tps: Iterable[TopicPartition], state: PartitionState) -> None:
         """Sets the state of partitions, which must have an assignment."""
-        states, in_state = self._partition_states, self._in_state
+        states = self._partition_states
+        in_state = self._in_state
         for tp in tps:
             if (before := states.pop(tp, None)) is not None:
                 del in_state[before][tp]

@@ -73,10 +73,13 @@ class Controller:
         `channels` creates the channels to the brokers; by default they use the runtime's transport. `seen_brokers()`
         returns the brokers that this node has ever seen, from which a new term learns the racks of dead brokers.
         """
-        self._runtime, self._node, self._link = runtime, node, link
+        self._runtime = runtime
+        self._node = node
+        self._link = link
         self._make_channels: ChannelFactory = channels or self._connect
         self._timeout_us = CONTROLLER_SOCKET_TIMEOUT_MS.of(config) * 1000
-        self._config, self._seen_brokers = config, seen_brokers
+        self._config = config
+        self._seen_brokers = seen_brokers
         self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s)
         self._metrics = Metrics()
         self._events = EventQueue(runtime.clock, self._metrics.waited)
@@ -236,7 +239,9 @@ class Controller:
         if (elected := await register_controller(self._store, self._node, self._runtime.clock)) is None:
             self._phase = "follower"
             return
-        store, self._phase, self._failover_failed = self._store, "loading", False
+        store = self._store
+        self._phase = "loading"
+        self._failover_failed = False
         session = hex(store.session.session_id)
         self._runtime.record(
             ControllerElected(epoch=elected.epoch, epoch_version=elected.epoch_version, session=session)

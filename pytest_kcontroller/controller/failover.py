@@ -53,7 +53,8 @@ async def start_machines(term: Term) -> None:
 
 async def load(term: Term) -> None:
     """Loads the context from ZooKeeper and sets the watches."""
-    context, yielder = term.context, Yielder()
+    context = term.context
+    yielder = Yielder()
     for broker in (await registered_brokers(term)).values():
         context.register(broker)
     for topic in await read_topics(term, await topic_names(term)):

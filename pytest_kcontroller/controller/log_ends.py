@@ -17,14 +17,16 @@ from pytest_kcontroller.wire.messages import ListOffsetsPartition, ListOffsetsRe
 
 TIMEOUT_US = 1_000_000
 """The longest delay of an election. The controller handles no other event meanwhile."""
-_ANY_REPLICA, _LATEST = -2, -1
+_ANY_REPLICA = -2
+_LATEST = -1
 
 
 class LogEndReader:
     """Sends one ListOffsets to each broker, in parallel. It bypasses the channels, which retry a request forever."""
 
     def __init__(self, transport: Transport, address_of: Callable[[Broker], Address]) -> None:
-        self._transport, self._address_of = transport, address_of
+        self._transport = transport
+        self._address_of = address_of
 
     async def read(
         self, replicas: Mapping[Broker, Sequence[TopicPartition]]

@@ -80,5 +80,6 @@ def _is_imbalanced(context: Context, tp: TopicPartition) -> bool:
     """Whether the preferred replica is not the leader. One that is being added counts only once it is in sync."""
     if (assignment := context.assignments.get(tp)) is None or not assignment.replicas or context.to_be_deleted(tp):
         return False
-    preferred, state = assignment.replicas[0], context.leadership[tp]
+    preferred = assignment.replicas[0]
+    state = context.leadership[tp]
     return preferred in state.isr if preferred in assignment.adding else preferred != state.leader

@@ -49,7 +49,8 @@ def trace_event(name: str) -> None:
 def trace_transitions(tps: Iterable[TopicPartition], states: Mapping[TopicPartition, State], target: State) -> None:
     """Notes that the current event attempts valid transitions from `states`, which omits non-existent ones."""
     for trace in _traces.get():
-        event, absent = trace.events[id(asyncio.get_running_loop())], type(target).NON_EXISTENT
+        event = trace.events[id(asyncio.get_running_loop())]
+        absent = type(target).NON_EXISTENT
         for before in dict.fromkeys([states.get(tp, absent) for tp in tps]):
             trace.steps.append((trace.now_us(), event, transition_name(before, target)))
 

@@ -101,7 +101,8 @@ async def complete_elected(term: Term) -> None:
 
     An unclean election and a first election write the ISR, so no AlterPartition follows. Kafka 3.9 keeps waiting for one.
     """
-    context, elected = term.context, term.partitions.take_elected()
+    context = term.context
+    elected = term.partitions.take_elected()
     await complete(term, [tp for tp in elected if context.is_reassigning(tp) and is_complete(context, tp)])
 
 
@@ -122,7 +123,8 @@ async def resume_at_failover(term: Term, exclude: Iterable[TopicPartition]) -> N
 
     Skips topics queued for deletion, and `exclude`: those already restarted from /admin/reassign_partitions.
     """
-    context, started = term.context, frozenset(exclude)
+    context = term.context
+    started = frozenset(exclude)
     strays = {tp: context.assignments[tp] for tp in context.strays}
     due = {
         tp: a
@@ -197,7 +199,8 @@ async def _replace_leaving_leader(term: Term, tp: TopicPartition, leaving: Colle
 
     Kafka stops the leader first, which leaves the partition offline.
     """
-    context, assignment = term.context, term.context.assignments[tp]
+    context = term.context
+    assignment = term.context.assignments[tp]
     for reason, candidates in (
         (ElectionReason.REASSIGNED, assignment.target),
         (ElectionReason.OFFLINE, assignment.replicas),
@@ -241,7 +244,8 @@ async def _elect_returning_replica(term: Term, tp: TopicPartition) -> None:
 
 async def raise_leader_epoch(term: Term, tp: TopicPartition) -> None:
     """Increments the leader epoch and sends the current replica list. Raises CannotReassignError and FencedError."""
-    context, rewrite = term.context, term.states.rewrite([tp])
+    context = term.context
+    rewrite = term.states.rewrite([tp])
     before = context.leadership.get(tp)
     while states := await rewrite.states():
         before = states[tp]
@@ -251,7 +255,8 @@ async def raise_leader_epoch(term: Term, tp: TopicPartition) -> None:
         raise CannotReassignError(f"the leader epoch of {tp} cannot be raised: {why}")
     state = rewrite.changed.written[tp]
     keep_bumped(context, tp, before)
-    batch, assignment = term.requests.batch(), context.assignments[tp]
+    batch = term.requests.batch()
+    assignment = context.assignments[tp]
     batch.leader_and_isr(assignment.origin, tp, state, is_new=False)
     batch.leader_and_isr(assignment.adding, tp, state, is_new=True)
     await term.requests.send(batch)
@@ -267,7 +272,8 @@ def keep_bumped(context: Context, tp: TopicPartition, before: LeaderAndIsr) -> N
 
 async def _finish(term: Term, tp: TopicPartition) -> None:
     """Moves leadership to the target and removes the old replicas (steps B1 to B8)."""
-    context, assignment = term.context, term.context.assignments[tp]
+    context = term.context
+    assignment = term.context.assignments[tp]
     online = ReplicaTransition(target=ReplicaState.ONLINE, cause=CAUSE)
     await term.replicas.transition({r: [tp] for r in sorted(assignment.adding)}, online)
     done = Assignment(assignment.target)
@@ -327,7 +333,8 @@ async def _write_assignment(term: Term, tp: TopicPartition, assignment: Assignme
 
     Raises CannotReassignError, CorruptZnodeError and FencedError.
     """
-    path, context = topic_path(tp.topic), term.context
+    path = topic_path(tp.topic)
+    context = term.context
     await term.runtime.holds.reach(BEFORE_TOPIC_WRITE)
     while (node := await term.store.get(path)) is not None:
         topic = decode_topic(tp.topic, node.data)

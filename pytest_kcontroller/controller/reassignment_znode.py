@@ -27,7 +27,8 @@ Targets = Mapping[TopicPartition, tuple[int, ...]]
 async def read_requested(term: Term) -> Targets:
     """Returns the entries that are new or changed since the last read, and renews the watch."""
     node = await term.store.get(REASSIGN_PARTITIONS, watch=True)
-    entries, before = _entries(term, node), term.context.requested
+    entries = _entries(term, node)
+    before = term.context.requested
     term.context.requested = entries
     return {tp: target for tp, target in entries.items() if before.get(tp) != target}
 

@@ -43,7 +43,11 @@ class Term:
         log_ends: LogEndReader,
     ) -> None:
         """`put` appends an event to the controller's queue. `config` uses Kafka's setting names."""
-        self.runtime, self.store, self.channels, self.put, self.config = runtime, store, channels, put, config
+        self.runtime = runtime
+        self.store = store
+        self.channels = channels
+        self.put = put
+        self.config = config
         self.selector_defines_preferred = elections.defines_preferred_leader
         """Whether the `preferred` selector's choice takes the place of the first replica."""
         self._timer: asyncio.TimerHandle | None = None

@@ -31,7 +31,8 @@ class ReplicaState(StrEnum):
     DELETION_INELIGIBLE = "ReplicaDeletionIneligible"
 
 
-_P, _R = PartitionState, ReplicaState
+_P = PartitionState
+_R = ReplicaState
 
 PARTITION_FROM: Final[Mapping[PartitionState, frozenset[PartitionState]]] = {
     _P.NEW: frozenset({_P.NON_EXISTENT}),

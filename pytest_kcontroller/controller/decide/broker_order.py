@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-_BITS, _HASH_BITS = 5, 32
+_BITS = 5
+_HASH_BITS = 32
 _HASH_MASK = (1 << _HASH_BITS) - 1
 
 

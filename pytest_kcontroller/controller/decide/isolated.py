@@ -17,7 +17,8 @@ class IsolatedSelector:
     """
 
     def __init__(self, selector: LeaderSelector) -> None:
-        self.name, self._selector = selector.name, selector
+        self.name = selector.name
+        self._selector = selector
         self._table = self._table_copy = BrokerTable({})
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:

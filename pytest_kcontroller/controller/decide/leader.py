@@ -124,7 +124,9 @@ class Elections:
         *,
         limit_s: float = LIMIT_S,
     ) -> None:
-        self._chosen, self._defaults, self._record = chosen, defaults, record
+        self._chosen = chosen
+        self._defaults = defaults
+        self._record = record
         self._limit_s = limit_s
         self.defines_preferred_leader = defines_preferred_leader(chosen.get(ElectionReason.PREFERRED))
         self._needs = {reason: LogEndsNeed.of(selector) for reason, selector in chosen.items()}
@@ -156,7 +158,8 @@ class Elections:
         unclean: Container[TopicPartition],
     ) -> list[tuple[TopicPartition, int]]:
         """Returns the replicas, as (partition, broker), whose log ends the selector needs for these elections."""
-        table, replicas = context.table({}), list[tuple[TopicPartition, int]]()
+        table = context.table({})
+        replicas = list[tuple[TopicPartition, int]]()
         for tp, state in states:
             view = partition_view(
                 tp,
@@ -186,7 +189,8 @@ class Elections:
         written.
         """
         counts = context.leader_counts() if counts is None else counts
-        batch, selections = _ElectionBatch(context, states, reason, unclean, counts, log_ends), list[_Selection]()
+        batch = _ElectionBatch(context, states, reason, unclean, counts, log_ends)
+        selections = list[_Selection]()
         selector = self._chosen[reason]
         if type(selector) in self._trusted:
             self._select_remaining(batch, selector, selections)
@@ -206,10 +210,12 @@ class Elections:
     def record_leaderless(self, context: Context, states: Mapping[TopicPartition, LeaderAndIsr]) -> None:
         """Takes the partitions that an `offline` election left unchanged, and records those that have a clean leader."""
         reason = ElectionReason.OFFLINE
-        selector, default = self._chosen[reason], self._defaults[reason]
+        selector = self._chosen[reason]
+        default = self._defaults[reason]
         if type(selector) is type(default):
             return
-        table, missed = context.table({}), list[tuple[TopicPartition, int]]()
+        table = context.table({})
+        missed = list[tuple[TopicPartition, int]]()
         for tp, state in states.items():
             brokers = context.table_of(tp, table)
             view = partition_view(tp, context.assignments[tp], state, brokers, reason, controller_epoch=context.epoch)
@@ -275,11 +281,13 @@ class Elections:
         counts = dict(batch.counts)
         context = batch.context
         table = context.table(counts)
-        topic, existing = None, None
+        topic = None
+        existing = None
         for index, (tp, state) in enumerate(batch.states.items()):
             if index == len(selections):
                 if tp.topic != topic:
-                    topic, existing = tp.topic, context.placement(tp.topic)
+                    topic = tp.topic
+                    existing = context.placement(tp.topic)
                 selections.append(self._select(batch.view(tp, table, existing), batch.reason, selector))
             _count(counts, state, selections[index])
 
@@ -313,7 +321,8 @@ def _elected(
     reason: ElectionReason,
     table: BrokerTable,
 ) -> Elected:
-    assignment, isr = context.assignments[tp], choice.isr
+    assignment = context.assignments[tp]
+    isr = choice.isr
     if reason is ElectionReason.OFFLINE and (
         dropped := dropped_members(assignment, state, context.table_of(tp, table))
     ):

@@ -45,13 +45,15 @@ def _call(selector: LeaderSelector, reason: ElectionReason) -> None:
 def _view(reason: ElectionReason) -> PartitionView:
     """Returns a typical partition for this election reason, on brokers 0, 1 and 2. A reassignment adds broker 3."""
     brokers = {broker: BrokerView(id=broker) for broker in range(4)}
-    assignment, leader = Assignment((0, 1, 2)), 0
+    assignment = Assignment((0, 1, 2))
+    leader = 0
     isr: tuple[int, ...] = (0, 1, 2)
     match reason:
         case ElectionReason.OFFLINE:
             del brokers[0]
         case ElectionReason.REASSIGNED:
-            assignment, isr = Assignment((1, 2, 3)), (0, 1, 2, 3)
+            assignment = Assignment((1, 2, 3))
+            isr = (0, 1, 2, 3)
         case ElectionReason.PREFERRED:
             leader = 1
         case ElectionReason.CONTROLLED_SHUTDOWN:

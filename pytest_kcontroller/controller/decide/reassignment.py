@@ -67,7 +67,8 @@ def stray_replicas(context: Context, tp: TopicPartition) -> tuple[int, ...]:
 
     They exist when a controller died while removing replicas.
     """
-    state, replicas = context.leadership.get(tp), context.assignments[tp].replicas
+    state = context.leadership.get(tp)
+    replicas = context.assignments[tp].replicas
     if state is None:
         return ()
     members = dict.fromkeys((*context.strays.get(tp, ()), *state.isr, state.leader))
@@ -76,7 +77,8 @@ def stray_replicas(context: Context, tp: TopicPartition) -> tuple[int, ...]:
 
 def is_complete(context: Context, tp: TopicPartition) -> bool:
     """Whether all target replicas are in sync. A reassignment that only reorders replicas is always complete."""
-    assignment, state = context.assignments[tp], context.leadership.get(tp)
+    assignment = context.assignments[tp]
+    state = context.leadership.get(tp)
     if not assignment.reassigning:
         return True
     return state is not None and all(replica in state.isr for replica in assignment.target)

@@ -26,7 +26,8 @@ _OLD_ERRORS = {ErrorCode.INELIGIBLE_REPLICA: ErrorCode.OPERATION_NOT_ATTEMPTED}
 """Substitutes for the error codes that old versions lack."""
 
 
-_RECOVERED, _RECOVERING = 0, 1
+_RECOVERED = 0
+_RECOVERING = 1
 _RECOVERY_STATES = (_RECOVERED, _RECOVERING)
 
 
@@ -39,7 +40,8 @@ class AlterPartition(RequestEvent):
     metric = "IsrChangeRateAndTimeMs"
 
     async def respond(self, term: Term) -> Any:
-        context, request = term.context, self.request
+        context = term.context
+        request = self.request
         if (error := check_broker(context, request.broker_id, request.broker_epoch)) != ErrorCode.NONE:
             return self.error_response(error)
         if any(p.leader_recovery_state not in _RECOVERY_STATES for topic in request.topics for p in topic.partitions):
@@ -62,7 +64,8 @@ class AlterPartition(RequestEvent):
                 if outcome is ErrorCode.INELIGIBLE_REPLICA and _has_unassigned_member(context, tp, partition):
                     stale_leaders.append(tp)
                 if isinstance(outcome, LeaderAndIsr) and outcome != context.leadership[tp]:
-                    changes[tp], keys[tp] = outcome, key
+                    changes[tp] = outcome
+                    keys[tp] = key
                 elif isinstance(outcome, LeaderAndIsr):
                     unchanged.append(tp)
         written = (await term.states.compare_and_set(changes)).written

@@ -47,7 +47,9 @@ class BrokerChange(TermEvent):
 
 async def on_broker_startup(term: Term, brokers: Sequence[Broker]) -> None:
     """Brings new brokers' replicas online and resumes work that waited for them (KafkaController.onBrokerStartup)."""
-    context, requests, new = term.context, term.requests, [broker.id for broker in brokers]
+    context = term.context
+    requests = term.requests
+    new = [broker.id for broker in brokers]
     for broker in brokers:
         context.register(broker)
     await requests.update_metadata(id_ for id_ in context.registered_ids() if id_ not in new)

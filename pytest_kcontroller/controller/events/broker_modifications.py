@@ -25,7 +25,8 @@ class BrokerModifications(TermEvent):
     metric = "LeaderElectionRateAndTimeMs"
 
     async def process(self, term: Term) -> None:
-        known, now = term.context.brokers.get(self.broker), (await read_brokers(term, [self.broker])).get(self.broker)
+        known = term.context.brokers.get(self.broker)
+        now = (await read_brokers(term, [self.broker])).get(self.broker)
         if known is None and now is not None:  # the registration was unreadable until now
             await BrokerChange().process(term)
         if known is None or now is None or now.epoch != known.epoch or now.address == known.address:

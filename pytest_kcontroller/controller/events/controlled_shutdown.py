@@ -34,7 +34,8 @@ class ControlledShutdown(RequestEvent):
     metric = "ControlledShutdownRateAndTimeMs"
 
     async def respond(self, term: Term) -> Any:
-        context, broker = term.context, int(self.request.broker_id)
+        context = term.context
+        broker = int(self.request.broker_id)
         known = context.brokers.get(broker)
         if known is None:
             return self.error_response(ErrorCode.BROKER_NOT_AVAILABLE)
@@ -70,7 +71,8 @@ class ControlledShutdown(RequestEvent):
 
         Returns the affected partitions: those that have other replicas and are not queued for deletion.
         """
-        context, leadership = term.context, term.context.leadership
+        context = term.context
+        leadership = term.context.leadership
         partitions = context.excluding_deleted(
             [
                 tp

@@ -54,7 +54,8 @@ def _report_ignored_changes(term: Term, topic: TopicState) -> None:
     if topic.name in context.deletions.queued:
         return
     for tp in context.partitions_of(topic.name):
-        written, known = topic.partitions.get(tp.partition), context.assignments[tp]
+        written = topic.partitions.get(tp.partition)
+        known = context.assignments[tp]
         if written != known and not context.is_reassigning(tp):
             change = "the removal" if written is None else f"the new replicas {list(written.replicas)}"
             why = f"ignored {change} of partition {tp.partition}, which stays on {list(known.replicas)}"

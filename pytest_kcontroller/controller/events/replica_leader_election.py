@@ -27,7 +27,8 @@ from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, dec
 from pytest_kcontroller.zookeeper.session import Delete
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
-NAME, METRIC = "ReplicaLeaderElection", "ManualLeaderBalanceRateAndTimeMs"
+NAME = "ReplicaLeaderElection"
+METRIC = "ManualLeaderBalanceRateAndTimeMs"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

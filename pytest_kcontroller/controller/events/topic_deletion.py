@@ -26,7 +26,8 @@ class TopicDeletion(TermEvent):
     metric = "TopicDeletionRateAndTimeMs"
 
     async def process(self, term: Term) -> None:
-        marked, context = await topics_to_delete(term), term.context
+        marked = await topics_to_delete(term)
+        context = term.context
         if unknown := [topic for topic in marked if not context.has_topic(topic)]:
             await TopicChange().process(term)
             existing = await existing_topics(term, unknown)

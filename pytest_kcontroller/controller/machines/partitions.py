@@ -40,9 +40,15 @@ class PartitionMachine:
         skipped: Skipped,
         log_ends: LogEndReader,
     ) -> None:
-        self._context, self._states, self._elections, self._configs = context, states, elections, configs
-        self._requests, self._state_change_log, self._record = requests, state_change_log, record
-        self._skipped, self._log_ends = skipped, log_ends
+        self._context = context
+        self._states = states
+        self._elections = elections
+        self._configs = configs
+        self._requests = requests
+        self._state_change_log = state_change_log
+        self._record = record
+        self._skipped = skipped
+        self._log_ends = log_ends
         self._elected: dict[TopicPartition, None] = {}
 
     def take_elected(self) -> list[TopicPartition]:
@@ -52,7 +58,8 @@ class PartitionMachine:
 
     async def start(self) -> None:
         """Derives each partition's state at failover, then runs elections for those without a live leader."""
-        context, leadership = self._context, self._context.leadership
+        context = self._context
+        leadership = self._context.leadership
         async for chunk in Chunks(context.partitions()):
             by_state: dict[PartitionState, list[TopicPartition]] = {}
             for tp in chunk:
@@ -95,7 +102,8 @@ class PartitionMachine:
     ) -> tuple[list[TopicPartition], Failures]:
         legal: list[TopicPartition] = []
         failures: Failures = {}
-        origins, states = PARTITION_FROM[target], self._context.partition_states
+        origins = PARTITION_FROM[target]
+        states = self._context.partition_states
         async for chunk in Chunks(tps):
             for tp in chunk:
                 if states.get(tp, PartitionState.NON_EXISTENT) in origins:

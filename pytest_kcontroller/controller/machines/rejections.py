@@ -21,7 +21,8 @@ class StateChangeLog:
     """The active controller's log of failed state changes (Kafka's state-change log)."""
 
     def __init__(self, context: Context, record: Record) -> None:
-        self._context, self._record = context, record
+        self._context = context
+        self._record = record
 
     def report(
         self,

@@ -28,12 +28,10 @@ class ReplicaMachine:
     def __init__(
         self, context: Context, states: StateZnodes, requests: Requests, state_change_log: StateChangeLog
     ) -> None:
-        self._context, self._states, self._requests, self._state_change_log = (
-            context,
-            states,
-            requests,
-            state_change_log,
-        )
+        self._context = context
+        self._states = states
+        self._requests = requests
+        self._state_change_log = state_change_log
         self._actions: Mapping[
             ReplicaState, Callable[[int, Sequence[TopicPartition], Batch], Mapping[TopicPartition, FailureReason]]
         ] = {
@@ -50,7 +48,8 @@ class ReplicaMachine:
         online: dict[int, list[TopicPartition]] = {}
         offline: dict[int, list[TopicPartition]] = {}
         for broker in self._context.hosts():
-            live, tps = self._context.live(broker), self._context.hosted_by(broker)
+            live = self._context.live(broker)
+            tps = self._context.hosted_by(broker)
             (online if live else offline)[broker] = tps
             state = ReplicaState.ONLINE if live else ReplicaState.DELETION_INELIGIBLE
             async for chunk in Chunks(tps):
@@ -77,7 +76,8 @@ class ReplicaMachine:
     async def _legal(
         self, broker: int, tps: Sequence[TopicPartition], target: ReplicaState
     ) -> Sequence[TopicPartition]:
-        states, origins = self._context.replica_states(broker), REPLICA_FROM[target]
+        states = self._context.replica_states(broker)
+        origins = REPLICA_FROM[target]
         return [
             tp async for chunk in Chunks(tps) for tp in chunk if states.get(tp, ReplicaState.NON_EXISTENT) in origins
         ]
@@ -107,7 +107,8 @@ class ReplicaMachine:
 
     def _online(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
         """Sends replicas their partition state, if any. New replicas have already received it."""
-        leadership, states = self._context.leadership, self._context.replica_states(broker)
+        leadership = self._context.leadership
+        states = self._context.replica_states(broker)
         batch.leader_and_isr_of(
             broker,
             {
@@ -126,7 +127,8 @@ class ReplicaMachine:
 
         A topic that is being deleted may have lost its state znodes already, and gets no LeaderAndIsr.
         """
-        context, leadership = self._context, self._context.leadership
+        context = self._context
+        leadership = self._context.leadership
         known: list[TopicPartition] = []
         async for chunk in Chunks(tps):
             batch.stop_replicas(broker, chunk, delete=False)
@@ -151,7 +153,8 @@ class ReplicaMachine:
 
     def _send_removal(self, broker: int, done: list[TopicPartition], batch: Batch) -> None:
         """Notifies the other replicas, with the current controller epoch even if unwritten (doRemoveReplicasFromIsr)."""
-        context, leadership = self._context, self._context.leadership
+        context = self._context
+        leadership = self._context.leadership
         context.set_leadership({tp: leadership[tp].by(context.epoch) for tp in done})
         for tp in context.excluding_deleted(done):
             state = leadership[tp]

@@ -50,7 +50,10 @@ class StateZnodes:
     """Reads and writes the partition state znodes for the active controller, until it resigns."""
 
     def __init__(self, context: Context, store: Store, holds: Holds, record: Record, skipped: Skipped) -> None:
-        self._context, self._store, self._holds, self._record = context, store, holds, record
+        self._context = context
+        self._store = store
+        self._holds = holds
+        self._record = record
         self._skipped = skipped
 
     async def load(self, tps: Iterable[TopicPartition]) -> None:
@@ -164,7 +167,8 @@ class Rewrite:
     def __init__(self, znodes: StateZnodes, tps: Iterable[TopicPartition]) -> None:
         self.changed = WriteOutcome()
         """The accumulated outcome, complete when the loop ends."""
-        self._znodes, self._pending = znodes, tps
+        self._znodes = znodes
+        self._pending = tps
 
     async def states(self) -> States:
         """Returns the cached states that still need a decision. The loop ends when there are none."""
