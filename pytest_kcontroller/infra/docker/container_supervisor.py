@@ -43,7 +43,8 @@ LOG_FLUSH_S = 5.0
 
 
 def main() -> int:
-    owner, status = int(sys.argv[1]), int(sys.argv[2])
+    owner = int(sys.argv[1])
+    status = int(sys.argv[2])
     spec = ContainerSpec(**json.loads(os.environ[SPEC_VARIABLE]))
     with supervising(status):
         report_to(status, phase="connecting to the Docker engine")

@@ -170,7 +170,8 @@ class Container:
         """The error message and hint, if the supervisor reported a failure."""
         self.returncode: int | None = None
         """The container's exit status, once it has exited."""
-        self._process, self._owner_pipe = process, owner_pipe
+        self._process = process
+        self._owner_pipe = owner_pipe
         self._ended: asyncio.Task[None] | None = None
         self._changed = asyncio.Event()
 

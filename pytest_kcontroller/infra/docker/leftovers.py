@@ -48,7 +48,8 @@ def leftover_volumes() -> list[Leftover]:
 def _leftovers(labelled: Iterable[tuple[str, Mapping[str, Any]]]) -> list[Leftover]:
     found = []
     for name, item in labelled:
-        session, owner_host = item["Labels"][SESSION_LABEL], item["Labels"].get(HOST_LABEL)
+        session = item["Labels"][SESSION_LABEL]
+        owner_host = item["Labels"].get(HOST_LABEL)
         if SESSION.fullmatch(session):
             found.append(Leftover(item["Id"], name, session, owner_host != host() or owner_alive(session)))
     return sorted(found, key=lambda leftover: leftover.name)

@@ -24,8 +24,11 @@ class Network:
     """The owner's handle on a network that network_supervisor maintains."""
 
     def __init__(self, name: str, process: Guard, owner_pipe: int, reader: asyncio.StreamReader) -> None:
-        self.name, self.subnet = name, ""
-        self._process, self._owner_pipe, self._reader = process, owner_pipe, reader
+        self.name = name
+        self.subnet = ""
+        self._process = process
+        self._owner_pipe = owner_pipe
+        self._reader = reader
 
     @classmethod
     async def start(cls, *, log: Path) -> Self:
@@ -54,7 +57,8 @@ class Network:
         return network
 
     async def _wait_created(self, log: Path, began: float) -> None:
-        phase, hint = "the Docker engine did not respond", ""
+        phase = "the Docker engine did not respond"
+        hint = ""
         with contextlib.suppress(TimeoutError):
             async with within(scaled(CREATE_TIMEOUT_S)):
                 report = json.loads(await self._reader.readline() or '{"error": "its supervisor exited", "hint": ""}')
@@ -62,7 +66,8 @@ class Network:
                 self.subnet = report["subnet"]
                 return
             phase, hint = report["error"], report["hint"]
-        seconds, command = asyncio.get_running_loop().time() - began, "docker network create NAME"
+        seconds = asyncio.get_running_loop().time() - began
+        command = "docker network create NAME"
         raise StartError("the cluster's network", phase=phase, seconds=seconds, log=log, command=command, hint=hint)
 
     def address(self, number: int) -> str:

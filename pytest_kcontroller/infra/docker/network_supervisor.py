@@ -23,7 +23,9 @@ REMOVE_S, POLL_S = 60.0, 0.1
 
 
 def main() -> int:
-    owner, status, name = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3]
+    owner = int(sys.argv[1])
+    status = int(sys.argv[2])
+    name = sys.argv[3]
     with supervising(status), engine() as client:
         network, subnet = create(client, name)
         try:

@@ -143,7 +143,8 @@ class Download:
         if mirror is not None and isinstance(fetcher, Maven):
             # jgo retries more kinds of failure than Maven, so it takes over from an unreliable start.
             await mirror.probe(str(self), self.artifacts[0], ignore_transient=find_jgo() is None)
-        part, log = self.cache / f".{self._key}.part-{temporary_name()}", self.cache / f"{self._key}.log"
+        part = self.cache / f".{self._key}.part-{temporary_name()}"
+        log = self.cache / f"{self._key}.log"
         verified = self.cache / f".{self._key}.verified"
         part.mkdir(mode=0o700)
         try:
@@ -185,7 +186,8 @@ class Download:
 
     def _error(self, outcome: str, log: Path) -> EnvironmentFailure | OSError:
         """Explains why a fetcher failed. On a full disk, it may have been unable to log the reason."""
-        text, full = log.read_text(errors="replace"), os.strerror(errno.ENOSPC)
+        text = log.read_text(errors="replace")
+        full = os.strerror(errno.ENOSPC)
         if full in text or shutil.disk_usage(self.cache).free == 0:
             return OSError(errno.ENOSPC, full)
         lines = [line.strip() for line in text.splitlines() if line.strip()]

@@ -73,7 +73,8 @@ def find_java(required: JavaRequirement | None = None) -> Path:
         if problem is None:
             if required is None or required.accepts(java_version(java)):
                 return java
-            problem, wrong_version = f"is version {java_version(java)}", True
+            problem = f"is version {java_version(java)}"
+            wrong_version = True
         if problem is MISSING and source == f"${JAVA_VARIABLE}":
             raise UsageError(
                 f"{JAVA_VARIABLE}={java} does not exist", hint="set it to the java executable, or unset it"

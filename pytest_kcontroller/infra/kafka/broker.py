@@ -209,7 +209,8 @@ class KafkaBroker:
 
     def __init__(self, settings: BrokerSettings, log: Path) -> None:
         listeners = _FREE_PORT.sub(lambda _: f":{self._reserve_port()}", settings.config.get("listeners", LISTENERS))
-        self.settings, self.log = replace(settings, config={**settings.config, "listeners": listeners}), log
+        self.settings = replace(settings, config={**settings.config, "listeners": listeners})
+        self.log = log
         self.registered: Broker | None = None
         self._process: Supervised | None = None
         self._classes = settings.classes

@@ -34,7 +34,8 @@ FIRST_WITH_OFFLINE_LOG_DIRS = (1, 0)
 FIRST_WITH_CONTROL_PLANE = (2, 2)
 """The first release with a separate listener for the controller's requests (KIP-291)."""
 
-_LOG4J, _RELOAD4J = "org.slf4j:slf4j-log4j12:1.7.25", "org.slf4j:slf4j-reload4j:1.7.36"
+_LOG4J = "org.slf4j:slf4j-log4j12:1.7.25"
+_RELOAD4J = "org.slf4j:slf4j-reload4j:1.7.36"
 
 TABLE = (
     Requirements(

@@ -23,7 +23,8 @@ POLL_S = 0.05
 
 async def try_release(version: str) -> tuple[float, Path]:
     """Returns the seconds until the broker is controller, and the jar directory. Raises UsageError or EnvironmentFailure."""
-    java, jars = find_java(), await release_jars(version, KafkaJarPaths.of())
+    java = find_java()
+    jars = await release_jars(version, KafkaJarPaths.of())
     with session_directory() as directory:
         zookeeper = await EmbeddedZooKeeper.start(directory / "zookeeper", log=directory / "zookeeper.log")
         try:

@@ -48,7 +48,8 @@ class Tool:
 
     async def run(self, arguments: Sequence[str], directory: Path, timeout_s: float = TOOL_S) -> str:
         """Runs the tool in `directory` and returns its output. Raises UsageError, or EnvironmentFailure if it fails."""
-        log_config, output_file = directory / "log4j.properties", directory / "output"
+        log_config = directory / "log4j.properties"
+        output_file = directory / "output"
         log_config.write_text("log4j.rootLogger=OFF\n", encoding="utf-8")
         jvm = (*JVM, "-Xmx256m", f"-Dlog4j.configuration={log_config.as_uri()}")
         command = [str(self.java), *jvm, "-cp", f"{self.jars}/*", main_class(self.name, self.jars), *arguments]

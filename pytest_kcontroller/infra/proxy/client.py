@@ -18,7 +18,8 @@ class ToxiproxyApiError(EnvironmentFailure):
     """The server responded with an error. `status` is the HTTP status and `message` the server's error text."""
 
     def __init__(self, status: int, body: str, *, where: str) -> None:
-        self.status, self.message = status, body
+        self.status = status
+        self.message = body
         with contextlib.suppress(ValueError, LookupError, TypeError):
             self.message = str(json.loads(body)["error"])
         super().__init__(f"toxiproxy: {body}", where=where)
@@ -41,7 +42,8 @@ class ToxiproxyClient:
             import urllib3
         except ImportError:
             raise MissingExtraError("the proxies between nodes", "toxiproxy") from None
-        self.url, self._request_error = url.rstrip("/"), urllib3.exceptions.HTTPError
+        self.url = url.rstrip("/")
+        self._request_error = urllib3.exceptions.HTTPError
         self.display_url = without_credentials(self.url)
         """The URL without credentials, for messages and logs."""
         login = requests.utils.get_auth_from_url(self.url)

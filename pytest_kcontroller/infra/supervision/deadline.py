@@ -17,9 +17,11 @@ class Deadline:
     """
 
     def __init__(self, timeout_s: float, pid: int | None) -> None:
-        self._timeout_s, self._pid = timeout_s, pid
+        self._timeout_s = timeout_s
+        self._pid = pid
         self._loop = asyncio.get_running_loop()
-        self._start_s, self._own_wait_s = self._loop.time(), starved_s(CURRENT_THREAD)
+        self._start_s = self._loop.time()
+        self._own_wait_s = starved_s(CURRENT_THREAD)
 
     @property
     def elapsed_s(self) -> float:

@@ -96,7 +96,9 @@ def _server(env: Mapping[str, str]) -> _ForkServer:
 
 class _ForkServer:
     def __init__(self, env: Mapping[str, str]) -> None:
-        self._owner, self._env, self._inherited = os.getpid(), dict(env), _inherited()
+        self._owner = os.getpid()
+        self._env = dict(env)
+        self._inherited = _inherited()
         self._requests, server_end = socket.socketpair()
         self._requests.settimeout(SEND_TIMEOUT_S)
         with server_end:

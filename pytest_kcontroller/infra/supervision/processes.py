@@ -80,7 +80,9 @@ class Supervised:
 
     def __init__(self, name: str, pids: Sequence[int], owner_pipe: int, reap: Callable[[], Awaitable[object]]) -> None:
         """Wraps a started child. `pids` are the child's and the supervisor's. `reap` waits for the supervisor's exit."""
-        self.name, (self.pid, self._supervisor), self._reap = name, pids, reap
+        self.name = name
+        (self.pid, self._supervisor) = pids
+        self._reap = reap
         self._owner_pipe: int | None = owner_pipe
         self._exit: asyncio.Task[int] | None = None
         self._child_exit: asyncio.Future[int] = asyncio.get_running_loop().create_future()

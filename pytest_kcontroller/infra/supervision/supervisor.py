@@ -33,7 +33,8 @@ TYPE_CHECKING = False  # avoids importing typing, to keep this process small
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
+PR_SET_PDEATHSIG = 1
+PR_SET_CHILD_SUBREAPER = 36
 REMOVE_TRIES = 100
 REMOVE_PAUSE_S = 0.05
 KILL_TRIES = 1000
@@ -42,10 +43,12 @@ STAY = "--stay"
 
 
 def main() -> int:
-    owner, status = int(sys.argv[1]), int(sys.argv[2])
+    owner = int(sys.argv[1])
+    status = int(sys.argv[2])
     split = sys.argv.index("--")
     stay = sys.argv[3] == STAY
-    cleanup, command = sys.argv[3 + stay : split], sys.argv[split + 1 :]
+    cleanup = sys.argv[3 + stay : split]
+    command = sys.argv[split + 1 :]
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     if not command:

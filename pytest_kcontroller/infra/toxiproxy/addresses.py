@@ -56,7 +56,8 @@ def split_host_port(text: str) -> tuple[str, str]:
     elif ":" in head:
         raise _address_error(text, "too many colons in address")
     else:
-        host, outside = head, (text, text)
+        host = head
+        outside = (text, text)
     for bracket, part in zip("[]", outside, strict=True):
         if bracket in part or bracket in port:
             raise _address_error(text, f"unexpected '{bracket}' in address")

@@ -44,7 +44,8 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 class ApiError(Exception):
     def __init__(self, status: int, message: str) -> None:
-        self.status, self.message = status, message
+        self.status = status
+        self.message = message
         super().__init__(message)
 
     def body(self) -> dict[str, Any]:
@@ -55,7 +56,9 @@ class Api:
     """The request handlers and state of one server. `proxies` is in creation order. For `strict`, see Proxy."""
 
     def __init__(self, seed: int, *, strict: bool) -> None:
-        self._seed, self._rng, self._strict = seed, random.Random(seed), strict
+        self._seed = seed
+        self._rng = random.Random(seed)
+        self._strict = strict
         self.proxies: dict[str, Proxy] = {}
         self._changes = asyncio.Lock()  # guards adding and removing proxies
 
@@ -152,7 +155,8 @@ class Api:
         return _json_response([_toxic_json(entry) for entry in self._proxy(request).ordered_toxics()])
 
     async def add_toxic(self, request: web.Request) -> web.Response:
-        proxy, value = self._proxy(request), await _body(request)
+        proxy = self._proxy(request)
+        value = await _body(request)
         body = TOXIC_DEFAULTS | bodies.read(value, TOXIC)
         if body["stream"].lower() not in STREAMS:
             raise ApiError(400, "stream was invalid, can be either upstream or downstream")

@@ -150,7 +150,8 @@ class Pipeline:
 
     def __init__(self, connection: Connection, source: Endpoint, sink: Endpoint, toxics: Sequence[ToxicEntry]) -> None:
         self.connection = connection
-        self._source, self._sink = source, sink
+        self._source = source
+        self._sink = sink
         self._outlet = Outlet(sink)
         self._stages: list[Stage] = []
         self._has_ended = self._is_stopped = False
@@ -176,7 +177,8 @@ class Pipeline:
         if not self._stages:
             self._sink.transport.write(data)
             return
-        first, now = self._stages[0].stub.source, self._loop.time()
+        first = self._stages[0].stub.source
+        now = self._loop.time()
         for offset in range(0, len(data), CHUNK):
             first.push(Chunk(data[offset : offset + CHUNK], now))
         if first.is_full:
@@ -228,7 +230,8 @@ class Pipeline:
         index = self._index_of(entry)
         if index is None:
             return
-        stage, previous = self._stages[index], self._stages[index - 1] if index else None
+        stage = self._stages[index]
+        previous = self._stages[index - 1] if index else None
         await stage.interrupt()
         if entry.toxic.closes_when_removed and not stage.has_ended:
             stage.stub.sink.push(None)
@@ -278,7 +281,9 @@ class Connection:
         *,
         reroll: bool,
     ) -> None:
-        self.rng, self.reroll, self._on_closed = rng, reroll, on_closed
+        self.rng = rng
+        self.reroll = reroll
+        self._on_closed = on_closed
         self._open = [client, upstream]
         if any(isinstance(entry.toxic, ResetPeer) for entry in toxics):
             for end in self._open:

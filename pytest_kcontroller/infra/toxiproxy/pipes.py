@@ -34,7 +34,8 @@ class Pipe:
 
     def __init__(self, limit: int, on_room: Callable[[], None] | None = None) -> None:
         self._chunks: deque[Chunk | None] = deque()
-        self._limit, self._on_room = limit, on_room
+        self._limit = limit
+        self._on_room = on_room
         self._changed = asyncio.Event()
 
     @property

@@ -39,7 +39,10 @@ class Proxy:
     """
 
     def __init__(self, name: str, listen: str, upstream: str, rng: random.Random, *, strict: bool) -> None:
-        self.name, self.listen, self.upstream, self.strict = name, listen, upstream, strict
+        self.name = name
+        self.listen = listen
+        self.upstream = upstream
+        self.strict = strict
         self.toxics: list[ToxicEntry] = []
         self._rng = rng
         self._listening: socket.socket | None = None
@@ -49,7 +52,8 @@ class Proxy:
         """Set unless a `cut` toxic applies to every connection."""
         self._healed.set()
         # Concurrent changes would start a pipeline's stages, or a listener, twice.
-        self._toxic_changes, self._changes = asyncio.Lock(), asyncio.Lock()
+        self._toxic_changes = asyncio.Lock()
+        self._changes = asyncio.Lock()
 
     @property
     def enabled(self) -> bool:
@@ -98,7 +102,8 @@ class Proxy:
         async with self._changes:
             if await self.differs(listen, upstream):
                 self._stop()
-                self.listen, self.upstream = listen, upstream
+                self.listen = listen
+                self.upstream = upstream
             if enabled:
                 await self._start()
             else:
@@ -181,7 +186,8 @@ class Proxy:
                 await connection.pipeline(entry).add(entry)
 
     async def update(self, entry: ToxicEntry, toxic: Toxic, toxicity: float) -> None:
-        entry.toxic, entry.toxicity = toxic, toxicity
+        entry.toxic = toxic
+        entry.toxicity = toxicity
         self._update_healed()
         async with self._toxic_changes:
             for connection in list(self._connections):

@@ -164,7 +164,8 @@ class Bandwidth(Toxic):
     async def _send(self, stub: Stub, chunk: Chunk, free_at: float) -> float:
         """Sends a chunk in steps of 100 ms. Returns the time at which the link is free again."""
         loop = asyncio.get_running_loop()
-        data, step = chunk.data, max(1, self.rate * 100)
+        data = chunk.data
+        step = max(1, self.rate * 100)
         while data:
             try:
                 if self.rate <= 0:
@@ -253,7 +254,9 @@ class Slicer(Toxic):
 
     def _cuts(self, size: int, rng: random.Random) -> Iterator[int]:
         """Yields the end offset of each part of a chunk, in order. No part is empty."""
-        spread, begin, ends = self.size_variation, 0, [size]
+        spread = self.size_variation
+        begin = 0
+        ends = [size]
         while ends:
             length = ends[-1] - begin
             if length - self.average_size > spread:

@@ -120,7 +120,9 @@ class BypassDetector:
 
     async def _direct_users_of_chroot(self) -> list[str]:
         """Describes sessions with ephemerals or watches in the chroot. Used when no session ever passed the proxies."""
-        dump, watches, connections = await self.view.dump(), await self._watches(), await self.view.connections()
+        dump = await self.view.dump()
+        watches = await self._watches()
+        connections = await self.view.connections()
         findings = []
         for session in sorted(dump.sessions - set(self.exempt())):
             paths = [

@@ -25,7 +25,8 @@ class ChildWatches:
 
     def __init__(self) -> None:
         self.paths: set[str] = set()
-        self._requests, self._responses = _Frames(), _Frames()
+        self._requests = _Frames()
+        self._responses = _Frames()
         self._pending: dict[int, tuple[str, bool]] = {}
         """By xid: the path, and whether it is watched once the request succeeds."""
 

@@ -54,7 +54,8 @@ class Probe:
     """A connection that sends one probe request, which `traffic` traces at the relay."""
 
     def __init__(self, traffic: Traffic, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
         self._session_id = secrets.randbits(62) | 1 << 62
         self.trace = traffic.trace(self._session_id)
         self._round_trip_s: float | None = None
@@ -101,7 +102,8 @@ class ProbeSession:
     """A minimal ZooKeeper session for measuring throughput: one request at a time, and no pings."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
 
     @classmethod
     @contextlib.asynccontextmanager

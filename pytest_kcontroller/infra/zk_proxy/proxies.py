@@ -18,7 +18,8 @@ class Proxies:
     """Applies each change to all of its proxies."""
 
     def __init__(self, client: ToxiproxyClient) -> None:
-        self._operations, self._prefix = ProxyOperations(client), prefix(next(_numbers))
+        self._operations = ProxyOperations(client)
+        self._prefix = prefix(next(_numbers))
         self._names: list[str] = []
 
     async def add(self, upstream: Address) -> Address:

@@ -112,8 +112,10 @@ class Traffic:
 
 class _Connection(ConnectionObserver):
     def __init__(self, traffic: Traffic, member: Address) -> None:
-        self._traffic, self._member = traffic, member
-        self._request, self._response = ConnectRequestParser(), ConnectResponseParser()
+        self._traffic = traffic
+        self._member = member
+        self._request = ConnectRequestParser()
+        self._response = ConnectResponseParser()
         self._child_watches = ChildWatches()
         self._requested_id = 0
         self._session: RelayedSession | None = None

@@ -41,10 +41,13 @@ class ProxiedZooKeeper:
     def __init__(
         self, access: Access, view: ServerView, traffic: Traffic, proxies: Proxies, bypass: BypassDetector
     ) -> None:
-        self.view, self.traffic, self._access = view, traffic, access
+        self.view = view
+        self.traffic = traffic
+        self._access = access
         self._tracked_access = replace(access, on_open=traffic.add_local_address)
         """The connection settings for the harness's uses of a program's session, which must not count as a bypass."""
-        self._proxies, self._bypass = proxies, bypass
+        self._proxies = proxies
+        self._bypass = bypass
         self._scratch = f"{bypass.chroot or '/kc'}-rate"
         """The temporary znode of a bandwidth measurement, next to the chroot."""
         self._relays: list[Relay] = []
@@ -73,7 +76,9 @@ class ProxiedZooKeeper:
         paused: Callable[[], Collection[Address]] = tuple,
     ) -> Self:
         """Starts a relay and a proxy per server. `chroot` and `exempt` are as in BypassDetector, `paused` as in Members."""
-        traffic, proxies, view = Traffic(), Proxies(client), ServerView(target.members, target.access, paused)
+        traffic = Traffic()
+        proxies = Proxies(client)
+        view = ServerView(target.members, target.access, paused)
         addresses: list[Address] = []
         self = cls(target.access, view, traffic, proxies, BypassDetector(traffic, view, chroot, addresses, exempt))
         try:
@@ -270,7 +275,8 @@ class ProxiedZooKeeper:
             await self.traffic.release(session.session_id)
 
     async def _close_session(self, session: RelayedSession) -> None:
-        server, timeout_s = await find_serving(self.view.members, access=self._access), scaled(EXPIRE_TIMEOUT_S)
+        server = await find_serving(self.view.members, access=self._access)
+        timeout_s = scaled(EXPIRE_TIMEOUT_S)
         credentials = session.session_id, session.password
         await close_session(
             server, *credentials, timeout_s=timeout_s, access=self._tracked_access, peers=self.view.members
@@ -323,7 +329,8 @@ class ProxiedZooKeeper:
 
 async def _wait_until(condition: str, pending_reason: Callable[[], Awaitable[str | None]], timeout_s: float) -> None:
     """Polls until `pending_reason` returns None. Raises WaitTimeoutError with the last reason."""
-    loop, reason = asyncio.get_running_loop(), await pending_reason()
+    loop = asyncio.get_running_loop()
+    reason = await pending_reason()
     deadline = loop.time() + timeout_s
     while reason is not None:
         if loop.time() > deadline:

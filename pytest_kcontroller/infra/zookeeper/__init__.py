@@ -1,6 +1,7 @@
 """Runs real ZooKeeper servers, in a local JVM or a container, standalone or as an ensemble."""
 
-EMBEDDED, CONTAINER = "embedded", "container"
+EMBEDDED = "embedded"
+CONTAINER = "container"
 ZOOKEEPER_KINDS = (EMBEDDED, CONTAINER)
 """Where a server can run: in a local JVM or in a container."""
 

@@ -69,7 +69,8 @@ class Identity:
         client = importlib.import_module("puresasl.client").SASLClient(
             SASL_HOST, service="zookeeper", mechanism="DIGEST-MD5", username=self.user, password=self.password
         )
-        challenge, xid = None, 0
+        challenge = None
+        xid = 0
         while not client.complete:
             response = client.process(challenge)
             if client.complete and not response:

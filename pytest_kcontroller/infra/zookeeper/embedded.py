@@ -73,7 +73,8 @@ class EmbeddedZooKeeper(ZooKeeper):
         jvm: Sequence[str] = (),
     ) -> None:
         """See `start`. `member` is None if standalone. `cleanup` replaces `directory` as the one to remove."""
-        java, classpath = find_java(), zookeeper_classpath()
+        java = find_java()
+        classpath = zookeeper_classpath()
         self.directory = directory.absolute()
         log_data = self.directory / "data" if txn_log is None else txn_log.absolute()
         self._port = ReservedPort()

@@ -82,7 +82,8 @@ def read_watches(wchc: str) -> dict[int, tuple[str, ...]]:
 
 def _paths(text: str) -> Iterator[tuple[int, tuple[str, ...]]]:
     """Parses blocks that consist of a session id followed by tab-indented paths."""
-    session, paths = None, list[str]()
+    session = None
+    paths = list[str]()
     for line in [*text.splitlines(), ""]:
         if session is not None and line.startswith("\t"):
             paths.append(line[1:])
@@ -90,4 +91,5 @@ def _paths(text: str) -> Iterator[tuple[int, tuple[str, ...]]]:
         if session is not None:
             yield session, tuple(sorted(paths))
         found = re.fullmatch(r"0x([0-9a-f]+):?", line)
-        session, paths = (int(found[1], 16) if found else None), []
+        session = int(found[1], 16) if found else None
+        paths = []

@@ -69,7 +69,8 @@ class ConnectResponseParser:
         end = int_struct.size + length
         if MIN_LENGTH <= length <= MAX_LENGTH and len(self._head) < end:
             return None
-        head, self._done = bytes(self._head[int_struct.size : end]), True
+        head = bytes(self._head[int_struct.size : end])
+        self._done = True
         self._head.clear()
         return _decode(head) if MIN_LENGTH <= length <= MAX_LENGTH else None
 

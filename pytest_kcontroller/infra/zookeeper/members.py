@@ -21,7 +21,8 @@ class Members:
     """The servers of one ensemble. `paused` returns those that are currently stopped by SIGSTOP."""
 
     def __init__(self, addresses: Sequence[Address], paused: Callable[[], Collection[Address]] = tuple) -> None:
-        self.addresses, self._paused = addresses, paused
+        self.addresses = addresses
+        self._paused = paused
         self._silent: set[Address] = set()
         """Servers that were slow to fail their last request."""
 
@@ -32,7 +33,8 @@ class Members:
         gets its full timeout only if no other server responds.
         """
         loop = asyncio.get_running_loop()
-        began_s, pending = loop.time(), {*self.addresses} - {*self._paused()}
+        began_s = loop.time()
+        pending = {*self.addresses} - {*self._paused()}
         results: asyncio.Queue[tuple[Address, T | None]] = asyncio.Queue()
         found: dict[Address, T] = {}
 

@@ -18,7 +18,8 @@ replaced after SYNC_TICKS.
 """
 SYNC_LIMIT_MS = SYNC_TICKS * TICK_MS
 EPHEMERAL_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")
-LAST_PORT, ATTEMPTS = 65535, 20
+LAST_PORT = 65535
+ATTEMPTS = 20
 
 
 class ReservedPort:

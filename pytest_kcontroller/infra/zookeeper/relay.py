@@ -47,7 +47,9 @@ class Relay:
         host: str = LOOPBACK,
     ) -> None:
         self._host = host
-        self._target, self._observer, self._access = target, observer, access
+        self._target = target
+        self._observer = observer
+        self._access = access
         self._open = asyncio.Event()
         self._open.set()
         self._rejecting = False

@@ -62,7 +62,9 @@ class ZooKeeper(ABC):
 
     def __init__(self, address: Address, txn_log_directory: Path, log: Path, snapshots: Path | None = None) -> None:
         self._snapshots = snapshots or txn_log_directory
-        self.address, self.txn_log_directory, self.log = address, txn_log_directory, log
+        self.address = address
+        self.txn_log_directory = txn_log_directory
+        self.log = log
         self._should_run = asyncio.Event()
         """Set between `launch` and `stop` or `kill`, when an exit would be unexpected."""
 

@@ -28,7 +28,8 @@ from pytest_kcontroller.infra.zookeeper.shared_server_main import LOG, USERS, Sh
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 KEEPER = "pytest_kcontroller.infra.zookeeper.shared_server_main"
-STARTING, SERVER = "starting.lock", "server.json"
+STARTING = "starting.lock"
+SERVER = "server.json"
 KEEPER_TIMEOUT_S = START_TIMEOUT_S + 120.0
 """The timeout for the process that starts the shared server. It has its own for the image pull and the start."""
 EXIT_TIMEOUT_S = 10.0
@@ -39,7 +40,8 @@ class SharedServerHandle:
     """One xdist worker's access to the shared ZooKeeper. `directory` is unique to the run; `image` None is embedded."""
 
     def __init__(self, directory: Path, image: str | None) -> None:
-        self._directory, self._image = directory, image
+        self._directory = directory
+        self._image = image
         self._users: IO[str] | None = None
         """The lock file that each worker holds to keep the shared server running."""
 
@@ -103,7 +105,8 @@ class SharedServerHandle:
         clock = RealClock(RunStart.now())
         report = self._start_keeper()
         if not report:
-            where, seconds = self._directory / "keeper.log", clock.now_us() / 1e6
+            where = self._directory / "keeper.log"
+            seconds = clock.now_us() / 1e6
             raise StartError(
                 "ZooKeeper",
                 phase="the process that starts the shared server did not report back",

@@ -32,7 +32,8 @@ class ServerView:
     def __init__(
         self, members: Sequence[Address], access: Access, paused: Callable[[], Collection[Address]] = tuple
     ) -> None:
-        self.members, self.access = members, access
+        self.members = members
+        self.access = access
         self.servers = Members(members, paused)
 
     async def connections(self) -> dict[int, tuple[Address, ClientConnection]]:
