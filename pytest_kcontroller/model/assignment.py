@@ -78,7 +78,8 @@ class Load:
     """Counts the replicas and leaders of each broker."""
 
     def __init__(self) -> None:
-        self._replicas, self._leaders = Counter[int](), Counter[int]()
+        self._replicas = Counter[int]()
+        self._leaders = Counter[int]()
 
     def add(self, partitions: Iterable[tuple[Sequence[int], int | None]]) -> None:
         """Counts partitions, given as (replicas, leader). The leader is None for a partition without a state."""
@@ -199,7 +200,8 @@ def check_request(request: AssignmentRequest) -> None:
     """Validates a request in Kafka's order (AdminUtils.assignReplicasToBrokers). Raises AssignmentError."""
     if request.partitions <= 0:
         raise InvalidPartitionsError(f"invalid number of partitions: {request.partitions}", hint="use at least 1")
-    factor, brokers = request.replication_factor, len(request.brokers)
+    factor = request.replication_factor
+    brokers = len(request.brokers)
     if factor <= 0:
         raise InvalidReplicationFactorError(f"invalid replication factor: {factor}", hint="use at least 1")
     if factor > brokers:

@@ -325,7 +325,8 @@ def find_invalid(config: Mapping[str, Any]) -> InvalidSetting | None:
 
 def _fetch_wait_above_lag(config: Mapping[str, Any]) -> InvalidSetting | None:
     """Kafka rejects this too (KafkaConfig.validateValues): idle followers would keep leaving the ISR."""
-    wait, lag = REPLICA_FETCH_WAIT_MAX_MS, REPLICA_LAG_TIME_MAX_MS
+    wait = REPLICA_FETCH_WAIT_MAX_MS
+    lag = REPLICA_LAG_TIME_MAX_MS
     if wait.of(config) <= lag.of(config):
         return None
     what = f"{wait.name} = {wait.of(config)} exceeds {lag.name} = {lag.of(config)}"

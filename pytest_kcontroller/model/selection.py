@@ -158,7 +158,8 @@ def rejection_reason(choice: object, view: PartitionView, reason: ElectionReason
         return f"{safe_repr(choice)} is not a LeaderChoice"
     if not choice.names_brokers:
         return f"{safe_repr(choice)} must identify brokers by integer ids, in lists or tuples"
-    replicas, isr = view.assignment.replicas, choice.isr
+    replicas = view.assignment.replicas
+    isr = choice.isr
     if not view.brokers.live(choice.leader):
         return f"leader {choice.leader} is not live"
     if choice.leader not in replicas:

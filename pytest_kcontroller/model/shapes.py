@@ -112,7 +112,8 @@ def optional(shape: Shape) -> Shape:
 
 def list_of(items: Shape) -> Shape:
     """`read` returns a tuple."""
-    types, nested = items.types, items.content is not None
+    types = items.types
+    nested = items.content is not None
 
     def content(value: list[Any]) -> Problem | None:
         for index, item in enumerate(value):
@@ -172,7 +173,8 @@ def shape_of(hint: Any, *, closed: bool = False, number: Shape = NUMBER) -> Shap
     `closed` applies to every record, and `number` is the shape of every float.
     """
     of = partial(shape_of, closed=closed, number=number)
-    origin, arguments = get_origin(hint), get_args(hint)
+    origin = get_origin(hint)
+    arguments = get_args(hint)
     if origin is Annotated:
         return arguments[-1] if isinstance(arguments[-1], Shape) else of(arguments[0])
     if origin in (Union, UnionType):

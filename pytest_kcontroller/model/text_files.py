@@ -134,7 +134,8 @@ def _syntax_error(language: str, reason: str, text: str, line: int, column: int,
 
 def _common_mistake(text: str, line: int, column: int) -> str:
     *earlier, content = text.split("\n")[:line]
-    before, rest = "".join((*earlier, content[: column - 1])).rstrip(), content[column - 1 :]
+    before = "".join((*earlier, content[: column - 1])).rstrip()
+    rest = content[column - 1 :]
     if not text.strip():
         return "the file is empty"
     if rest.startswith("```"):

@@ -45,8 +45,13 @@ Direction = Literal["both", "upstream", "downstream"]
 """`upstream` runs from the source of a link (the side that connects) to its target; `downstream` is the reverse."""
 STREAMS: Final[tuple[Stream, ...]] = ("upstream", "downstream")
 
-LATENCY, BANDWIDTH, SLOW_CLOSE, TIMEOUT = "latency", "bandwidth", "slow_close", "timeout"
-RESET_PEER, SLICER, LIMIT_DATA = "reset_peer", "slicer", "limit_data"
+LATENCY = "latency"
+BANDWIDTH = "bandwidth"
+SLOW_CLOSE = "slow_close"
+TIMEOUT = "timeout"
+RESET_PEER = "reset_peer"
+SLICER = "slicer"
+LIMIT_DATA = "limit_data"
 CUT = "cut"
 
 

@@ -32,7 +32,8 @@ class Yielder:
     __slots__ = ("_done", "_every")
 
     def __init__(self, every: int = CHUNK_SIZE) -> None:
-        self._done, self._every = 0, every
+        self._done = 0
+        self._every = every
 
     async def after(self, items: int) -> None:
         self._done += items
@@ -50,7 +51,9 @@ class Chunks(Generic[T]):
     __slots__ = ("_items", "_size", "_started")
 
     def __init__(self, items: Iterable[T], size: int = CHUNK_SIZE) -> None:
-        self._items, self._size, self._started = iter(items), size, False
+        self._items = iter(items)
+        self._size = size
+        self._started = False
 
     def __aiter__(self) -> Self:
         return self
