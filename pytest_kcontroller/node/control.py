@@ -183,7 +183,8 @@ class ControlClient:
     """
 
     def __init__(self, path: Path | str, *, timeout_s: float = 2.0) -> None:
-        self._path, self._timeout_s = Path(path), timeout_s
+        self._path = Path(path)
+        self._timeout_s = timeout_s
 
     async def send(self, command: Mapping[str, object]) -> dict[str, Any]:
         name = str(command.get("cmd"))

@@ -63,14 +63,17 @@ from pytest_kcontroller.zookeeper.session import (
 from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, LOG_DIR_EVENT, encode_log_dir_event
 
-CONTROL_PLANE, DATA_PLANE, CLIENT_PLANE = "control", "data", "client"
+CONTROL_PLANE = "control"
+DATA_PLANE = "data"
+CLIENT_PLANE = "client"
 
 
 class Node:
     """One built-in node. The other methods may be called at any time while `run` is running."""
 
     def __init__(self, runtime: Runtime, settings: NodeSettings, plugins: Plugins) -> None:
-        self._runtime, self._settings = runtime, settings
+        self._runtime = runtime
+        self._settings = settings
         self._links = dict(settings.links)
         self._listen_at = _address(settings.listen, "listen")
         self._advertised = None if settings.advertise is None else _address(settings.advertise, "advertise")
@@ -119,9 +122,13 @@ class Node:
         self._phase = "connecting"
 
     def _client_context(self, plugins: Plugins) -> ClientContext:
-        settings, rng, record = self._settings, self._runtime.rng, self._runtime.record
+        settings = self._settings
+        rng = self._runtime.rng
+        record = self._runtime.record
         draw = rng.stream("assignment").randrange
-        limit_s, racks, where = settings.plugin_limit_s, settings.rack is not None, "setting `assignment`"
+        limit_s = settings.plugin_limit_s
+        racks = settings.rack is not None
+        where = "setting `assignment`"
         assigner = assigner_for(plugins, settings.assignment, draw, racks=racks, limit_s=limit_s, where=where)
         assigner.record = record
 
@@ -214,7 +221,8 @@ class Node:
         task.cancel()
 
     async def _shut_down(self) -> None:
-        limits, timeout = self._limits, within(None)
+        limits = self._limits
+        timeout = within(None)
         if not self._stopping or limits is None or self._phase != "running" or self._session_ended.is_set():
             return
         try:
@@ -398,7 +406,8 @@ class Node:
 
         Watches received meanwhile count as pending, even if their events have been handled.
         """
-        before, session = self._watch_count, self._session
+        before = self._watch_count
+        session = self._session
         if session is not None:
             with contextlib.suppress(ZkError):
                 await session.submit(Exists(CONTROLLER))

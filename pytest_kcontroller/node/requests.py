@@ -28,7 +28,8 @@ def kafka_api_name(name: str) -> str:
 
 
 def _with_faults(handler: Handler, api: str, holds: Holds) -> Handler:
-    request_point, reply_point = f"{REQUEST}:{api}", f"{REPLY}:{api}"
+    request_point = f"{REQUEST}:{api}"
+    reply_point = f"{REPLY}:{api}"
 
     async def handle(request: Any) -> Response | None:
         """Handles the request. Drops the response by raising ConnectionClosedError, which closes the connection."""
