@@ -62,14 +62,19 @@ class Assigner:
     def __init__(
         self, strategy: AssignmentStrategy, fallback: AssignmentStrategy, draw: Callable[[int], int], *, limit_s: float
     ) -> None:
-        self._strategy, self._fallback, self._draw, self._limit_s = strategy, fallback, draw, limit_s
+        self._strategy = strategy
+        self._fallback = fallback
+        self._draw = draw
+        self._limit_s = limit_s
         self.record: Record = lambda event: None
         """Receives one event per call of a strategy other than the fallback."""
 
     def assign(self, request: AssignmentRequest) -> Assigned:
         """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request."""
         check_request(request)
-        strategy, replicas, problem = self._strategy, dict[int, tuple[int, ...]](), None
+        strategy = self._strategy
+        replicas = dict[int, tuple[int, ...]]()
+        problem = None
         traceback = ""
         try:
             if type(strategy) is type(self._fallback):

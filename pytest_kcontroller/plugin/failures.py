@@ -51,7 +51,8 @@ def error_location(module: str, error: BaseException) -> str:
     """Returns the innermost FILE:LINE in the module's package; empty if none of its code ran."""
     if isinstance(error, SyntaxError) and error.filename and not error.filename.startswith("<"):
         return f"{error.filename}:{error.lineno}"
-    package, location = module.partition(".")[0], ""
+    package = module.partition(".")[0]
+    location = ""
     for frame, line in traceback.walk_tb(error.__traceback__):
         if str(frame.f_globals.get("__name__")).partition(".")[0] == package:
             location = f"{frame.f_code.co_filename}:{line}"

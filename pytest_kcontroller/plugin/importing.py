@@ -54,7 +54,8 @@ def import_plugin(plugin: str) -> ModuleType:
         if file not in conftest_modules:
             conftest_modules[file] = _import_conftest(file)
         return conftest_modules[file]
-    top, here = plugin.partition(".")[0], str(current_directory())
+    top = plugin.partition(".")[0]
+    here = str(current_directory())
     if top and PathFinder.find_spec(top, [here]) and not _is_installed(plugin):
         _append(here)
     return importlib.import_module(plugin)

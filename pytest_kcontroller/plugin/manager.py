@@ -96,7 +96,8 @@ class Offers(Generic[T]):
                 f"two plugins offer the {self.kind} {name!r}: {self._plugins[name]} and {plugin}",
                 hint="load only one of them, or rename one",
             )
-        self._offers[name], self._plugins[name] = offer, plugin
+        self._offers[name] = offer
+        self._plugins[name] = plugin
 
     def get(self, name: str, *, where: str = "") -> Any:
         """Returns the registered class or instance. Raises UsageError with a spelling suggestion."""
@@ -394,7 +395,8 @@ def _versions(modules: tuple[str, ...]) -> dict[str, str]:
 
 def _provides(dist: importlib.metadata.Distribution, top: str) -> bool:
     """Like `packages_distributions`, which is ten times slower because it creates a path for each installed file."""
-    declared, files = (dist.read_text("top_level.txt") or "").split(), f"\n{dist.read_text('RECORD') or ''}"
+    declared = (dist.read_text("top_level.txt") or "").split()
+    files = f"\n{dist.read_text('RECORD') or ''}"
     return top in declared if declared else f"\n{top}/" in files or f"\n{top}.py," in files
 
 
