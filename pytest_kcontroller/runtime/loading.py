@@ -42,7 +42,9 @@ def load_with_timeout(module: str, call: Callable[[], T]) -> T:
     if module.startswith(BUILTIN_PREFIXES):
         return call()
     limit_s = try_scale_timeout(LOAD_S)
-    thread, finished, locations = threading.get_ident(), threading.Event(), list[str]()
+    thread = threading.get_ident()
+    finished = threading.Event()
+    locations = list[str]()
     proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:

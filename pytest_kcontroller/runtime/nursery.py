@@ -124,7 +124,9 @@ async def shielded(work: Coroutine[Any, Any, T], *, timeout_s: float | None = No
 
     The protection ends `timeout_s` from now. From then on, an earlier or later cancellation also cancels the work.
     """
-    task, loop, caller = asyncio.ensure_future(work), asyncio.get_running_loop(), asyncio.current_task()
+    task = asyncio.ensure_future(work)
+    loop = asyncio.get_running_loop()
+    caller = asyncio.current_task()
     deadline = None if timeout_s is None else loop.time() + timeout_s
     cancelled: asyncio.CancelledError | None = None
     while not task.done():

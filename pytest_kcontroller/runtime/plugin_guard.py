@@ -63,7 +63,8 @@ class ThreadedCall(Generic[T]):
     """
 
     def __init__(self, call: Callable[[], T], on_done: Callable[[], object] | None = None) -> None:
-        self._call, self._at_end = call, on_done
+        self._call = call
+        self._at_end = on_done
         self._done = threading.Event()
         self._results: list[T] = []
         self._raised: BaseException | None = None
@@ -157,7 +158,8 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
     A cancellation is deferred to the caller's next await, so the result is not lost. The call is aborted only if it is
     still running `grace_s` after a cancellation, or after its start if the caller is already cleaning up after one.
     """
-    loop, ended = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ended = asyncio.Event()
     cancelled = False
     limit = within(grace_s if _task().cancelling() else None)
     running = ThreadedCall(call, on_done=threadsafe_setter(ended))
@@ -183,7 +185,8 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
 
 def run_uninterrupted(call: Callable[[], T]) -> T:
     """The synchronous form of `run_in_thread`. Defers exceptions from signal handlers (Ctrl-C, timeouts) to the end."""
-    running, raised = ThreadedCall(call), list[BaseException]()
+    running = ThreadedCall(call)
+    raised = list[BaseException]()
     running.start()
     while True:
         try:
@@ -204,7 +207,9 @@ def abort_thread(thread: int) -> None:
 @contextlib.contextmanager
 def loop_watchdog(limit_s: float) -> Iterator[None]:
     """Watches this thread's event loop, and raises CallAborted in code that blocks it for longer than `limit_s`."""
-    loop, thread, finished = asyncio.get_running_loop(), threading.get_ident(), threading.Event()
+    loop = asyncio.get_running_loop()
+    thread = threading.get_ident()
+    finished = threading.Event()
     proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:
@@ -232,7 +237,10 @@ def wait_slices(
     the timeout, up to MAX_STARVATION_FACTOR times. The extension ends once the thread has had `limit_s` of CPU time,
     because on a busy machine each wait overshoots. A wait that ends at a debugger's prompt does not count.
     """
-    starved_before_s, cpu_before_s, waited_s, granted_s = starved(), cpu_time(), 0.0, limit_s
+    starved_before_s = starved()
+    cpu_before_s = cpu_time()
+    waited_s = 0.0
+    granted_s = limit_s
     while waited_s < granted_s:
         yield limit_s / SLICES
         if is_stopped_in_debugger():
@@ -297,7 +305,8 @@ class _Steps(Generic[T]):
     """Drives an awaitable step by step. `raised` is its own exception, never the GeneratorExit from closing it."""
 
     def __init__(self, work: Callable[[], Awaitable[T]], grace_s: float) -> None:
-        self._work, self._grace_s = work, grace_s
+        self._work = work
+        self._grace_s = grace_s
         self._cancelled = 0
         """The task's cancellation count before the work started."""
         self._grace_timer: asyncio.TimerHandle | None = None
@@ -313,7 +322,8 @@ class _Steps(Generic[T]):
             self._stop_grace_timer()
 
     def _stepwise(self) -> Generator[Any, None, T]:
-        steps, thrown = self._run_work().__await__(), None
+        steps = self._run_work().__await__()
+        thrown = None
         while True:
             try:
                 waits_for = next(steps) if thrown is None else steps.throw(thrown)

@@ -60,7 +60,8 @@ def _sample_clocks() -> tuple[int, int, int]:
 
 class RealClock:
     def __init__(self, start: RunStart) -> None:
-        self._start, self._ahead_ms = start, 0
+        self._start = start
+        self._ahead_ms = 0
 
     def now_us(self) -> int:
         return (system_clock.monotonic_ns() - self._start.monotonic_ns) // 1000
@@ -94,7 +95,10 @@ class Recorder:
 
     def __init__(self, path: Path, writer: str, clock: RealClock) -> None:
         self._file = path.open("ab", buffering=0)
-        self._path, self._writer, self._clock, self._seq = path, writer, clock, 0
+        self._path = path
+        self._writer = writer
+        self._clock = clock
+        self._seq = 0
 
     def __call__(self, event: HistoryEvent, /) -> None:
         line = line_of(event, self._writer, self._seq, self._clock.now_us())
@@ -110,7 +114,8 @@ class Recorder:
 
 class SocketStream:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
         peer = writer.get_extra_info("peername")
         self.peer = f"{peer[0]}:{peer[1]}" if peer else "?"
 
@@ -208,7 +213,8 @@ class DirectoryDisk:
 
     def append(self, name: str, data: bytes) -> None:
         with (self._root / name).open("ab", buffering=0) as file:
-            size, rest = file.tell(), memoryview(data)
+            size = file.tell()
+            rest = memoryview(data)
             try:
                 while rest:  # a disk that fills up takes a part before it fails
                     rest = rest[file.write(rest) :]

@@ -13,7 +13,8 @@ class NamedRng:
     """`stream(name)` depends on the seed and the name only, not on PYTHONHASHSEED or on other streams."""
 
     def __init__(self, seed: int, prefix: str = "") -> None:
-        self._seed, self._prefix = seed, prefix
+        self._seed = seed
+        self._prefix = prefix
 
     def stream(self, name: str) -> random.Random:
         digest = hashlib.sha256(f"{self._seed}/{self._prefix}{name}".encode()).digest()

@@ -43,7 +43,8 @@ class StuckError(KControllerError):
     """The simulation cannot make progress. `waiting` has one line per unfinished task."""
 
     def __init__(self, what: str, now_us: int, waiting: tuple[str, ...]) -> None:
-        self.now_us, self.waiting = now_us, waiting
+        self.now_us = now_us
+        self.waiting = waiting
         lines = "".join(f"\n    {line}" for line in waiting) or "\n    (none)"
         super().__init__(f"{what} at {now_us / 1e6:.6f} s of simulated time; waiting tasks:{lines}")
 
@@ -95,8 +96,10 @@ class SimLoop(asyncio.AbstractEventLoop):
     """The event loop of one simulated process. Create it with Scheduler.process."""
 
     def __init__(self, scheduler: Scheduler, name: str) -> None:
-        self.scheduler, self.name = scheduler, name
-        self.alive, self.paused = True, False
+        self.scheduler = scheduler
+        self.name = name
+        self.alive = True
+        self.paused = False
         self._ready = scheduler._ready
         self.errors: list[dict[str, Any]] = []
         """Unhandled errors, as contexts of asyncio's call_exception_handler."""
@@ -104,7 +107,8 @@ class SimLoop(asyncio.AbstractEventLoop):
         """Called in order when the process is killed, for example to close its connections."""
         self._held: list[SimHandle] = []
         self._tasks: list[asyncio.Task[Any]] = []
-        self._task_count, self._prune_at = 0, 64
+        self._task_count = 0
+        self._prune_at = 64
         self._handler: Callable[[asyncio.AbstractEventLoop, dict[str, Any]], object] | None = None
 
     def __repr__(self) -> str:
@@ -131,7 +135,8 @@ class SimLoop(asyncio.AbstractEventLoop):
     def call_later(  # type: ignore[override]
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> SimTimer:
-        scheduler, timer = self.scheduler, SimTimer(callback, args, self, context)
+        scheduler = self.scheduler
+        timer = SimTimer(callback, args, self, context)
         timer.due_s = scheduler.now_us / 1e6 + delay
         scheduler.schedule(scheduler.now_us + round(delay * 1e6), timer)
         return timer
@@ -272,7 +277,8 @@ class Scheduler:
             if loop.alive:
                 loop._drop()
         self._ready.clear()
-        self._timers, self._times = {}, []
+        self._timers = {}
+        self._times = []
         if not self._running:  # otherwise an abandoned thread is still inside a task
             self._free_killed_tasks()
 
@@ -381,8 +387,12 @@ class Scheduler:
         """Runs due callbacks. A hot path: uses locals, and sets asyncio's running loop only when it changes."""
         if self._running or asyncio._get_running_loop() is not None:
             raise RuntimeError("a scheduler cannot run inside an event loop or in two threads at once")
-        ready, running, ran, ran_before = self._ready, None, self.ran, self.ran
-        max_steps, set_running_loop = HANDLES_PER_INSTANT, asyncio._set_running_loop
+        ready = self._ready
+        running = None
+        ran = self.ran
+        ran_before = self.ran
+        max_steps = HANDLES_PER_INSTANT
+        set_running_loop = asyncio._set_running_loop
         self._running = True
         try:
             while is_done is None or not is_done():
@@ -463,7 +473,8 @@ def await_chain(task: asyncio.Task[Any]) -> list[FrameType]:
 
 def _where(task: asyncio.Task[Any]) -> str:
     """Returns the innermost coroutine outside asyncio in which `task` waits, such as `consume (worker.py:12)`."""
-    inner, own = "? ()", ""
+    inner = "? ()"
+    own = ""
     for frame in await_chain(task):
         code = frame.f_code
         inner = f"{code.co_qualname} ({code.co_filename.rpartition('/')[2]}:{frame.f_lineno})"

@@ -20,7 +20,8 @@ class SimClock:
     """The virtual clock of a simulated process. Implements ports.Clock."""
 
     def __init__(self, scheduler: Scheduler) -> None:
-        self._scheduler, self._ahead_ms = scheduler, 0
+        self._scheduler = scheduler
+        self._ahead_ms = 0
 
     def now_us(self) -> int:
         return self._scheduler.now_us
@@ -52,8 +53,12 @@ class SimRuntime:
         self.clock = SimClock(loop.scheduler)
         self.rng = NamedRng(seed).child(loop.name)
         self.holds = Holds(self.record)
-        self._zookeeper, self._transport, self._disk = zookeeper, transport, disk
-        self._loop, self._events, self._seq = loop, events, 0
+        self._zookeeper = zookeeper
+        self._transport = transport
+        self._disk = disk
+        self._loop = loop
+        self._events = events
+        self._seq = 0
 
     def record(self, event: HistoryEvent, /) -> None:
         """Appends an event to the history, unless the process has been killed."""

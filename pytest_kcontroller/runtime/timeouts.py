@@ -18,7 +18,9 @@ class Timeout:
     __slots__ = ("_cancelled", "_expired", "_seconds", "_task", "_timer")
 
     def __init__(self, seconds: float | None) -> None:
-        self._seconds, self._expired, self._cancelled = seconds, False, 0
+        self._seconds = seconds
+        self._expired = False
+        self._cancelled = 0
         self._task: asyncio.Task[Any] | None = None
         """The task that is inside the block."""
         self._timer: asyncio.Handle | None = None
@@ -59,7 +61,8 @@ class Timeout:
             raise TimeoutError from raised
 
     def _expire(self, task: asyncio.Task[Any]) -> None:
-        self._expired, self._timer = True, None
+        self._expired = True
+        self._timer = None
         task.cancel()
 
 
