@@ -39,10 +39,18 @@ if TYPE_CHECKING:
     from pytest_kcontroller.sim.tap import DiskChange
     from pytest_kcontroller.sim.world import World
 
-WRITE, WRITTEN, REQUEST = "write", "written", "request"
-RARE_WRITE, RARE_WRITTEN = "rare-write", "rare-written"
-STARTUP, CATCH_UP, FAILOVER, RESIGNATION = "startup", "catch-up", "failover", "resignation"
-RECONNECTION, SHUTDOWN, STEADY = "reconnection", "shutdown", "steady"
+WRITE = "write"
+WRITTEN = "written"
+REQUEST = "request"
+RARE_WRITE = "rare-write"
+RARE_WRITTEN = "rare-written"
+STARTUP = "startup"
+CATCH_UP = "catch-up"
+FAILOVER = "failover"
+RESIGNATION = "resignation"
+RECONNECTION = "reconnection"
+SHUTDOWN = "shutdown"
+STEADY = "steady"
 PHASES = (STARTUP, CATCH_UP, FAILOVER, RESIGNATION, RECONNECTION, SHUTDOWN)
 STEP = "step"
 STEP_POINTS = (STEP, *PHASES)
@@ -100,7 +108,8 @@ class CrashPoints:
     """The crash points of a simulation."""
 
     def __init__(self, world: World, machines: Machines) -> None:
-        self._world, self._machines = world, machines
+        self._world = world
+        self._machines = machines
         self.last_step: dict[str, tuple[str, str]] = {}
         """The phase and the step at which each machine was last frozen by one of STEP_POINTS or DATA_POINTS."""
         self._armed: list[_Armed] = []
@@ -131,7 +140,8 @@ class CrashPoints:
 
     def _update_callbacks(self) -> None:
         """Installs callbacks only for armed points, because they run on hot paths."""
-        zookeeper, network = self._world.zookeeper, self._world.network
+        zookeeper = self._world.zookeeper
+        network = self._world.network
         points = {armed.point for armed in self._armed}
         steps = not points.isdisjoint(STEP_POINTS)
         zookeeper.on_submit = self._submitted if steps or points & {WRITE, RARE_WRITE} else None

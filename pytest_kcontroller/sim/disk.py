@@ -27,7 +27,8 @@ class SimDisk:
     def __init__(self, rng: Rng, name: str, now_us: Callable[[], int] = lambda: 0) -> None:
         """The random stream `disk/<name>` decides which write is lost and where it is torn."""
         self._random = rng.stream(f"disk/{name}")
-        self._name, self._now_us = name, now_us
+        self._name = name
+        self._now_us = now_us
         self.tap: Tap | None = None
         self.on_change: Callable[[DiskChange], None] | None = None
         """Called after each change. Unlike a tap, the callback may freeze the machine."""
@@ -77,7 +78,8 @@ class SimDisk:
 
     def repair(self) -> None:
         """Reverts all faults."""
-        self._full, self._failed = False, ()
+        self._full = False
+        self._failed = ()
 
     def lose_last_write(self, *, torn: bool) -> str | None:
         """Simulates a power failure. If `torn`, a prefix of what is lost survives.
@@ -91,7 +93,8 @@ class SimDisk:
         if not self._replaced:
             return None
         name = self._random.choice(sorted(self._replaced))
-        before, data = self._replaced.pop(name), self._files[name]
+        before = self._replaced.pop(name)
+        data = self._files[name]
         if torn:
             self._files[name] = data[: self._random.randrange(len(data))] if data else data
         elif before is None:
@@ -104,7 +107,8 @@ class SimDisk:
     def _lose_appends(self, name: str, *, torn: bool) -> bool:
         if not (dirty := self._write_back(name)):
             return False
-        data, (_, durable) = self._files[name], dirty[0]
+        data = self._files[name]
+        (_, durable) = dirty[0]
         kept = self._random.randrange(durable + 1, len(data)) if torn and len(data) > durable + 1 else durable
         del data[kept:]
         dirty.clear()
@@ -113,7 +117,8 @@ class SimDisk:
 
     def _write_back(self, name: str) -> deque[tuple[int, int]]:
         """Makes the old appends to a file durable, and returns the others."""
-        dirty, due_us = self._dirty.setdefault(name, deque()), self._now_us() - WRITE_BACK_US
+        dirty = self._dirty.setdefault(name, deque())
+        due_us = self._now_us() - WRITE_BACK_US
         while dirty and dirty[0][0] <= due_us:
             dirty.popleft()
         return dirty
@@ -133,7 +138,8 @@ class SimDisk:
 
     def append(self, name: str, data: bytes) -> None:
         self._check_writable(name)
-        file, dirty = self._files.setdefault(name, bytearray()), self._write_back(name)
+        file = self._files.setdefault(name, bytearray())
+        dirty = self._write_back(name)
         if data:
             dirty.append((self._now_us(), len(file)))
             file.extend(data)

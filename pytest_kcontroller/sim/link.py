@@ -43,14 +43,18 @@ class LinkDirection:
 
     def __init__(self, loop: SimLoop, rng: Rng, name: str) -> None:
         """`loop` runs the arrivals. Each packet draws its delay from the random stream `name`."""
-        self.loop, self.scheduler, self.context = loop, loop.scheduler, Context()
-        self.min_delay_us, self.max_delay_us = MIN_DELAY_US, MAX_DELAY_US
+        self.loop = loop
+        self.scheduler = loop.scheduler
+        self.context = Context()
+        self.min_delay_us = MIN_DELAY_US
+        self.max_delay_us = MAX_DELAY_US
         self.held = self.is_cut = self.resets = False
         self.toxics: dict[str, Toxic] = {}
         """The toxics by type. `shaping` is set while any of them operates on the bytes."""
         self.shaping: Shaping | None = None
         self._draw = rng.stream(name).random
-        self._rng, self._name = rng, name
+        self._rng = rng
+        self._name = name
         self._holding: deque[tuple[Channel, Packet]] = deque()
         self._postponed: list[Channel] = []
 
@@ -78,11 +82,10 @@ class LinkDirection:
         toxic = self.toxics.get(kind)
         attributes = {} if toxic is None else toxic.attributes
         if kind == LATENCY:
-            latency_ms, jitter = attributes.get("latency", 0), attributes.get("jitter", 0)
-            self.min_delay_us, self.max_delay_us = (
-                MIN_DELAY_US + max(0, latency_ms - jitter) * 1000,
-                MAX_DELAY_US + (latency_ms + jitter) * 1000,
-            )
+            latency_ms = attributes.get("latency", 0)
+            jitter = attributes.get("jitter", 0)
+            self.min_delay_us = MIN_DELAY_US + max(0, latency_ms - jitter) * 1000
+            self.max_delay_us = MAX_DELAY_US + (latency_ms + jitter) * 1000
         elif kind == RESET_PEER:
             self.resets = toxic is not None
         elif kind in (TIMEOUT, CUT):
@@ -134,7 +137,9 @@ class Channel:
 
     def __init__(self, side: LinkDirection, receive: Callable[[bytes], None], abort: Callable[[str], None]) -> None:
         """`abort` closes both ends of the connection."""
-        self._direction, self._receive, self._abort = side, receive, abort
+        self._direction = side
+        self._receive = receive
+        self._abort = abort
         self._in_flight: deque[Packet] = deque()
         self._due_us: deque[int] = deque()
         """The times of the scheduled arrivals. Those that a cut has postponed are not among them."""
@@ -204,8 +209,10 @@ class Channel:
         """Lets each packet in flight arrive no later than if it were sent now, as toxiproxy does when a toxic goes."""
         if self._dropped:
             return
-        side, shaping = self._direction, self._direction.shaping
-        at_us, due_us = side.scheduler.now_us, deque[int]()
+        side = self._direction
+        shaping = self._direction.shaping
+        at_us = side.scheduler.now_us
+        due_us = deque[int]()
         scheduled = islice(self._in_flight, len(self._in_flight) - len(self._due_us), None)
         for packet, old_us in zip(scheduled, self._due_us, strict=True):
             if shaping is not None and isinstance(packet, bytes):
@@ -281,7 +288,9 @@ class Link:
 
     def __init__(self, source: str, target: str, loop: SimLoop, rng: Rng, plane: str = "") -> None:
         """`plane` names an additional link between the two processes."""
-        self.source, self.target, self.plane = source, target, plane
+        self.source = source
+        self.target = target
+        self.plane = plane
         name = f"net/{source}-{target}/{plane}" if plane else f"net/{source}-{target}"
         self.upstream = LinkDirection(loop, rng, f"{name}/upstream")
         self.downstream = LinkDirection(loop, rng, f"{name}/downstream")

@@ -37,7 +37,8 @@ class SimNetwork:
         self.on_frame: Callable[[Link, Direction, bool, bytes], None] | None = None
         """Called before data is sent (False) or delivered (True), with the latest request on its connection."""
         self.tap: Tap | None = None
-        self._loop, self._rng = scheduler.process(PROCESS), rng
+        self._loop = scheduler.process(PROCESS)
+        self._rng = rng
         self._loop.set_exception_handler(_raise)
         self._links: dict[tuple[str, str, str], Link] = {}
         self._aliases: dict[Address, tuple[Address, str]] = {}
@@ -77,7 +78,8 @@ class SimNetwork:
             address = Address(address.host, self._free_port(address.host))
         if address in self._listening:
             raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
-        self._listening[address], self._owners[address] = listening, owner
+        self._listening[address] = listening
+        self._owners[address] = owner
         return address
 
     def _free_port(self, host: str) -> int:
@@ -97,7 +99,9 @@ class SimTransport:
     """Implements ports.Transport for one simulated process. Its streams close when the process is killed."""
 
     def __init__(self, network: SimNetwork, loop: SimLoop, machine: str) -> None:
-        self.network, self.loop, self.machine = network, loop, machine
+        self.network = network
+        self.loop = loop
+        self.machine = machine
         self.streams: dict[SimStream, None] = {}
         """The open streams, oldest first."""
         self.listenings: dict[SimServerSocket, None] = {}
@@ -165,7 +169,9 @@ class _Connection:
     """One connection: both ends and the packets in flight. The server end exists once the connection is accepted."""
 
     def __init__(self, transport: SimTransport, address: Address, link: Link) -> None:
-        self.link, self._network, self._address = link, transport.network, address
+        self.link = link
+        self._network = transport.network
+        self._address = address
         tap = self._network.tap
         self.tap = None if tap is None else tap.connection(transport.loop.name, link.target, link.plane)
         self.upstream = Channel(link.upstream, self._to_server, self.abort)
@@ -228,7 +234,10 @@ class SimStream:
     """One end of a connection. Implements ports.Stream."""
 
     def __init__(self, connection: _Connection, transport: SimTransport, peer: str, out: Channel) -> None:
-        self._connection, self._transport, self.peer, self._out = connection, transport, peer, out
+        self._connection = connection
+        self._transport = transport
+        self.peer = peer
+        self._out = out
         self._is_source = out is connection.upstream
         self._direction = connection.link.upstream if self._is_source else connection.link.downstream
         self._tap = connection.tap
@@ -245,7 +254,8 @@ class SimStream:
                 raise self._closed()
             if self._arrived is not None:
                 raise RuntimeError(f"two tasks read from the connection with {self.peer}")
-            self._arrived, self._wanted = self._transport.loop.create_future(), count
+            self._arrived = self._transport.loop.create_future()
+            self._wanted = count
             try:
                 await self._arrived
             finally:
@@ -259,7 +269,8 @@ class SimStream:
     def write(self, data: bytes) -> None:
         if self._ended is not None:
             return
-        link, network = self._connection.link, self._transport.network
+        link = self._connection.link
+        network = self._transport.network
         if self._tap is not None:
             self._tap.written(data, by_client=self._is_source)
         if self._is_source:

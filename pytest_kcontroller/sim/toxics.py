@@ -36,7 +36,8 @@ class Shaping:
         attributes = {toxic.type: toxic.attributes for toxic in toxics if not toxic.is_cut}
         if not attributes.keys() & {BANDWIDTH, LIMIT_DATA, SLICER, SLOW_CLOSE, TIMEOUT}:
             return None
-        slicer, slow_close = attributes.get(SLICER, {}), attributes.get(SLOW_CLOSE, {})
+        slicer = attributes.get(SLICER, {})
+        slow_close = attributes.get(SLOW_CLOSE, {})
         return cls(
             cuts=cuts,
             silence_us=attributes[TIMEOUT]["timeout"] * 1000 if TIMEOUT in attributes else None,
@@ -61,7 +62,8 @@ class Shaping:
             if data:
                 yield data
             return
-        begin, ends = 0, [len(data)]
+        begin = 0
+        ends = [len(data)]
         while ends:
             length = ends[-1] - begin
             if length > self.average + self.variation:

@@ -18,7 +18,8 @@ class World:
     """A simulated world. Its behaviour is determined by `seed` and the operations applied to it."""
 
     def __init__(self, scheduler: Scheduler, seed: int) -> None:
-        self.scheduler, self.seed = scheduler, seed
+        self.scheduler = scheduler
+        self.seed = seed
         self.events: list[dict[str, Any]] = []
         """The history of all processes, in order of occurrence."""
         rng = NamedRng(seed)

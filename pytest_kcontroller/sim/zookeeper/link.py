@@ -33,12 +33,14 @@ class Pipe:
     __slots__ = ("_armed", "_delivering", "_handle", "_held_us", "_last_us", "_loop", "_queue", "_scheduler")
 
     def __init__(self, loop: SimLoop) -> None:
-        self._loop, self._scheduler = loop, loop.scheduler
+        self._loop = loop
+        self._scheduler = loop.scheduler
         self._handle = SimHandle(self._deliver, (), loop)
         self._queue: deque[tuple[int, Call, tuple[Any, ...]]] = deque()
         self._last_us = 0
         self._held_us: int | None = None
-        self._armed, self._delivering = False, False
+        self._armed = False
+        self._delivering = False
 
     def __len__(self) -> int:
         return len(self._queue)
@@ -111,7 +113,8 @@ class Pipe:
     def _disarm(self) -> None:
         if self._armed and not self._delivering:
             self._handle.cancel()  # it may be scheduled far in the future
-            self._handle, self._armed = SimHandle(self._deliver, (), self._loop), False
+            self._handle = SimHandle(self._deliver, (), self._loop)
+            self._armed = False
 
     def _deliver(self) -> None:
         queue = self._queue
@@ -136,7 +139,9 @@ class Connection:
     __slots__ = ("chroot", "client", "link", "open", "session", "up")
 
     def __init__(self, link: ZkLink, client: SimSession, chroot: str) -> None:
-        self.link, self.client, self.chroot = link, client, chroot
+        self.link = link
+        self.client = client
+        self.chroot = chroot
         self.up = Pipe(link.server.loop)
         self.open = True
         self.session: ServerSession | None = None
@@ -340,10 +345,12 @@ class ZkLink:
 
     async def round_trip_us(self, loop: SimLoop) -> int:
         """Measures the round-trip time of a probe from a process on `loop`."""
-        start_us, answered = self.server.loop.scheduler.now_us, loop.create_future()
+        start_us = self.server.loop.scheduler.now_us
+        answered = loop.create_future()
         if self._held or any(map(self.resets, STREAMS)):
             await answered  # never completes, so the caller times out
-        outbound, inbound = Pipe(self.server.loop), Pipe(loop)
+        outbound = Pipe(self.server.loop)
+        inbound = Pipe(loop)
         outbound.send(
             self.sample_delay_us("upstream"),
             lambda: inbound.send(self.sample_delay_us("downstream"), answered.set_result, None),

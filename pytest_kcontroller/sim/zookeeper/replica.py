@@ -33,7 +33,8 @@ class Replica:
     """Tree and watches of one server."""
 
     def __init__(self, tree: Tree, watches: Watches) -> None:
-        self.tree, self.watches = tree, watches
+        self.tree = tree
+        self.watches = watches
 
     # Reads return a ZkError instead of raising it. A closed connection sets no watch.
 
@@ -143,7 +144,8 @@ class Follower:
         self.schedule_next()
 
     def catch_up(self) -> None:
-        txns, until_us = self._server.txns, self._server.scheduler.now_us - self.lag_us
+        txns = self._server.txns
+        until_us = self._server.scheduler.now_us - self.lag_us
         while self._applied < len(txns) and txns[self._applied][0] <= until_us:
             self._apply(txns[self._applied][1])
             self._applied += 1
@@ -180,7 +182,8 @@ class _PendingWrite:
     __slots__ = ("position", "requests", "result")
 
     def __init__(self, position: int, result: object) -> None:
-        self.position, self.result = position, result
+        self.position = position
+        self.result = result
         self.requests: list[tuple[Request | None, int]] = []
 
 

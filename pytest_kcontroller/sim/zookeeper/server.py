@@ -48,7 +48,9 @@ class ServerSession:
     __slots__ = ("closing", "connection", "id", "password", "timeout_ms", "touched_us")
 
     def __init__(self, session_id: int, timeout_ms: int, now_us: int) -> None:
-        self.id, self.timeout_ms, self.touched_us = session_id, timeout_ms, now_us
+        self.id = session_id
+        self.timeout_ms = timeout_ms
+        self.touched_us = now_us
         self.password = session_id.to_bytes(16, "big")
         self.connection: Connection | None = None
         self.closing = False
@@ -71,7 +73,8 @@ class SimZooKeeper:
         delay_us: int = DELAY_US,
         name: str = "zookeeper",
     ) -> None:
-        self.scheduler, self.name = scheduler, name
+        self.scheduler = scheduler
+        self.name = name
         self.loop = scheduler.process(name)
         self.replica = Replica(self.tree_type(), self.watches_type())
         self.tree = self.replica.tree
@@ -87,8 +90,10 @@ class SimZooKeeper:
         """Called with the link name before (False) and after (True) a request is applied. It may cut the link."""
         self.on_submit: Callable[[str, Request], None] | None = None
         """Called with the link name before a client sends a request. It may hold the link."""
-        self._rng, self._delay_us = rng, delay_us
-        self._tick_ms, self._max_session_ms = tick_ms, max_session_ms
+        self._rng = rng
+        self._delay_us = delay_us
+        self._tick_ms = tick_ms
+        self._max_session_ms = max_session_ms
         self._last_session = FIRST_SESSION - 1
         self._handlers: dict[type[Request], Callable[[Connection, Any, int], object]] = {
             **dict.fromkeys(READS, self._read),
@@ -154,7 +159,8 @@ class SimZooKeeper:
             if session.connection is not None:
                 session.connection.close()
             session.touched_us = self.scheduler.now_us
-        session.connection, connection.session = connection, session
+        session.connection = connection
+        connection.session = session
         connection.link.record_handshake(connection, rejected=False)
         connection.send_to_client(
             connection.client.on_connected, connection, session.id, session.password, session.timeout_ms
@@ -236,7 +242,8 @@ class SimZooKeeper:
             self._end(session, xid)
             connection.close_with_session()
             return
-        callback, was_open = self.on_request, connection.open
+        callback = self.on_request
+        was_open = connection.open
         if callback is not None:
             callback(connection.link.name, request, False)
             if was_open and not connection.open:

@@ -40,7 +40,10 @@ class SimConnector:
     def __init__(
         self, server: SimZooKeeper, loop: SimLoop, *, timeout_ms: int, chroot: str = "", link: str | None = None
     ) -> None:
-        self._server, self._loop, self.timeout_ms, self._chroot = server, loop, timeout_ms, chroot
+        self._server = server
+        self._loop = loop
+        self.timeout_ms = timeout_ms
+        self._chroot = chroot
         self._link = server.link(link or loop.name)
 
     async def open(self, listener: Listener) -> SimSession:
@@ -58,10 +61,15 @@ class SimSession:
     """Implements ZkSession on the simulated server."""
 
     def __init__(self, link: ZkLink, loop: SimLoop, timeout_ms: int, chroot: str, listener: Listener) -> None:
-        self._link, self._loop, self._scheduler = link, loop, loop.scheduler
-        self._chroot, self._listener = chroot, listener
+        self._link = link
+        self._loop = loop
+        self._scheduler = loop.scheduler
+        self._chroot = chroot
+        self._listener = listener
         self._requested_timeout_ms = timeout_ms
-        self.session_id, self.password, self.timeout_ms = 0, b"", 0
+        self.session_id = 0
+        self.password = b""
+        self.timeout_ms = 0
         self._state: SessionState | None = None
         self._closing = False
         self.last_zxid = 0
@@ -170,7 +178,8 @@ class SimSession:
         connection = self.connection
         if connection is None or not self._ready:
             return
-        now_us, period_us = self._scheduler.now_us, self.timeout_ms * 1000 // 3
+        now_us = self._scheduler.now_us
+        period_us = self.timeout_ms * 1000 // 3
         upstream_us = self._link.base_delay_us("upstream")
         round_trip_us = upstream_us + self._link.base_delay_us("downstream")
         responsive = connection.responsive and not self._link.resets("upstream")
@@ -202,7 +211,9 @@ class SimSession:
     def on_connected(self, connection: Connection, session_id: int, password: bytes, timeout_ms: int) -> None:
         if connection is not self.connection:
             return
-        self.session_id, self.password, self.timeout_ms = session_id, password, timeout_ms
+        self.session_id = session_id
+        self.password = password
+        self.timeout_ms = timeout_ms
         self._ready, self._last_response_us = True, self._scheduler.now_us
         self._xid = 0
         for request, _ in self._requests:
@@ -218,7 +229,8 @@ class SimSession:
 
     def on_reply(self, result: object, zxid: int) -> None:
         """Completes the oldest request. `zxid` is the last transaction on the responding server."""
-        self._last_response_us, self.last_zxid = self._scheduler.now_us, zxid
+        self._last_response_us = self._scheduler.now_us
+        self.last_zxid = zxid
         _, future = self._requests.popleft()
         if isinstance(result, ZkError):
             _fail(future, result)

@@ -46,7 +46,10 @@ class Znode:
     )
 
     def __init__(self, data: bytes, owner: int, zxid: int, now_ms: int) -> None:
-        self.data, self.owner, self.version, self.creates = data, owner, 0, 0
+        self.data = data
+        self.owner = owner
+        self.version = 0
+        self.creates = 0
         self.czxid = self.mzxid = self.pzxid = zxid
         self.ctime_ms = self.mtime_ms = now_ms
         self.children: dict[str, None] = {}
@@ -129,7 +132,9 @@ class Tree:
         self.check_version(znode, version, path)
         if self._undo is not None:
             self._undo.append(_unset(znode, znode.data, znode.version, znode.mzxid, znode.mtime_ms))
-        znode.data, znode.mzxid, znode.mtime_ms = data, zxid, now_ms
+        znode.data = data
+        znode.mzxid = zxid
+        znode.mtime_ms = now_ms
         znode.version += 1
         znode.changed()
         self.changes.append((WatchKind.CHANGED, path))
@@ -139,7 +144,8 @@ class Tree:
         parent_path = parent_of(path)
         if path in _RESERVED:
             raise UnexpectedZkError(BAD_ARGUMENTS, path)
-        parent, znode = self.znodes.get(parent_path), self.find(path)
+        parent = self.znodes.get(parent_path)
+        znode = self.find(path)
         if parent is None:
             raise NoNodeError(path)
         self.check_version(znode, version, path)
@@ -214,7 +220,10 @@ class Tree:
 
 def _unset(znode: Znode, data: bytes, version: int, mzxid: int, mtime_ms: int) -> Callable[[], None]:
     def revert() -> None:
-        znode.data, znode.version, znode.mzxid, znode.mtime_ms = data, version, mzxid, mtime_ms
+        znode.data = data
+        znode.version = version
+        znode.mzxid = mzxid
+        znode.mtime_ms = mtime_ms
         znode.changed()
 
     return revert
