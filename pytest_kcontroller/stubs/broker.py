@@ -93,8 +93,12 @@ class StubBroker:
         where: str = "",
         start_limit_s: float | None = None,
     ) -> None:
-        self.id, self.address, self.rack = id, address, rack
-        self._listeners, self._where, self._start_limit_s = listeners, where, start_limit_s
+        self.id = id
+        self.address = address
+        self.rack = rack
+        self._listeners = listeners
+        self._where = where
+        self._start_limit_s = start_limit_s
         self.epoch = UNKNOWN_EPOCH
         """The czxid of the latest registration."""
         self.requests: list[ReceivedRequest] = []
@@ -104,7 +108,8 @@ class StubBroker:
         self.replicas: dict[TopicPartition, LeaderAndIsrPartitionState] = {}
         self.topic_ids: dict[str, bytes] = {}
         self._runtime = runtime
-        self._rules, self._released = Rules(), asyncio.Event()
+        self._rules = Rules()
+        self._released = asyncio.Event()
         self._received = asyncio.Event()
         self._listening: ServerSocket | None = None
         self._store: Store | None = None
@@ -144,7 +149,8 @@ class StubBroker:
 
     async def bounce(self) -> None:
         """Re-registers in a new session, so quickly that the controller may miss the gap. Raises like `start`."""
-        new, old = await self._new_session(), self._store
+        new = await self._new_session()
+        old = self._store
         if old is not None:
             await old.session.close()
         await self._register(new)
