@@ -98,13 +98,16 @@ def _run(job: Job, limit_s: float) -> Findings:
 
 def _watch(worker: subprocess.Popen[bytes], findings: Path, progress: Progress, limit_s: float) -> bool:
     """Waits until the worker has finished or exited. Returns False as soon as the plugin exceeds its time limit."""
-    process, batch, blocked_s = psutil.Process(worker.pid), 0, 0.0
+    process = psutil.Process(worker.pid)
+    batch = 0
+    blocked_s = 0.0
     while not findings.exists():
         with contextlib.suppress(subprocess.TimeoutExpired):
             worker.wait(_POLL_S)
             break
         if progress.batch != batch:
-            batch, blocked_s = progress.batch, 0.0
+            batch = progress.batch
+            blocked_s = 0.0
         if (batch == 0 or progress.in_call) and process.status() in _BLOCKED:
             blocked_s += _POLL_S
         if blocked_s + progress.used_s(sum(process.cpu_times()[:2])) > (limit_s if batch else scale_timeout(LOAD_S)):

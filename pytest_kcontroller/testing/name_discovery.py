@@ -20,7 +20,9 @@ from typing import Any
 from pytest_kcontroller.model.topic_names import topic_name_error
 from pytest_kcontroller.testing.names import MAX_ID, Names, Pool
 
-MAX_DEPTH, MAX_ITEMS, MAX_GROUPS = 6, 500, 1000
+MAX_DEPTH = 6
+MAX_ITEMS = 500
+MAX_GROUPS = 1000
 _PROTOCOL = {"name", "reasons", "needs_log_ends"}
 _BROKER_WORDS = {"broker", "id", "node", "leader"}
 _RACK_WORDS = {"rack", "zone", "az", "dc", "datacenter", "region", "site"}
@@ -111,9 +113,11 @@ def _classify(key: str, values: Iterable[object], *, quantities: bool = False, n
     """Sorts strings and integers into kinds. With `quantities`, the key may show that the numbers are not ids."""
     words = [word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+", key)]
     stems = {*words, *(word.removesuffix("s") for word in words)}
-    is_rack, is_topic = bool(stems & _RACK_WORDS), "topic" in stems
+    is_rack = bool(stems & _RACK_WORDS)
+    is_topic = "topic" in stems
     subject = set[str]() if "per" in stems else {word.removesuffix("s") for word in words[-1:]}
-    names_ids, names_racks = bool(subject & _BROKER_WORDS), is_rack and bool(subject & {*_RACK_WORDS, "id"})
+    names_ids = bool(subject & _BROKER_WORDS)
+    names_racks = is_rack and bool(subject & {*_RACK_WORDS, "id"})
     is_quantity = quantities and bool(stems & _QUANTITY_WORDS) and not names_ids
     ids: list[int] = []
     strings: list[str] = []

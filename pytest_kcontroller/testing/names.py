@@ -15,7 +15,9 @@ from pytest_kcontroller.errors import UsageError
 T = TypeVar("T", int, str)
 
 MAX_ID = 2**31 - 1
-BROKERS, RACKS, TOPICS = "brokers", "racks", "topics"
+BROKERS = "brokers"
+RACKS = "racks"
+TOPICS = "topics"
 OTHER_TOPICS = ("", "payments", "__consumer_offsets", "a.b-c", "t")
 
 
@@ -53,7 +55,8 @@ class Names:
     @classmethod
     def given(cls, brokers: object, racks: object, layout: object, where: Callable[[str], str]) -> Names:
         """Validates the user's lists and reads the layout file. `where` locates an argument. Raises UsageError."""
-        ids, rack_names = _items(brokers, where("broker_ids")), _items(racks, where("rack_names"))
+        ids = _items(brokers, where("broker_ids"))
+        rack_names = _items(racks, where("rack_names"))
         for broker in ids:
             if type(broker) is not int or not 0 <= broker <= MAX_ID:
                 raise UsageError(f"{broker!r} is not a broker id", where=where("broker_ids"), hint=f"use 0 to {MAX_ID}")

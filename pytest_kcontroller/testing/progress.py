@@ -17,7 +17,8 @@ from pytest_kcontroller.testing.rules import Case
 
 T = TypeVar("T")
 
-_SIZE, _HEADER = 1 << 16, 24
+_SIZE = 1 << 16
+_HEADER = 24
 _BATCH, _STARTED, _USED = range(3)
 _IDLE = -1.0
 
@@ -34,10 +35,12 @@ class Progress:
 
     def timed(self, case: Case, batch: int, call: Callable[[], T]) -> T:
         """Runs a plugin call in the worker. A new batch starts after every `batch` calls."""
-        numbers, data = self._numbers, marshal.dumps(case)
+        numbers = self._numbers
+        data = marshal.dumps(case)
         self._memory[_HEADER : _HEADER + len(data)] = data
         if self._calls % batch == 0:
-            numbers[_STARTED], numbers[_USED] = _IDLE, 0.0
+            numbers[_STARTED] = _IDLE
+            numbers[_USED] = 0.0
             numbers[_BATCH] += 1
         self._calls += 1
         numbers[_STARTED] = started = time.process_time()
@@ -58,7 +61,8 @@ class Progress:
 
     def used_s(self, cpu_s: float) -> float:
         """Returns the CPU time of this batch's calls. `cpu_s` is the worker's CPU time, read just before."""
-        used, started = self._numbers[_USED], self._numbers[_STARTED]
+        used = self._numbers[_USED]
+        started = self._numbers[_STARTED]
         return used if started == _IDLE else used + max(0.0, cpu_s - started)
 
     def case(self) -> Case:

@@ -54,7 +54,8 @@ class Report:
 
     def status(self, rule: str) -> str:
         """Returns the verdict, and the number of inputs that it is based on."""
-        verdict, count = self.verdict(rule), self.evaluated.get(rule)
+        verdict = self.verdict(rule)
+        count = self.evaluated.get(rule)
         if verdict not in (Verdict.PASSED, Verdict.FAILED) or not count:
             return verdict
         return f"{verdict}  {count:>6,} {inflect(count, 'input')}"

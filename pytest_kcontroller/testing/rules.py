@@ -14,9 +14,12 @@ from pytest_kcontroller.testing.names import Names
 Case = dict[str, Any]
 """One input, as keyword arguments of a builder."""
 
-EXCEPTIONS, TIME = "exceptions", "time"
+EXCEPTIONS = "exceptions"
+TIME = "time"
 UNCHANGED_INPUT = "unchanged-input"
-SAME_CALLS, SAME_INSTANCES, SAME_PROCESSES = "same-across-calls", "same-across-instances", "same-across-processes"
+SAME_CALLS = "same-across-calls"
+SAME_INSTANCES = "same-across-instances"
+SAME_PROCESSES = "same-across-processes"
 
 COMMON_RULES = {
     UNCHANGED_INPUT: "the plugin does not modify its input",
@@ -117,7 +120,8 @@ def checked_waivers(waive: object, rules: Rules, *, where: str) -> frozenset[str
     """Returns the rules to waive. Raises UsageError for a safety rule or an unknown name."""
     if isinstance(waive, str) or not isinstance(waive, Iterable):
         raise UsageError(f"{waive!r} is not a list of rules", where=where, hint=f"write [{waive!r}]")
-    names, policies = list(map(str, waive)), rules.policies
+    names = list(map(str, waive))
+    policies = rules.policies
     allowed = f"the policy rules are {', '.join(policies)}"
     for name in names:
         if name not in policies and name in rules.descriptions:

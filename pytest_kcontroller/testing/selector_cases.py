@@ -35,7 +35,8 @@ def small_cases(reasons: Sequence[ElectionReason], names: Names) -> Iterator[Cas
     The user's names replace the last layout. They are distributed anew in each state, and the few states of one or two
     replicas are repeated, so that every name gets every role.
     """
-    rng, others = random.Random(0), names.other_ids(3)
+    rng = random.Random(0)
+    others = names.other_ids(3)
     repeats = min(max(6, len(names.brokers.all), len(names.racks.all)), _MAX_REPEATS)
     for size in (1, 2, 3):
         for layout, reason in product(_SMALL_RACKS[:-1] if names else _SMALL_RACKS, reasons):
@@ -71,7 +72,8 @@ def _states(size: int, reason: ElectionReason) -> Iterator[_State]:
 
 def _small_case(state: _State, ids: list[int], racks: Sequence[str]) -> Case:
     leader = NO_LEADER if state.leader == NO_LEADER else ids[state.leader]
-    states, isr = dict(zip(ids, state.brokers, strict=True)), [ids[position] for position in state.isr]
+    states = dict(zip(ids, state.brokers, strict=True))
+    isr = [ids[position] for position in state.isr]
     extra = compact(
         removing=ids[state.kept :], racks=dict(zip(ids, racks, strict=False)), unclean_allowed=state.unclean
     )
@@ -80,7 +82,8 @@ def _small_case(state: _State, ids: list[int], racks: Sequence[str]) -> Case:
 
 def random_case(rng: random.Random, reasons: Sequence[ElectionReason], names: Names, need: LogEndsNeed) -> Case:
     """Returns an election in a cluster of up to 12 brokers, in which every field of the view varies."""
-    reason, cluster = rng.choice(reasons), names.pick_cluster(rng)
+    reason = rng.choice(reasons)
+    cluster = names.pick_cluster(rng)
     states = {broker: rng.choice((_LIVE, *_STATES)) for broker in cluster}
     replicas = cluster[: rng.randint(1, min(len(cluster), 7))]
     moving = rng.randrange(2) or reason is ElectionReason.REASSIGNED
@@ -94,7 +97,8 @@ def random_case(rng: random.Random, reasons: Sequence[ElectionReason], names: Na
         states[rng.choice(isr)] = _STOPPING
     leader = rng.choice(_leaders(reason, target if reason is ElectionReason.REASSIGNED else replicas, isr, states))
     count = rng.choice((1, 2, 2, 3, 4, 12))
-    partition, epoch = rng.randrange(count), rng.choice((0, 1, 5000))
+    partition = rng.randrange(count)
+    epoch = rng.choice((0, 1, 5000))
     leaders = {broker: led for broker in (NO_LEADER, *cluster) if (led := rng.choice((None, 0, 1, 1, 500))) is not None}
     if leader != NO_LEADER:
         leaders[leader] = leaders.get(leader) or 1

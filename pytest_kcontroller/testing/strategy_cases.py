@@ -12,7 +12,9 @@ from pytest_kcontroller.testing.rules import Case, compact
 
 MANY = 20
 """With this many partitions per broker, even a random placement uses every broker."""
-_GENERATED_BROKERS, _MAX_BROKERS, _MAX_GROUPS = 12, 48, 3
+_GENERATED_BROKERS = 12
+_MAX_BROKERS = 48
+_MAX_GROUPS = 3
 _SIZES = (0, 2**20, 2**40, 2**30, 2**20)
 _FULL_DISKS = (2**43, 2**47)
 
@@ -44,14 +46,16 @@ def _plain_cases(*, thinned: bool) -> Iterator[Case]:
 
 
 def _named_cases(names: Names) -> Iterator[Case]:
-    rng, others = random.Random(0), names.other_ids(_MAX_BROKERS)
+    rng = random.Random(0)
+    others = names.other_ids(_MAX_BROKERS)
     clusters = sorted(_named_clusters(names, rng, others), key=lambda cluster: len(cluster[0])) if names else []
     for cluster in clusters:
         brokers, racks = cluster
         size = len(brokers)
         unused = [broker for broker in (*names.brokers.all, *others) if broker not in brokers]
         for factor in range(1, min(size, 9 if racks and names.racks else 4) + 1):
-            count, drained = min(size + 1, 13), names.pick_ids(rng, 1, unused)[0]
+            count = min(size + 1, 13)
+            drained = names.pick_ids(rng, 1, unused)[0]
             cases = [
                 _request(cluster, 1, factor),
                 _request(cluster, count, factor),
@@ -124,9 +128,11 @@ def _rack_layouts(size: int) -> list[str]:
 
 def random_case(rng: random.Random, names: Names) -> Case:
     """Returns a request for a cluster of up to 12 brokers, in which every field varies."""
-    hosts, task = names.pick_cluster(rng), rng.choice(("create", "add", "rebalance", "rebalance"))
+    hosts = names.pick_cluster(rng)
+    task = rng.choice(("create", "add", "rebalance", "rebalance"))
     brokers = sorted(hosts[rng.choice((0, 0, 1, 2)) % len(hosts) :])  # the others are dead or drained
-    racks, factor = names.pick_racks(rng, brokers), _random_factor(rng, len(brokers))
+    racks = names.pick_racks(rng, brokers)
+    factor = _random_factor(rng, len(brokers))
     partial = 0 < len(racks) < len(brokers)
     case = _request((brokers, {} if partial and task == "rebalance" else racks), rng.choice((1, 2, 5, 20, 50)), factor)
     case |= compact(topic=names.pick_topic(rng, OTHER_TOPICS), seed=rng.randrange(1000) or None)

@@ -72,14 +72,13 @@ class StrategyRules:
 
     def call(self, plugin: Any, case: Case, argument: AssignmentRequest) -> Outcome:
         """Like `kcontroller rebalance`, places existing partitions with `assign_all` if the strategy has it."""
-        draw, origin = seeded_draw(case.get("seed", 0)), ""
+        draw = seeded_draw(case.get("seed", 0))
+        origin = ""
         if argument.first_partition in argument.existing and getattr(plugin, "assign_all", None) is not None:
             before, after = ([self.build(case | other) for other in case.get(key, ())] for key in ("before", "after"))
             listed = ", ".join([*map(repr, before), "request", *map(repr, after)])
-            results, origin = (
-                list(plugin.assign_all([*before, argument, *after], draw)),
-                f", from assign_all([{listed}], draw)",
-            )
+            results = list(plugin.assign_all([*before, argument, *after], draw))
+            origin = f", from assign_all([{listed}], draw)"
             result = results[len(before)] if len(results) == len(before) + 1 + len(after) else results
         else:
             result = plugin.assign(argument, draw)
@@ -94,7 +93,9 @@ class StrategyRules:
     def evaluate(
         self, case: Case, argument: AssignmentRequest, outcome: Outcome, call: Callable[[Case], Outcome]
     ) -> Iterator[tuple[str, str]]:
-        request, result, error = argument, outcome.value, outcome.error
+        request = argument
+        result = outcome.value
+        error = outcome.error
         rejected = isinstance(error, AssignmentError)
         yield EXCEPTIONS, "" if error is None or rejected else f"the strategy raised {type(error).__name__}"
         partial_racks = len({broker.rack is None for broker in request.brokers}) > 1  # Kafka's tools reject them

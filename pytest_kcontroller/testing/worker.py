@@ -35,7 +35,9 @@ from pytest_kcontroller.testing.rules import (
     sampled_cases,
 )
 
-JOB, FINDINGS, PROGRESS = "job", "findings", "progress"
+JOB = "job"
+FINDINGS = "findings"
+PROGRESS = "progress"
 EXAMPLES = 200
 """The number of inputs that Hypothesis generates."""
 _PR_SET_PDEATHSIG = 1
@@ -70,7 +72,8 @@ class Findings:
 
 class _Checker:
     def __init__(self, rules: Rules, plugins: tuple[Any, Any], progress: Progress) -> None:
-        self._rules, self._progress = rules, progress
+        self._rules = rules
+        self._progress = progress
         self._plugin, self._other = plugins
         self._waived = rules.waived
         self._verdicts: dict[str, list[Violation]] = {}
