@@ -32,7 +32,8 @@ class RequestClient:
 
     def __init__(self, transport: Transport, address: Address, *, client_id: str = "kcontroller") -> None:
         self.address = address
-        self._transport, self._client_id = transport, client_id.encode()
+        self._transport = transport
+        self._client_id = client_id.encode()
         self._stream: Stream | None = None
         self._lock = asyncio.Lock()
         self._correlation_id = 0
@@ -75,7 +76,8 @@ class RequestClient:
         stream = self._stream
         api = APIS[message.API_KEY]
         self._correlation_id = (self._correlation_id + 1) % 2**31
-        body, tagged = encode(message, version), version >= api.flexible_from
+        body = encode(message, version)
+        tagged = version >= api.flexible_from
         stream.write(framed_request(api.key, version, self._correlation_id, self._client_id, body, tagged=tagged))
         await stream.drain()
         return stream

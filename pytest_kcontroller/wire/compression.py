@@ -60,7 +60,8 @@ def _too_large() -> CannotDecompressError:
 
 def _gunzip(data: bytes) -> bytes:
     """Reads every gzip member, as Java's GZIPInputStream does."""
-    parts, room = list[bytes](), MAX_BYTES
+    parts = list[bytes]()
+    room = MAX_BYTES
     while data:
         member = zlib.decompressobj(wbits=31)
         try:
@@ -79,7 +80,8 @@ def _unsnappy(snappy: Any, data: bytes) -> bytes:
     """Reads Java's framing, or the single raw block that librdkafka sends."""
     blocks = [data]
     if data.startswith(_XERIAL_MAGIC):
-        blocks, at = [], 0
+        blocks = []
+        at = 0
         while at < len(data):
             if data.startswith(_XERIAL_MAGIC, at):  # streams may be concatenated
                 at += _XERIAL_HEADER_SIZE

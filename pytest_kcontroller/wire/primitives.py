@@ -153,7 +153,8 @@ class Numbers:
     """
 
     def __init__(self, code: str) -> None:
-        self._code, self._size = code, Struct(f">{code}").size
+        self._code = code
+        self._size = Struct(f">{code}").size
         self._pack = tuple(Struct(f">B{n}{code}").pack for n in range(_SHORT_ARRAY))
         self._unpack = tuple(Struct(f">{n}{code}").unpack_from for n in range(_SHORT_ARRAY))
         self.encode = lru_cache(maxsize=_CACHE_SIZE)(self._encode)

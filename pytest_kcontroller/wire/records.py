@@ -32,7 +32,10 @@ _MAGIC_AND_CRC = struct.Struct(">bI")
 _MAGIC_AT = _START.size
 
 _CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
-_CODEC_MASK, _LOG_APPEND_TIME, _TRANSACTIONAL, _CONTROL = 0x07, 0x08, 0x10, 0x20
+_CODEC_MASK = 0x07
+_LOG_APPEND_TIME = 0x08
+_TRANSACTIONAL = 0x10
+_CONTROL = 0x20
 _SEQUENCES = 2**31
 _VARLONG_BITS = 70
 
@@ -50,7 +53,8 @@ class InvalidBatchError(ValueError):
         self, message: str, error: ErrorCode = ErrorCode.CORRUPT_MESSAGE, *, unsupported: bool = False
     ) -> None:
         super().__init__(message)
-        self.error, self.unsupported = error, unsupported
+        self.error = error
+        self.unsupported = unsupported
 
 
 class BatchHeader(NamedTuple):

@@ -26,7 +26,8 @@ def error_response(kind: type[R], error: ErrorCode) -> R:
 
 def _with_error(kind: Any, error: ErrorCode) -> Any:
     """Returns a struct with the error in its outermost error code, or None if it has no error code."""
-    struct, hints = _blank(kind), get_type_hints(kind)
+    struct = _blank(kind)
+    hints = get_type_hints(kind)
     if found := _ERROR in hints:
         struct.error_code = int(error)
     if found and kind is not FetchResponse:  # before version 7, only its partitions have an error code

@@ -136,7 +136,8 @@ def _api_versions(api: Api, payload: bytes, version: int, service: Service) -> t
         if any(software) and not all(map(_SOFTWARE.fullmatch, software)):
             return ApiVersionsResponse(error_code=ErrorCode.INVALID_REQUEST, api_keys=[]), version
     else:
-        error, version = ErrorCode.UNSUPPORTED_VERSION, 0
+        error = ErrorCode.UNSUPPORTED_VERSION
+        version = 0
     served = [
         ApiVersion(api_key=key, min_version=service.min_version_of(each), max_version=each.max_version)
         for key, each in sorted(APIS.items())

@@ -91,7 +91,8 @@ def groups(schema: MessageSchema) -> list[Group]:
     seen: list[tuple[object, int]] = []
     result: list[Group] = []
     for _, versions in found:
-        newest, first = versions[-1] == schema.versions.last, dict[str, int]()
+        newest = versions[-1] == schema.versions.last
+        first = dict[str, int]()
         for struct in schema.structs:
             key = (struct.name, _form(schema, struct, versions[0]), newest and _has_structs(struct))
             first[struct.name] = next((version for known, version in seen if known == key), versions[0])
@@ -288,7 +289,8 @@ def _read(group: Group, f: Field, names: Names) -> list[str]:
         function, first = names.primitive("read_nullable"), [_as_function(function, first)]
     elif group.version in f.nullable:
         nullable = [_null(group, f, names), _as_function(function, first)]
-        function, first = names.primitive("read_plain_nullable"), nullable
+        function = names.primitive("read_plain_nullable")
+        first = nullable
     return call(4, f"m.{f.name}, at = {function}", [*first, "data", "at"])
 
 

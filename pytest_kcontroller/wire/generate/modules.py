@@ -28,7 +28,8 @@ def modules(schemas: Sequence[MessageSchema]) -> dict[str, str]:
 
 
 def message_module(schema: MessageSchema) -> str:
-    names, found = Names(), groups(schema)
+    names = Names()
+    found = groups(schema)
     functions = [list(lines) for group in found for lines in _functions(group, names)]
     classes = [list(_class(schema, struct)) for struct in schema.structs]
     head = [_HEAD, f'"""{schema.name} (API key {schema.api_key})."""', "", "from __future__ import annotations", ""]
