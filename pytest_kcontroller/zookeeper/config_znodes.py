@@ -14,7 +14,8 @@ CONFIG = "/config"
 CONFIG_CHANGES = f"{CONFIG}/changes"
 CONFIG_CHANGE_PREFIX = f"{CONFIG_CHANGES}/config_change_"
 """The path prefix of a config change notification. ZooKeeper appends a sequence number."""
-TOPIC_CONFIGS, BROKER_CONFIGS = "topics", "brokers"
+TOPIC_CONFIGS = "topics"
+BROKER_CONFIGS = "brokers"
 DEFAULT = "<default>"
 """The entity name of the configuration that all brokers share."""
 
@@ -54,7 +55,8 @@ def decode_config_change(data: bytes, path: str) -> tuple[str, str]:
     """Returns the (kind, name) of the changed entity from a version 1 or 2 notification. Raises CorruptZnodeError."""
     value = json_object(data, path)
     if value.get("version") == 1:
-        kind, name = value.get("entity_type"), value.get("entity_name")
+        kind = value.get("entity_type")
+        name = value.get("entity_name")
     else:
         kind, _, name = str(value.get("entity_path", "")).partition("/")
     if (

@@ -68,8 +68,11 @@ class KazooConnector:
         close_grace_s: float = port.CLOSE_GRACE_S,
         user: str | None = None,
     ) -> None:
-        self._hosts, self._timeout_ms, self._makes_chroot = hosts, timeout_ms, create_chroot
-        self._close_grace_s, self._user = close_grace_s, user
+        self._hosts = hosts
+        self._timeout_ms = timeout_ms
+        self._makes_chroot = create_chroot
+        self._close_grace_s = close_grace_s
+        self._user = user
 
     async def open(self, listener: port.Listener) -> KazooSession:
         """Opens a session. `listener` gets no event for the initial connection."""
@@ -113,12 +116,14 @@ class KazooSession:
         self, hosts: str, timeout_ms: int, close_grace_s: float, listener: port.Listener, user: str | None = None
     ) -> None:
         self._loop = asyncio.get_running_loop()
-        self._close_grace_s, self._listener = close_grace_s, listener
+        self._close_grace_s = close_grace_s
+        self._listener = listener
         self._state: SessionState | None = None
         self._closing = False
         self._close_timer: asyncio.TimerHandle | None = None
         self._inbox: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()
-        self._draining, self._posting = False, threading.Lock()
+        self._draining = False
+        self._posting = threading.Lock()
         self._outstanding: dict[int, _Reply] = {}
         self._submitted = 0
         self._first = self._loop.create_future()
@@ -332,9 +337,12 @@ class _Connection(ConnectionHandler):
 
     def __init__(self, client: KazooClient, on_exit: Callable[[], None]) -> None:
         super().__init__(client, client._conn_retry.copy(), logger=client.logger)
-        self.session_id, self.password, self.timeout_ms = 0, b"", 0
+        self.session_id = 0
+        self.password = b""
+        self.timeout_ms = 0
         self._on_exit = on_exit
-        self._awake, self._waking = False, threading.Lock()
+        self._awake = False
+        self._waking = threading.Lock()
 
     def wake(self) -> None:
         """Wakes the reader thread. Runs in the loop, after a request was queued."""
@@ -391,7 +399,10 @@ class _Reply:
     def __init__(
         self, session: KazooSession, number: int, request: port.Request, future: asyncio.Future[object]
     ) -> None:
-        self._session, self._number, self._request, self._future = session, number, request, future
+        self._session = session
+        self._number = number
+        self._request = request
+        self._future = future
 
     def set(self, value: object) -> None:
         self._session._post(self._succeed, value, self._session._client.last_zxid)

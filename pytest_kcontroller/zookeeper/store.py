@@ -128,7 +128,8 @@ class Store:
     ) -> None:
         self.session = session
         self._on_event = on_event
-        self._chunk_ops, self._chunk_bytes = chunk_ops, chunk_bytes
+        self._chunk_ops = chunk_ops
+        self._chunk_bytes = chunk_bytes
         self._connected = asyncio.Event()
         if session.state == SessionState.CONNECTED:
             self._connected.set()
@@ -424,7 +425,8 @@ def _chunks(ops: Sequence[EachOp], max_ops: int, max_bytes: int) -> Iterable[_Ch
         weight = op_size(op)
         if chunk and (len(chunk) >= max_ops or size + weight > max_bytes):
             yield chunk
-            chunk, size = [], 0
+            chunk = []
+            size = 0
         chunk.append((index, op))
         size += weight
     if chunk:
@@ -460,7 +462,8 @@ def _written(result: object) -> Written:
     return _CREATED if type(result) is Created else _DELETED
 
 
-_CREATED, _DELETED = Written(0), Written(-1)
+_CREATED = Written(0)
+_DELETED = Written(-1)
 
 
 def _outcome(op: EachOp, node: Node | None) -> WriteResult | None:

@@ -115,7 +115,9 @@ class CorruptZnodeError(KControllerError):
     hint = "correct it or delete it with a ZooKeeper client"
 
     def __init__(self, path: str, data: bytes, why: str) -> None:
-        self.path, self.data, self.why = path, data, why
+        self.path = path
+        self.data = data
+        self.why = why
         super().__init__(f"znode {path}: {why}: {data[:80]!r}\n  -> {self.hint}")
 
 
