@@ -71,7 +71,8 @@ class Outcome(StrEnum):
     """For invariants only: the run had nothing to check."""
 
 
-SAFETY, LIVENESS = "safety", "liveness"
+SAFETY = "safety"
+LIVENESS = "liveness"
 NEVER_EXERCISED = Outcome.NEVER_EXERCISED
 VERDICTS = (Outcome.HELD, Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.NEVER_EXERCISED)
 """The verdicts that an invariant may return."""
@@ -230,7 +231,8 @@ def _writes(history: History) -> Iterator[Write]:
 
 def terms(history: History) -> Iterator[tuple[Event, int, int | None]]:
     """Yields each transaction, the latest controller epoch after it, and the epoch of its session's last election."""
-    epoch, elected = 0, dict[str, int]()
+    epoch = 0
+    elected = dict[str, int]()
     for txn in history.txns:
         session = str(txn["session"])
         for op in accepted(txn):

@@ -50,7 +50,8 @@ class Effect:
 
     def __post_init__(self) -> None:
         for field in fields(self):
-            value, where = getattr(self, field.name), f"{type(self).__name__}: `{field.name}`"
+            value = getattr(self, field.name)
+            where = f"{type(self).__name__}: `{field.name}`"
             if field.name in _CHOICES:
                 if value not in _CHOICES[field.name]:
                     raise ValueError(f"{where} must be one of {', '.join(_CHOICES[field.name])}, not {value!r}")

@@ -26,7 +26,8 @@ class Tail:
     """Follows the `*.jsonl` files in a directory, except those whose stem is in `skip`."""
 
     def __init__(self, directory: Path, skip: tuple[str, ...] = ()) -> None:
-        self._directory, self._skip = directory, skip
+        self._directory = directory
+        self._skip = skip
         self._offsets: dict[str, int] = {}
         """Bytes already read, by file name."""
 
@@ -79,7 +80,8 @@ class Feed:
     """A run's events in arrival order. Save `position`, then call `wait(..., since=position)` to match only later events."""
 
     def __init__(self, tail: EventSource, txns: EventSource) -> None:
-        self._tail, self._txns = tail, txns
+        self._tail = tail
+        self._txns = txns
         self.events: list[Event] = []
         self._by_kind: dict[str, list[Event]] = {}
         self.ended_sessions: dict[str, None] = {}
@@ -87,7 +89,8 @@ class Feed:
         self.zxid = 0
         """The newest zxid read so far."""
         self._changed = asyncio.Event()
-        self._waiting, self._awaited = 0, asyncio.Event()
+        self._waiting = 0
+        self._awaited = asyncio.Event()
 
     @property
     def position(self) -> int:
