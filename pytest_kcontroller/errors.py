@@ -80,7 +80,9 @@ class UsageError(KControllerError):
     exit_status: int = ExitCode.USAGE
 
     def __init__(self, what: str, *, where: str = "", hint: str = "") -> None:
-        self.what, self.where, self.hint = what, where, hint
+        self.what = what
+        self.where = where
+        self.hint = hint
         super().__init__(_format_message(what, where, hint))
 
 
@@ -102,7 +104,9 @@ class EnvironmentFailure(KControllerError):
     exit_status: int = ExitCode.ENVIRONMENT
 
     def __init__(self, what: str, *, where: str = "", hint: str = "") -> None:
-        self.what, self.where, self.hint = what, where, hint
+        self.what = what
+        self.where = where
+        self.hint = hint
         super().__init__(_format_message(what, where, hint))
 
 
@@ -126,7 +130,11 @@ class StartError(EnvironmentFailure):
         hint: str = "",
         more_log: Path | None = None,
     ) -> None:
-        self.name, self.phase, self.seconds, self.log, self.command = name, phase, seconds, log, command
+        self.name = name
+        self.phase = phase
+        self.seconds = seconds
+        self.log = log
+        self.command = command
         self.remedy = hint
         by_hand = f"start it by hand: {command}" if command else ""
         advice = "; ".join(filter(None, (hint, by_hand)))

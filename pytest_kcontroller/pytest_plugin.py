@@ -327,7 +327,8 @@ def pytest_report_collectionfinish(config: pytest.Config) -> str | None:
 
 def pytest_report_header(config: pytest.Config) -> list[str]:
     """Points out the settings that apply to only some tests, or not to this session."""
-    settings, lines = read_settings(config), []
+    settings = read_settings(config)
+    lines = []
     if settings.zookeeper not in ZOOKEEPER_KINDS:
         lines.append(
             f"only the fixtures zookeeper, zk and zk_proxy use {settings.zookeeper}; kcluster, kc_system and campaigns "
