@@ -16,7 +16,9 @@ def balance_leaders(partitions: Sequence[Partition], others: Mapping[int, int], 
     These partitions are the ones that lost their leader or gained a replica on a `filled` broker. `others` maps every
     broker to the number of other partitions that it leads.
     """
-    counts, orphans, flexible = dict(others), list[Partition](), list[Partition]()
+    counts = dict(others)
+    orphans = list[Partition]()
+    flexible = list[Partition]()
     for partition in partitions:
         if not partition.before or partition.before[0] not in partition.replicas:
             orphans.append(partition)
@@ -48,7 +50,8 @@ def balance_leaders(partitions: Sequence[Partition], others: Mapping[int, int], 
 
 def _reachable(handovers: _Handovers, source: int) -> dict[int, int]:
     """Maps each broker that a chain of handovers from `source` reaches to its predecessor, nearest first."""
-    previous, queue = {source: source}, [source]
+    previous = {source: source}
+    queue = [source]
     for leader in queue:
         for follower, partitions in handovers[leader].items():
             if partitions and follower not in previous:

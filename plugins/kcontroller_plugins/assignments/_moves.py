@@ -67,7 +67,8 @@ class Cluster:
 
     def _best(self, partition: Partition, others: list[int], brokers: list[int]) -> int:
         """Returns the first of the least loaded `brokers` in the racks that `others` use least."""
-        racks, used = self._racks, [self._racks[broker] for broker in others]
+        racks = self._racks
+        used = [self._racks[broker] for broker in others]
         allowed = [broker for broker in brokers if racks[broker] not in used]
         if not allowed:
             sharing = {broker: used.count(racks[broker]) for broker in brokers if broker not in others}
@@ -89,7 +90,8 @@ class Cluster:
 
     def _take_from_fullest(self, brokers: Sequence[int], share: int) -> bool:
         """Moves replicas to `brokers` until each has its share or no source is left. Returns whether any moved."""
-        counts, moved = self.counts, False
+        counts = self.counts
+        moved = False
         hosted = {broker: deque[Partition]() for broker in self._ids}
         for partition in self._partitions:
             for broker in partition.replicas:

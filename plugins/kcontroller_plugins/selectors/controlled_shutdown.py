@@ -19,7 +19,8 @@ class ControlledShutdownSelector:
     reasons = Recommended(["controlled_shutdown"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
-        brokers, isr = partition.brokers, partition.isr
+        brokers = partition.brokers
+        isr = partition.isr
         recipients = tuple(r for r in partition.assignment.replicas if brokers.registered(r))
         for replica in recipients:
             if replica in isr and not brokers.shutting_down(replica):
