@@ -15,7 +15,11 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.file_kinds import is_incidental
 
 #: The files of a report. A directory that holds other files, except incidental ones, is never replaced.
-PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES = "report.html", "report.md", "junit.xml", "summary.json", "tables"
+PAGE = "report.html"
+MARKDOWN = "report.md"
+JUNIT = "junit.xml"
+SUMMARY = "summary.json"
+TABLES = "tables"
 _PARTS = frozenset({PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES})
 _UNFINISHED = ".unfinished-report-"
 

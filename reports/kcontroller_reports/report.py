@@ -170,7 +170,8 @@ def _prepared(rows: DataFrame, stack: ExitStack) -> DataFrame:
 @contextmanager
 def _spark_threads(spark: SparkSession) -> Iterator[Executor]:
     """Yields threads for queries. If the block fails, their jobs are cancelled, so that none writes afterwards."""
-    context, tag = spark.sparkContext, f"report-{uuid.uuid4().hex}"
+    context = spark.sparkContext
+    tag = f"report-{uuid.uuid4().hex}"
     threads = ThreadPoolExecutor(_THREADS, "query", initializer=context.addJobTag, initargs=(tag,))
     ended = threading.Event()
 

@@ -36,7 +36,8 @@ class Ancestry:
         listed = {name: [short[each] for each in one.ancestors if each in short] for name, one in tested.items()}
         self.names = _ancestors_first(listed)
         self.places = {name: place for place, name in enumerate(self.names)}
-        self._lines, self._proven = dict[str, int](), dict[str, int]()
+        self._lines = dict[str, int]()
+        self._proven = dict[str, int]()
         self._days = 0
         self._latest_by_time: list[str] = []
         self._latest: dict[str | None, str] = {}  # commit, by branch
@@ -45,7 +46,8 @@ class Ancestry:
         self.tip = cache(self._tip)
 
     def _add(self, name: str, listed: list[str]) -> None:
-        one, bit = self._tested[name], 1 << self.places[name]
+        one = self._tested[name]
+        bit = 1 << self.places[name]
         if not one.is_commit:
             self._days |= bit
             self._lines[name] = self._proven[name] = 2 * bit - 1
@@ -54,12 +56,14 @@ class Ancestry:
         presumed = [] if one.by_time else self._presumed_parents(one, is_linked=bool(parents))
         if one.ancestors and not parents:  # it continues a history that is ordered by time
             parents = [each for each in presumed if self._tested[each].by_time]
-        line, proven = bit | self._days, bit | (self._days if one.by_time or one.ancestors else 0)
+        line = bit | self._days
+        proven = bit | (self._days if one.by_time or one.ancestors else 0)
         for each in parents:
             line, proven = line | self._lines[each], proven | self._proven[each]
         for each in presumed:
             line |= self._lines[each]
-        self._lines[name], self._proven[name] = line, line if proven == line else proven
+        self._lines[name] = line
+        self._proven[name] = line if proven == line else proven
         self._latest |= dict.fromkeys(one.branches or [None], name)
         if one.by_time:
             self._latest_by_time = [name]
@@ -70,7 +74,8 @@ class Ancestry:
         For a commit that lists no tested ancestor, an unknown branch may be its own.
         """
         branches = one.branches if is_linked else {*(one.branches or self._latest), None}
-        latest, ancestors = (self._latest[each] for each in branches if each in self._latest), set(one.ancestors)
+        latest = (self._latest[each] for each in branches if each in self._latest)
+        ancestors = set(one.ancestors)
         return [name for name in latest if ancestors.isdisjoint(self._tested[name].ancestors)]
 
     def follows(self, name: str, earlier: str) -> bool:
@@ -110,7 +115,8 @@ class Ancestry:
 
         At a merge it takes a side that ends in a `preferred` revision, or else the latest side.
         """
-        chain, left = [], among & (self._lines[tip] | self._days)
+        chain = []
+        left = among & (self._lines[tip] | self._days)
         while sides := left:
             while sides and not preferred >> (sides.bit_length() - 1) & 1:
                 sides &= ~self._lines[self.names[sides.bit_length() - 1]]
@@ -122,7 +128,9 @@ class Ancestry:
 
 def _ancestors_first(listed: Mapping[str, list[str]]) -> list[str]:
     """A topological order that changes the given one as little as possible. It tolerates cycles from edited runs."""
-    order, seen, given = list[str](), set[str](), {name: place for place, name in enumerate(listed)}
+    order = list[str]()
+    seen = set[str]()
+    given = {name: place for place, name in enumerate(listed)}
     stack = [(name, False) for name in reversed(given)]
     while stack:
         name, visited = stack.pop()

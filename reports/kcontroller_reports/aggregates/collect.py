@@ -87,7 +87,8 @@ def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> His
     commits = summary.facts["commit"]
     one_commit = list(commits.values()) in ([], [summary.total])
     one_day = len({start[:10] for start in summary.started}) < 2
-    failed, revisions = summary.count(Outcome.HELD) < summary.total, stored is not None or not (one_commit and one_day)
+    failed = summary.count(Outcome.HELD) < summary.total
+    revisions = stored is not None or not (one_commit and one_day)
     scope = runs.selectExpr(*schemas.RUN_ROWS.fieldNames(), "verdict", "cause_key")
     plans = stored is not None or summary.may_lack_runs
     return build_history(scope if stored is None else stored, scope, failed=failed, revisions=revisions, plans=plans)
@@ -188,7 +189,9 @@ def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> li
         """Then by verdict, unexpected before known, unmodified code before mutants, and safety before liveness."""
         older = newest[settings[one.setup]] != one.setup
         repeat = latest[settings[one.setup], one.verdict, one.cause_key] != one.setup
-        known, altered, liveness = one.known == one.runs, bool(one.mutant or one.noop_fault), one.kind == "liveness"
+        known = one.known == one.runs
+        altered = bool(one.mutant or one.noop_fault)
+        liveness = one.kind == "liveness"
         return repeat, older, VERDICTS.index(one.verdict), known, altered, liveness, -one.runs, one.cause, one.setup
 
     return sorted(failures, key=lambda pair: rank(pair[0]))

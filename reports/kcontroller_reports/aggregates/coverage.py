@@ -48,11 +48,13 @@ def coverage_rows(rows: DataFrame) -> DataFrame:
 
 def coverage_of(rows: Iterable[Row]) -> Coverage:
     """Builds the matrix from the rows of `coverage_rows`. A kind that was never applied keeps its empty row."""
-    applied, not_recorded = Counter[str](), Counter[str]()
+    applied = Counter[str]()
+    not_recorded = Counter[str]()
     states = defaultdict[str, Counter[str]](Counter)
     runs_not_recorded = 0
     for row in rows:
-        kind, count = row["kind"], row["count"] if row["applied"] else 0
+        kind = row["kind"]
+        count = row["count"] if row["applied"] else 0
         if kind is None:
             runs_not_recorded += count
             continue

@@ -66,9 +66,15 @@ class Episode:
 
     def close(self) -> None:
         """Sets `fix`, if the revisions in `after` show one."""
-        last, passed, trials, fresh = self.bad[-1], set[Seed](), 0, 0
-        campaigns, reliable, untested = _campaigns(last.failed), self._reliable(last.failed), set(last.failed)
-        waiting, covered_at = set(campaigns), None
+        last = self.bad[-1]
+        passed = set[Seed]()
+        trials = 0
+        fresh = 0
+        campaigns = _campaigns(last.failed)
+        reliable = self._reliable(last.failed)
+        untested = set(last.failed)
+        waiting = set(campaigns)
+        covered_at = None
         for one in self.after:
             its = {seed for seed in one.passed if seed[0] in campaigns}
             trials, fresh = trials + len(its), fresh + self._count_fresh(its - passed)
@@ -101,7 +107,8 @@ class Episode:
     def last_good(self) -> Absence | None:
         """The last revision that was shown to be good, or else the last one with passing runs."""
         first = self.bad[0]
-        campaigns, reliable = _campaigns(self._failed), self._reliable(first.failed)
+        campaigns = _campaigns(self._failed)
+        reliable = self._reliable(first.failed)
 
         def conclusive(one: Evidence) -> bool:
             fresh = self._count_fresh(seed for seed in one.passed if seed[0] in campaigns)
@@ -110,7 +117,8 @@ class Episode:
         good = next(filter(conclusive, reversed(self.before)), None)
         if (one := good or next(reversed(self.before), None)) is None:
             return None
-        at, same_seeds = one.revision, not first.failed.isdisjoint(one.passed)
+        at = one.revision
+        same_seeds = not first.failed.isdisjoint(one.passed)
         found = Absence(at.commit, at.day, one.passed_runs, at.url, same_seeds, good is not None, _changed(one, first))
         return (
             replace(found, conclusive=False, ancestry_unknown=True) if good and not first.descends_from(one) else found
@@ -143,7 +151,8 @@ class Episode:
         return _unlikely(failed, ran, passes)
 
     def _absence(self, since: Evidence, last_bad: Evidence, *, same_seeds: bool) -> Absence:
-        runs, at = sum(one.passed_runs for one in self.after[self.after.index(since) :]), since.revision
+        runs = sum(one.passed_runs for one in self.after[self.after.index(since) :])
+        at = since.revision
         return Absence(at.commit, at.day, runs, at.url, same_seeds, changed=_changed(last_bad, since))
 
 

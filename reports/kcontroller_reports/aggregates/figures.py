@@ -9,7 +9,9 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED
 from pytest_kcontroller.model.text import NUMBER
 
 #: The minimum number of values for each percentile. With fewer, only the maximum is shown.
-NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99 = 3, 20, 100
+NEEDED_FOR_P50 = 3
+NEEDED_FOR_P95 = 20
+NEEDED_FOR_P99 = 100
 #: The most recovery times that are collected per row. They include the minimum, the quartiles and the maximum.
 QUANTILES = 301
 

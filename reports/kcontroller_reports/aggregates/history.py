@@ -91,7 +91,8 @@ def flaky_rows(facts: DataFrame) -> DataFrame:
 def _first(rows: DataFrame, limit: int, order: str) -> DataFrame:
     """Keeps the first `limit` rows, each with its `rank` and the `total` number of rows."""
     everything = "PARTITION BY 0"  # a window without a partition logs a warning
-    rank, total = f"row_number() OVER ({everything} ORDER BY {order})", f"count(*) OVER ({everything})"
+    rank = f"row_number() OVER ({everything} ORDER BY {order})"
+    total = f"count(*) OVER ({everything})"
     return rows.selectExpr("*", f"{rank} AS rank", f"{total} AS total").where(f"rank <= {limit}")
 
 

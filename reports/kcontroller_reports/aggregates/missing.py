@@ -19,8 +19,11 @@ from kcontroller_chaos.search.batch_plan import shares
 from kcontroller_reports.aggregates.history_types import Missing
 from kcontroller_reports.aggregates.origins import grouped
 
-BATCH_US, OPEN_ENDED = 12 * 3600 * 10**6, 10_000
-MAX_LISTED, _MAX_SEARCHED, _MAX_SHARDS = 10, 100_000, 100_000
+BATCH_US = 12 * 3600 * 10**6
+OPEN_ENDED = 10_000
+MAX_LISTED = 10
+_MAX_SEARCHED = 100_000
+_MAX_SHARDS = 100_000
 
 #: An aggregate over run rows, whose values are the argument of `may_lack_runs`.
 PLANNED = """struct(count_if(copy_of IS NULL AND info.plan IS NOT NULL) AS runs,
@@ -94,7 +97,9 @@ def missing_runs(
     parts: Iterable[Part],
 ) -> tuple[tuple[Missing, ...], tuple[Missing, ...], Counter[tuple[str, str | None]]]:
     """Returns the report's missing runs, its skipped runs, and the number of missing runs of each day and commit."""
-    missing, skipped, nightly = list[Missing](), list[Missing](), Counter[tuple[str, str | None]]()
+    missing = list[Missing]()
+    skipped = list[Missing]()
+    nightly = Counter[tuple[str, str | None]]()
     batches = (one for its in grouped(parts, lambda one: (one.batch, one.commit)).values() for one in _batches(its))
     for batch in sorted(batches, key=lambda one: (-one[0].planned_us, one[0].batch)):
         first = batch[0]
@@ -133,12 +138,14 @@ def _completes(batch: Sequence[Part], later: Sequence[Part]) -> bool:
 
 
 def _gaps(batch: Sequence[Part], campaigns: Sequence[tuple[str, Sequence[int]]]) -> Iterator[_Gap]:
-    sizes, shards = [len(seeds) for _, seeds in campaigns], grouped(batch, lambda one: one.shard)
+    sizes = [len(seeds) for _, seeds in campaigns]
+    shards = grouped(batch, lambda one: one.shard)
     for shard in range(1, batch[0].shards + 1):
         parts = shards.get(shard, [])
         stopped, intended = _why_stopped(parts, open_ended=max(sizes) >= OPEN_ENDED)
         for number, positions in enumerate(shares(sizes, shard, batch[0].shards)):
-            (name, seeds), own = campaigns[number], [one.seeds for one in parts if one.campaign == number]
+            (name, seeds) = campaigns[number]
+            own = [one.seeds for one in parts if one.campaign == number]
             present = {seed for its in own for seed in its or ()}
             if None not in own and (runs := len(positions) - len(present)) > 0:
                 yield _Gap(name, shard, runs, _absent(seeds, positions, present), not parts, stopped, intended)
@@ -160,7 +167,8 @@ def _why_stopped(parts: Sequence[Part], *, open_ended: bool) -> tuple[str, bool]
 
 
 def _missing(batch: Sequence[Part], planned: int, gaps: Sequence[_Gap]) -> Missing:
-    share, runs = max(1, _MAX_SEARCHED // len(gaps)), sum(gap.runs for gap in gaps)
+    share = max(1, _MAX_SEARCHED // len(gaps))
+    runs = sum(gap.runs for gap in gaps)
     searched = [(gap, list(islice(gap.seeds, share))) for gap in gaps]
     campaigns = grouped(searched, lambda one: one[0].campaign)
     return Missing(

@@ -15,7 +15,9 @@ from kcontroller_reports.aggregates.ancestry import Ancestry, Tested
 from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, state_of
 from kcontroller_reports.aggregates.history_types import Gone, Night, Occurrence, Origin, Revision
 
-MAX_NIGHTS, MAX_GONE, MAX_SEEDS = 30, 50, 20
+MAX_NIGHTS = 30
+MAX_GONE = 50
+MAX_SEEDS = 20
 RETIRED_AFTER_US = 35 * 86_400 * 10**6
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
@@ -90,7 +92,8 @@ class Revisions:
         ancestors: Iterable[Sequence[str | None]],
         planned: Iterable[tuple[str, int]] = (),
     ) -> None:
-        runs, recorded = grouped(groups, lambda one: one.revision), grouped(ancestors, lambda pair: pair[0])
+        runs = grouped(groups, lambda one: one.revision)
+        recorded = grouped(ancestors, lambda pair: pair[0])
         self.by_name = {
             name: Revision(its[0].commit, min(one.day for one in its), _last_url(its, lambda one: one.commit_url))
             for name, its in runs.items()
@@ -141,7 +144,8 @@ def _by_time(runs: Mapping[str, Sequence[Group]]) -> list[str]:
     """Returns the revisions, oldest first. A commit is at least as old as the first run of a later commit."""
     first = {name: min(one.first_us for one in its) for name, its in runs.items()}
     committed = {name: max(one.committed or "" for one in its) if its[0].commit else "" for name, its in runs.items()}
-    since, dated = dict(first), sorted(filter(committed.get, runs), key=lambda name: (committed[name], first[name]))
+    since = dict(first)
+    dated = sorted(filter(committed.get, runs), key=lambda name: (committed[name], first[name]))
     for later, name in zip(dated[::-1], dated[-2::-1], strict=False):
         since[name] = min(since[name], since[later])
     return sorted(runs, key=lambda name: (since[name], committed[name], first[name], name))
@@ -165,7 +169,8 @@ def _tested(groups: Sequence[Group], recorded: Sequence[str | None]) -> Tested:
 
 
 def failure_history(groups: Sequence[Group], revisions: Revisions) -> tuple[tuple[Origin, ...], tuple[Gone, ...]]:
-    origins, gone = list[Origin](), list[Gone]()
+    origins = list[Origin]()
+    gone = list[Gone]()
     for its in grouped(groups, lambda one: one.base_setup).values():
         if any(one.given for one in its):
             lineage = _Lineage(its, revisions)
@@ -180,7 +185,9 @@ class _Lineage:
     """The runs of one setup at all revisions."""
 
     def __init__(self, groups: Sequence[Group], revisions: Revisions) -> None:
-        self._tested, self._revisions, self._ancestry = revisions, revisions.by_name, revisions.ancestry
+        self._tested = revisions
+        self._revisions = revisions.by_name
+        self._ancestry = revisions.ancestry
         ordered = sorted(groups, key=lambda one: (self._ancestry.places[one.revision], one.first_us, one.campaign))
         self._given = [one for one in ordered if one.given]
         # A run with a damaged copy in the report can have another result in the store.
@@ -197,7 +204,8 @@ class _Lineage:
         for (setup, verdict, cause), its in grouped(failed, lambda g: (g.setup, g.verdict, g.cause_key or "")).items():
             last = its[-1]
             timeline, episodes = self._episodes((verdict, cause), last)
-            bad, at = [one for one in timeline.values() if one.failed], timeline[last.revision]
+            bad = [one for one in timeline.values() if one.failed]
+            at = timeline[last.revision]
             number, episode = next((n, one) for n, one in enumerate(episodes) if any(at is each for each in one.bad))
             first = next(
                 one
@@ -256,17 +264,21 @@ class _Lineage:
             if not episodes or (gone := (episode := episodes[-1]).gone) is None:
                 continue
             if now is (episode.proved_at or episode.after[0].revision):
-                first, final = episode.bad[0].revision, episode.bad[-1].revision
+                first = episode.bad[0].revision
+                final = episode.bad[-1].revision
                 state: Literal["fixed", "not seen"] = "fixed" if gone.conclusive else "not seen"
                 yield Gone(last.base_setup, Outcome.VIOLATED.value, cause, state, first, final, gone)
 
     def _episodes(self, failure: Failure, at: Group) -> tuple[dict[str, Evidence], list[Episode]]:
         """Returns the evidence of a chain of revisions through `at`, by name, and its episodes."""
-        key, tip = (failure, at.commit is not None), self._tested.tip(at.revision)
+        key = (failure, at.commit is not None)
+        tip = self._tested.tip(at.revision)
         if key not in self._evidence:
             groups = [g for g in self._counted if g.commit or not at.commit or g.first_us < self._commits_since_us]
             self._evidence[key] = dict(self._timeline(groups, failure))
-        evidence, ancestry, name = self._evidence[key], self._ancestry, at.revision
+        evidence = self._evidence[key]
+        ancestry = self._ancestry
+        name = at.revision
 
         def chain(end: str, names: Iterable[str]) -> list[str]:
             failed = ancestry.mask(each for each, one in evidence.items() if one.failed)
@@ -288,10 +300,12 @@ class _Lineage:
 
     def _timeline(self, groups: Sequence[Group], failure: Failure) -> Iterator[tuple[str, Evidence]]:
         failing = [one for one in groups if one.fails(failure)]
-        campaigns, is_invariant = {one.campaign for one in failing}, any(failure[1] in one.violated for one in failing)
+        campaigns = {one.campaign for one in failing}
+        is_invariant = any(failure[1] in one.violated for one in failing)
         for name, its in grouped((one for one in groups if one.campaign in campaigns), lambda g: g.revision).items():
             evidence = Evidence(self._revisions[name], self._ancestry.places[name], self._ancestry.proven(name))
-            failed, passed = set[int](), set[int]()
+            failed = set[int]()
+            passed = set[int]()
             for one in its:
                 seeds = ((one.campaign, seed) for seed in one.seeds)
                 if one.fails(failure):
@@ -320,7 +334,9 @@ def nights_of(groups: Iterable[Group], missing: Mapping[tuple[str, str | None], 
 
 
 def _night(groups: Sequence[Group], missing: Mapping[tuple[str, str | None], int]) -> Night:
-    counts, day, commit = Counter[str](), groups[0].day, groups[0].commit
+    counts = Counter[str]()
+    day = groups[0].day
+    commit = groups[0].commit
     for one in groups:
         counts["known" if one.known and one.verdict == Outcome.VIOLATED else one.verdict] += one.runs * one.counted
     return Night(

@@ -21,9 +21,12 @@ from kcontroller_reports.aggregates.service import Service
 #: The number of failures that are shown in full. The tables have all of them.
 SHOWN_FAILURES = 10
 #: Limits that keep the page readable and small enough for a phone. summary.json has every run and remark.
-SHOWN_RUNS, SHOWN_NOTES, SHOWN_REMARKS = 500, 8, 50
+SHOWN_RUNS = 500
+SHOWN_NOTES = 8
+SHOWN_REMARKS = 50
 #: More plots would make the page slow to open.
-SHOWN_FAILING_RUNS, SHOWN_HELD_RUNS = 10, 5
+SHOWN_FAILING_RUNS = 10
+SHOWN_HELD_RUNS = 5
 #: The verdicts, plus `unfinished` for an unknown run that was killed, interrupted or is still running.
 OUTCOMES = ("violated", "unknown", "environment", "unfinished", "held")
 FAILING = OUTCOMES[:3]

@@ -16,9 +16,14 @@ from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.ancestry import Ancestry
 
 #: The limits of a report: trends, the latest revisions of each, and the seeds of a revision that are tested.
-MAX_TRENDS, MAX_REVISIONS, MAX_SEEDS = 40, 30, 100
+MAX_TRENDS = 40
+MAX_REVISIONS = 30
+MAX_SEEDS = 100
 #: The rule: the seeds that each side needs, the earlier medians to exceed, by which factor, and the largest p-value.
-MIN_SEEDS, BASELINE, FACTOR, ALPHA = 10, 5, 1.25, 0.002
+MIN_SEEDS = 10
+BASELINE = 5
+FACTOR = 1.25
+ALPHA = 0.002
 #: The figures of a run that have a trend. Each is a column of the run facts and a field of `Point`.
 FIGURES: Final = ("recovery_s", "leaderless_partition_s")
 
@@ -173,7 +178,8 @@ class Baseline:
         if self._medians:
             level = replace(level, change=self._change(level.median, sample), previous_median=self._medians[-1])
         earlier = self._medians if level.change == "none" else []
-        self._medians, self._sample = [*earlier, level.median][-BASELINE:], sample
+        self._medians = [*earlier, level.median][-BASELINE:]
+        self._sample = sample
         return level
 
     def _change(self, median: float, sample: Sample) -> Change:
@@ -187,10 +193,13 @@ class Baseline:
 def p_higher(a: Sample, b: Sample) -> float:
     """Returns the one-sided p-value for `b` being higher than `a`. SciPy is not part of the `reports` extra."""
     if a.keys() == b.keys():  # sign test
-        higher, differing = sum(b[seed] > a[seed] for seed in a), sum(b[seed] != a[seed] for seed in a)
+        higher = sum(b[seed] > a[seed] for seed in a)
+        differing = sum(b[seed] != a[seed] for seed in a)
         return sum(math.comb(differing, count) for count in range(higher, differing + 1)) / (1 << differing)
     # Mann-Whitney U test, by the normal approximation with the correction for ties
-    ordered, pairs, total = sorted(a.values()), len(a) * len(b), len(a) + len(b)
+    ordered = sorted(a.values())
+    pairs = len(a) * len(b)
+    total = len(a) + len(b)
     u = sum(bisect_left(ordered, value) + bisect_right(ordered, value) for value in b.values()) / 2
     ties = sum(count**3 - count for count in Counter([*ordered, *b.values()]).values())
     variance = pairs / 12 * (total + 1 - ties / (total * (total - 1)))

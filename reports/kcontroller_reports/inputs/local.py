@@ -63,7 +63,8 @@ def find_local(spark: SparkSession, paths: Sequence[Path]) -> Findings:
 def _find_on_executors(
     spark: SparkSession, paths: Sequence[Path], found: list[walk.Found], folders: list[walk.Folder]
 ) -> Findings:
-    context, tasks = spark.sparkContext, _tasks(spark, len(folders))
+    context = spark.sparkContext
+    tasks = _tasks(spark, len(folders))
     walked = context.parallelize(folders, tasks).mapPartitions(walk.walk).union(context.parallelize(found, 1))
     chosen = walked.groupBy(walk.identity, tasks).values().flatMap(walk.choose)
     table = spark.createDataFrame(chosen, ddl(_FOUND), verifySchema=False).persist()  # a later walk could differ

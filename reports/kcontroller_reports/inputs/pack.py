@@ -61,7 +61,8 @@ def _check_output(inputs: Sequence[Path], out: Path, target: Path) -> None:
 
 
 def _write(found: ScanResult, new: Path, out: Path) -> Packed:
-    names, copied = set[str](), 0
+    names = set[str]()
+    copied = 0
     with SummaryWriter(new / f"shard{SUFFIX}") as summary:
         for place in found.places:
             name = _unique("/".join(Path(place.path).parts[1:][-2:]), names)

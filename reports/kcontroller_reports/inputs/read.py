@@ -124,10 +124,8 @@ def _ids(spark: SparkSession, summaries: Sequence[SummaryFile]) -> DataFrame:
 
 def _parsed(texts: DataFrame) -> DataFrame:
     """Replaces the texts by `info` and `result`. Those are null, or have `schemas.DAMAGED` set, for a damaged file."""
-    info, result = (
-        F.from_json("run", schemas.RUN_JSON, PARSING),
-        F.from_json("verdicts", schemas.VERDICTS_JSON, PARSING),
-    )
+    info = F.from_json("run", schemas.RUN_JSON, PARSING)
+    result = F.from_json("verdicts", schemas.VERDICTS_JSON, PARSING)
     return texts.withColumns({"info": info, "result": result}).selectExpr(
         *("source", "location", "directory", "info", "result", "run_unread", "verdicts_unread", "remarks"),
         "verdicts is not null as has_result",

@@ -87,7 +87,8 @@ def find_remote(spark: SparkSession, top: Location) -> Findings:
         .persist()
     )
     counts = {row[0]: row[1] for row in folders.groupBy("is_run").count().collect()}
-    count, incomplete = counts.get(True, 0), counts.get(False, 0)
+    count = counts.get(True, 0)
+    incomplete = counts.get(False, 0)
     shown = folders.where("not is_run").orderBy("location").take(MAX_REMARKS) if incomplete else []
     remarks = [f"{row['location']}: looks like a run but has no run.json; skipped" for row in shown]
     remarks += [f"{file}: {UNREADABLE_NAME}" for file in unreadable]

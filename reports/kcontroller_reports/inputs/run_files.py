@@ -79,7 +79,8 @@ def _check_history(history: Path, *, fully: bool) -> tuple[list[str], str | None
         legacy = is_legacy_history(history)
     except NewerSchemaError:  # reported as damage to run.json
         return [], None
-    result, read_error = [], None
+    result = []
+    read_error = None
     if not names:
         result.append(f"{history}: there are no history files, so the verdict cannot be verified")
     for name in names:
@@ -92,12 +93,14 @@ def _check_history(history: Path, *, fully: bool) -> tuple[list[str], str | None
 
 
 def _check_lines(path: Path, *, legacy: bool) -> list[str]:
-    file, result = read_lines(path, legacy=legacy), []
+    file = read_lines(path, legacy=legacy)
+    result = []
     if file.cut:
         why = "its writer was killed, or is still writing"
         result.append(f"{file.cut}: the last line is incomplete ({why}); ignored")
     if file.invalid:
-        first, others = file.invalid[0], len(file.invalid) - 1
+        first = file.invalid[0]
+        others = len(file.invalid) - 1
         more = f" (and {pluralize(others, 'more invalid line')})" if others else ""
         result.append(f"{first.where}: {first.what}{more}")
     return result

@@ -11,7 +11,11 @@ from typing import NamedTuple
 from kcontroller_chaos.history.shard_summary import SUFFIX
 from pytest_kcontroller.model import file_kinds
 
-RUN, SUMMARY, COMPARISON, REMARK, REPEATED = "run", "summary", "comparison", "remark", "repeated"
+RUN = "run"
+SUMMARY = "summary"
+COMPARISON = "comparison"
+REMARK = "remark"
+REPEATED = "repeated"
 COMPARISON_FILE = "comparison.json"
 UNREADABLE_NAME = "Spark cannot read a file whose name starts with . or _ or has a colon; skipped"
 
@@ -61,7 +65,8 @@ def expand(inputs: Sequence[Path], limit: float) -> tuple[list[Found], list[Fold
 
 def walk(starts: Iterable[Folder]) -> Iterator[Found]:
     """Yields everything in and below these folders."""
-    folders, seen = deque(starts), set[tuple[int, str]]()
+    folders = deque(starts)
+    seen = set[tuple[int, str]]()
     while folders:
         yield from _visit(folders.popleft(), folders, seen)
 

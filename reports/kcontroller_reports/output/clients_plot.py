@@ -55,7 +55,8 @@ def _draw_latency(axes: Axes, buckets: Sequence[Requests]) -> None:
         ("p50", TEXT, 1.5, [bucket.p50_ms for bucket in buckets]),
     )
     shown = [max(ms, _MIN_MS) for *_, values in series for ms in values if ms is not None] or [1]
-    least, most = math.floor(math.log10(min(shown))), math.floor(math.log10(max(shown))) + 1
+    least = math.floor(math.log10(min(shown)))
+    most = math.floor(math.log10(max(shown))) + 1
     axes.set_ylim(0.8 * 10**least, 10**most)
     axes.set_yscale("log")
     for name, colour, width, values in series:

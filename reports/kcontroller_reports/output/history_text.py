@@ -91,7 +91,8 @@ def gone_text(gone: Gone) -> str:
 
 def origin_links(origin: Origin) -> list[tuple[str, str]]:
     """Returns the label and URL of each link of a failure's card."""
-    bad, good = origin.first_bad, origin.last_held
+    bad = origin.first_bad
+    good = origin.last_held
     links = (
         ("commit", origin.commit_url if not bad or bad.url != origin.commit_url else None),
         ("first bad commit", bad.url if bad else None),
@@ -103,7 +104,8 @@ def origin_links(origin: Origin) -> list[tuple[str, str]]:
 
 def occurrence_text(one: Occurrence) -> str:
     """Returns `nightly: seeds 1, 4 and 3 more`."""
-    name, more = shorten(one.campaign, 40), f" and {one.seeds_omitted} more" if one.seeds_omitted else ""
+    name = shorten(one.campaign, 40)
+    more = f" and {one.seeds_omitted} more" if one.seeds_omitted else ""
     if not one.seeds:
         return f"{name}: {pluralize(one.runs, 'run')}"
     return f"{name}: {inflect(len(one.seeds), 'seed')} {', '.join(map(str, one.seeds))}{more}"
@@ -169,7 +171,8 @@ def history_lines(history: History) -> list[str]:
     if len(lines) > _SHOWN_CHANGES:
         lines[_SHOWN_CHANGES - 1 :] = [f"{len(lines) - _SHOWN_CHANGES + 1} more figures rose; see Trends in the report"]
     if history.flaky:
-        one, more = history.flaky[0], len(history.flaky) + history.flaky_omitted - 1
+        one = history.flaky[0]
+        more = len(history.flaky) + history.flaky_omitted - 1
         text = f"flaky: {shorten(one.campaign, 40)} seed {one.seed} was violated in {one.violated} of {one.runs} runs"
         lines.append(text + (f", and {pluralize(more, 'more seed')} had both verdicts" if more else ""))
     return lines

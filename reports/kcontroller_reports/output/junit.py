@@ -117,7 +117,8 @@ def _seconds(us: int) -> str:
 
 
 def _case(run: Run, name: str) -> bytes:
-    campaign, duration = printable(run.campaign), _seconds(run.duration_us or 0)
+    campaign = printable(run.campaign)
+    duration = _seconds(run.duration_us or 0)
     case = ElementTree.Element("testcase", classname=campaign, name=printable(name), time=duration)
     if (element := _element(run)) is not None:
         reason = printable(f"known: {run.known}" if run.known else run.reason or "no reason was recorded")

@@ -47,7 +47,8 @@ def report_md(
         "comparison sections": [comparisons] if comparisons else [],
         "folded sections": ["## Details\n\n", *_folds(summary, overview, past), *map(_section, sections)],
     }
-    remaining, chunks = limit - _RESERVED_FOR_NOTES, list[str]()
+    remaining = limit - _RESERVED_FOR_NOTES
+    chunks = list[str]()
     for title, entries in parts.items():
         for shown, entry in enumerate(entries):
             if (size := len(entry.encode())) > remaining:
@@ -110,7 +111,8 @@ def _fold(title: str, headline: str, body: str) -> str:
 
 def _head(summary: Summary, overview: Overview) -> str:
     verdicts = ", ".join(text for _, text in overview.verdicts)
-    status, nights = overview.status, summary.history.nights
+    status = overview.status
+    nights = summary.history.nights
     squares = "".join(_SQUARES[night_outcome(night)] for night in nights)
     news = [f"- **{capitalize_first(one.state)}:** {escape(one.title)}, {escape(one.detail)}" for one in status.news]
     return _paragraphs(

@@ -92,7 +92,9 @@ class Overview:
 
 
 def build_overview(summary: Summary) -> Overview:
-    current, found, tables = current_setups(summary)[:SHOWN_SETUPS], findings(summary), Tables(summary)
+    current = current_setups(summary)[:SHOWN_SETUPS]
+    found = findings(summary)
+    tables = Tables(summary)
     recovery = tables.recovery()
     by_setup = {one.label: [row for row in recovery.rows if row.setup == one.name] for one in current}
     samples = {run.setup: run for run in (*summary.runs, *summary.plotted)}
@@ -186,7 +188,8 @@ def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
 
 
 def _header(summary: Summary) -> tuple[str, ...]:
-    facts, total = summary.facts, summary.total
+    facts = summary.facts
+    total = summary.total
     return tuple(
         part
         for part in (
@@ -213,7 +216,8 @@ def dates(starts: Iterable[str | None]) -> str:
     times = sorted(match.groups() for start in starts if start and (match := _DATE.match(start)))
     if not times:
         return ""
-    (day, time), (last_day, last_time) = times[0], times[-1]
+    (day, time) = times[0]
+    (last_day, last_time) = times[-1]
     until = last_time if day == last_day else f"{last_day} {last_time}"
     return f"{day} {time}{'' if times[0] == times[-1] else f' to {until}'} UTC"
 
@@ -243,7 +247,8 @@ def _seeds(seeds: Seeds) -> str:
 
 
 def _failure(number: int, finding: Finding, sample: Run | None) -> FailureLines:
-    failure, setup = finding.failure, finding.setup
+    failure = finding.failure
+    setup = finding.setup
     origin = finding.origin
     occurrences = "; ".join(map(occurrence_text, origin.occurrences)) if origin else ""
     faults = list(failure.faults[-_MAX_FAULTS:])

@@ -37,12 +37,16 @@ T = TypeVar("T")
 
 MAX_BYTES = 5_000_000
 #: Row limits that keep the page readable and small enough for a phone. The Parquet tables have every row.
-SHOWN_SPANS, SHOWN_LINES, SHOWN_REMARKS, SHOWN_ROWS = 120, 100, 100, 500
+SHOWN_SPANS = 120
+SHOWN_LINES = 100
+SHOWN_REMARKS = 100
+SHOWN_ROWS = 500
 SHOWN_COMPARISONS = 20
 _MIN_LINES = 5
 #: The share of each list that is kept, in successive attempts to stay below MAX_BYTES.
 _SHARES = (1, 0.5, 0.25, 0.1, 0)
-_PLOTTED_KINDS, _SHOWN_VALUES = 100, 8
+_PLOTTED_KINDS = 100
+_SHOWN_VALUES = 8
 
 _FACTS = (
     ("backend", "backend"), ("ZooKeeper", "zookeeper"), ("kcontroller", "kcontroller"), ("Python", "python"),

@@ -69,11 +69,13 @@ class FaultLayout:
     """Lays out the bars and labels of faults horizontally. Times are microseconds of run time."""
 
     def __init__(self, from_us: int, to_us: int, layout: Layout = WIDE) -> None:
-        self.from_us, self.to_us = from_us, max(to_us, from_us + 1)
+        self.from_us = from_us
+        self.to_us = max(to_us, from_us + 1)
         self.inch_us = (self.to_us - self.from_us) / (layout.width - layout.left - 0.15)
 
     def bar(self, fault: Fault) -> tuple[float, float]:
-        begin, end = max(fault.from_us, self.from_us), min(fault.to_us, self.to_us)
+        begin = max(fault.from_us, self.from_us)
+        end = min(fault.to_us, self.to_us)
         return begin, max(end, begin + self.inch_us * 0.012)
 
     def label(self, fault: Fault) -> tuple[str, Side]:
@@ -129,7 +131,8 @@ class _Gantt(FaultLayout):
         edge: str = PAGE,
         height: float = 0.78,
     ) -> None:
-        begin, end = max(span.from_us, self.from_us), min(span.to_us, self.to_us)
+        begin = max(span.from_us, self.from_us)
+        end = min(span.to_us, self.to_us)
         width = max(end - begin, self.inch_us * 0.012) / 1e6
         box = Rectangle(
             (begin / 1e6, lane.y - height / 2),
@@ -151,7 +154,8 @@ class _Gantt(FaultLayout):
         """Draws a frame around a period in which a node still claims what it has lost."""
         if to_us - from_us < self.inch_us * 0.02 or to_us < self.from_us or from_us > self.to_us:
             return  # too narrow to see; even an orderly close takes a moment to reach the client
-        begin, end = max(from_us, self.from_us), min(to_us, self.to_us)
+        begin = max(from_us, self.from_us)
+        end = min(to_us, self.to_us)
         corner = (begin / 1e6, min(top.y, bottom.y) - 0.46)
         height = abs(top.y - bottom.y) + 0.92
         frame = Rectangle(
@@ -242,17 +246,19 @@ class View:
 
 def timeline_svg(timeline: Timeline, kinds: FaultStyles, view: View, *, label: str) -> str:
     """Plots faults, controllers, owners, leaders and both views of each session. Empty lanes are left out."""
-    begin, end, layout = view.from_us, min(view.to_us, timeline.to_us), view.layout
+    begin = view.from_us
+    end = min(view.to_us, timeline.to_us)
+    layout = view.layout
     faults = [fault for fault in timeline.faults if fault.status != SKIPPED and view.shows(fault)]
     placed = FaultLayout(begin, end, layout).place(faults)
     rows = 1 + max((row for row, _ in placed), default=-1)
-    partitions, nodes, acting = view.partitions(timeline), view.nodes(timeline), view.acting(timeline)
+    partitions = view.partitions(timeline)
+    nodes = view.nodes(timeline)
+    acting = view.acting(timeline)
     letters = int((layout.left - 0.1) / _LETTER)
     named = any(span.view == "zookeeper" and view.shows(span) for span in timeline.controllers)
-    owned, views = (
-        view.owned(timeline),
-        [v for v in ("zookeeper", "client") if v in {s.view for s in timeline.sessions}],
-    )
+    owned = view.owned(timeline)
+    views = [v for v in ("zookeeper", "client") if v in {s.view for s in timeline.sessions}]
     groups = [
         ("FAULTS", [""] * rows),
         ("CONTROLLER", [*(["in ZooKeeper"] if named else []), *[f"node {node} claims" for node in acting]]),
@@ -375,7 +381,8 @@ def _draw_sessions(
 ) -> None:
     for index, node in enumerate(nodes):
         of_node = lanes[len(views) * index : len(views) * (index + 1)]
-        server, client = of_node[0], of_node[-1]
+        server = of_node[0]
+        client = of_node[-1]
         spans = [span for span in timeline.sessions if span.node == node]
         ended_us = {span.session: span.to_us for span in spans if span.view == "zookeeper" and span.ended}
         for span in spans:
@@ -417,7 +424,8 @@ def recovery_svg(times: Mapping[str, Sequence[float]], counts: Mapping[str, int]
     finite = [value for values in times.values() for value in values if not math.isinf(value)]
     low = max(min(finite, default=_MIN_US), _MIN_US) / 1e6
     high = max(max(finite, default=_MIN_US), _MIN_US) / 1e6
-    first, last = math.floor(math.log10(low)), math.ceil(math.log10(high * 1.05))
+    first = math.floor(math.log10(low))
+    last = math.ceil(math.log10(high * 1.05))
     last = max(last, first + 1)
     not_ended = any(math.isinf(value) for values in times.values() for value in values)
     with figure(WIDE.width, len(rows) * 0.42 + 0.75, left=2.3) as axes:

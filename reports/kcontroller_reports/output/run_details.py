@@ -25,7 +25,8 @@ from pytest_kcontroller.model.text import format_item
 _MAX_SVG_BYTES = 400_000
 _ZOOMS_US = (20_000, 50_000, 200_000, 500_000, 1_000_000)
 #: The number of events before and after the witness that are shown without expanding.
-_BEFORE, _AFTER = 8, 4
+_BEFORE = 8
+_AFTER = 4
 _MAX_CONSEQUENCES = 10
 
 
@@ -151,14 +152,13 @@ def _window_view(timeline: Timeline, window: Window, kinds: FaultStyles) -> Wind
     at = next((n for n, event in enumerate(window.events) if event.witness and event.t_us >= window.at_us), None)
     if at is None:
         at = next((n for n, event in enumerate(window.events) if event.t_us >= window.at_us), len(window.events))
-    before, near, after = (
-        window.events[: max(0, at - _BEFORE)],
-        window.events[max(0, at - _BEFORE) : at],
-        window.events[at:],
-    )
+    before = window.events[: max(0, at - _BEFORE)]
+    near = window.events[max(0, at - _BEFORE) : at]
+    after = window.events[at:]
     near, after = (*near, *after[: _AFTER + 1]), after[_AFTER + 1 :]
     half_us = _zoom(window, near)
-    begin, end = max(window.from_us, window.at_us - half_us), min(window.to_us, window.at_us + half_us)
+    begin = max(window.from_us, window.at_us - half_us)
+    end = min(window.to_us, window.at_us + half_us)
     wide, narrow = (
         _svg(timeline, kinds, View(begin, end, layout, window), f"around {plain_name(window.name)}{on}")
         for layout, on in ((WIDE, ""), (NARROW, ", for a small screen"))

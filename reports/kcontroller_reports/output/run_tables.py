@@ -45,7 +45,8 @@ def event_table(events: Sequence[WindowEvent]) -> Table:
 
 def span_tables(timeline: Timeline) -> list[Table]:
     view = shown("according to", lambda span: _VIEWS.get(span.view, span.view))
-    node, session = Column("node", "node"), Column("session", "session")
+    node = Column("node", "node")
+    session = Column("session", "session")
     span = number("from", "from_us", run_time), number("to", "to_us", run_time)
     role = view, node, number("epoch", "epoch"), session, *span
     leader = Column("leader", "leader", lambda node: text(node) or "none")

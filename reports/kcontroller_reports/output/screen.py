@@ -33,14 +33,17 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
     """
 
     def name(topic: str) -> str:
-        total, shown = totals.get(topic), sum(blocks[index].topic == topic for index in kept)
+        total = totals.get(topic)
+        shown = sum(blocks[index].topic == topic for index in kept)
         return f"{topic} ({total - shown} of {total} not shown)" if total else topic
 
     def rows(block: Block) -> int:
         return sum(max(1, math.ceil(len(_safe(line)) / width)) for line in block.lines)
 
     complete = not omitted and sum(map(rows, blocks)) <= height
-    room, kept, cut = height - (not complete), set[int](), list[str]()
+    room = height - (not complete)
+    kept = set[int]()
+    cut = list[str]()
     for index, block in sorted(enumerate(blocks), key=lambda entry: entry[1].rank):
         if block.continues and index - 1 not in kept:
             continue
@@ -75,7 +78,8 @@ def table(content: Table, without: str = "") -> list[str]:
     columns = []
     for index, column in enumerate(grid.columns):
         texts = [column.title, *(shorten(row[index].text, 50) for row in grid.rows)]
-        align, width = str.rjust if column.numeric else str.ljust, max(map(len, texts))
+        align = str.rjust if column.numeric else str.ljust
+        width = max(map(len, texts))
         columns += [[align(text, width) for text in texts]] * (column.title != without)
     return [f"  {'  '.join(row)}".rstrip() for row in zip(*columns, strict=True)]
 

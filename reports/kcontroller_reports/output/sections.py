@@ -20,11 +20,14 @@ from pytest_kcontroller.hookspecs import ReportSection
 from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception
 from pytest_kcontroller.plugin.manager import load_plugins, new_manager, register, third_party_sources
 
-MAX_SECTIONS, MAX_ROWS, MAX_COLUMNS = 10, 100, 20
+MAX_SECTIONS = 10
+MAX_ROWS = 100
+MAX_COLUMNS = 20
 _MAX_CELL_LENGTH = 200
 _MAX_PNG_BYTES = 300_000
 #: A figure has this many pixels per inch, unless a side would then exceed the maximum.
-_DPI, _MAX_PIXELS = 144, 2_000
+_DPI = 144
+_MAX_PIXELS = 2_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +55,8 @@ def check_plugins(modules: Sequence[str]) -> None:
 
 def collect(tables: Mapping[str, DataFrame], modules: Sequence[str] = ()) -> Collected:
     """Calls the hook of the installed plugins and of `modules`, in the order of their names."""
-    sections, remarks = list[Section](), list[str]()
+    sections = list[Section]()
+    remarks = list[str]()
     for hook in _hooks(modules, remarks):
         offers: Sequence[object] = ()
         with _as_remark(hook, "added no section", remarks):

@@ -149,7 +149,8 @@ def _news(summary: Summary, found: Sequence[Finding]) -> tuple[list[News], list[
         where = f" with {shorten(_PLUGINS.sub('', setup), 100)}" if several else ""
         return shorten(failure_title(failure.verdict, cause), 100) + where
 
-    appeared, gone = list[News](), list[News]()
+    appeared = list[News]()
+    gone = list[News]()
     for number, one in enumerate(found, 1):
         if one.origin and one.state in words.APPEARED:
             first = one.origin.first_bad
@@ -196,7 +197,8 @@ def verdicts(outcomes: Mapping[str, int], known: int = 0) -> Verdicts:
     if known == outcomes.get("violated"):
         outcomes, known = {**outcomes, "violated": 0, "known": known}, 0
     first, *others = (name for name in OUTCOME_WORDS if outcomes.get(name))
-    total, note = pluralize(sum(outcomes.values()), "run"), f" ({known} of them known)" if known else ""
+    total = pluralize(sum(outcomes.values()), "run")
+    note = f" ({known} of them known)" if known else ""
     return (
         (first, f"{outcomes[first]} of {total} {OUTCOME_WORDS[first]}{note}"),
         *((name, f"{outcomes[name]} {OUTCOME_WORDS[name]}") for name in others),
@@ -204,7 +206,8 @@ def verdicts(outcomes: Mapping[str, int], known: int = 0) -> Verdicts:
 
 
 def _failures(found: Sequence[Finding]) -> str:
-    past, new = sum(one.past for one in found), sum(one.state == "new" for one in found)
+    past = sum(one.past for one in found)
+    new = sum(one.state == "new" for one in found)
     current = len(found) - past
     if not past and not new:
         return ""
@@ -220,7 +223,8 @@ def _failures(found: Sequence[Finding]) -> str:
 def _store(summary: Summary) -> str:
     if summary.store is None:
         return ""
-    added, stored = summary.store.added, summary.store.stored
+    added = summary.store.added
+    stored = summary.store.stored
     if summary.total >= stored:
         return f"This report covers the whole store: {pluralize(stored, 'run')}, {added} of them new."
     return (

@@ -55,7 +55,8 @@ class Tables:
     """Builds the tables. Every table has the rows of all setups, in the order of the summary."""
 
     def __init__(self, summary: Summary, link: Link = lambda category, name: None) -> None:
-        self._summary, self._link = summary, link
+        self._summary = summary
+        self._link = link
         self._labels = {setup.name: setup.label for setup in summary.setups}
         self._setup = Column("setup", "setup", self._labels.__getitem__, "soft wide", description="a name in `setups`")
         self._fault = Column("fault", "fault", lambda name: Cell(name, href=link("fault", name)), "first name")
@@ -135,7 +136,8 @@ class Tables:
             number("checks", "checks", nonzero),
             Column(key="example", description="the first run that violated it, or else in which it is unknown"),
         ]
-        left, states = {row.invariant for row in rows}, {}
+        left = {row.invariant for row in rows}
+        states = {}
         for state in ("violated", "unknown", "held"):  # an invariant counts once, with its worst result
             found = left & {row.invariant for row in rows if getattr(row, state)}
             states[state], left = len(found), left - found
@@ -185,7 +187,8 @@ class Tables:
     def fault_failures(self) -> Table:
         columns = [self._fault, number("n", "n"), Column("reason", "why", style="wide")]
         columns.append(Column("first in", "directory", style="soft wide"))
-        title, rows = "Not applied, not observed or not healed", self._summary.fault_failures
+        title = "Not applied, not observed or not healed"
+        rows = self._summary.fault_failures
         return self._table(title, model.FaultFailure, rows, columns, key="", source="tables/faults.parquet")
 
     def figures(self) -> Table:

@@ -20,9 +20,11 @@ def trend_plot(trend: Trend, name: str) -> str:
     levels = {x: level for x, point in enumerate(trend.points) if (level := point.level(name))}
     top = max(level.p75 for level in levels.values())
     scale, unit = (1000, "ms") if name == "recovery_s" and top < 1 else (1, "s")
-    xs, medians = list(levels), [level.median * scale for level in levels.values()]
+    xs = list(levels)
+    medians = [level.median * scale for level in levels.values()]
     lows, highs = ([getattr(level, end) * scale for level in levels.values()] for end in ("p25", "p75"))
-    last, colour = len(trend.points) - 1, kind_colour(1)
+    last = len(trend.points) - 1
+    colour = kind_colour(1)
     with figure(4.3, 1.9, left=0.55, bottom=0.42) as axes:
         axes.fill_between(xs, lows, highs, color=colour, alpha=0.25, linewidth=0)
         axes.plot(xs, medians, color=colour, linewidth=1.4, marker="o", markersize=3, clip_on=False)

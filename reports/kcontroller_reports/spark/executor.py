@@ -53,13 +53,17 @@ class SparkExecutor:
     def __init__(self, spark: SparkSession, *, jobs: int | None = None, pack: bool = False) -> None:
         if jobs is not None and jobs < 1:
             raise UsageError(f"jobs must be at least 1, not {jobs}")
-        self._spark, self._jobs, self._pack = spark, jobs, pack
+        self._spark = spark
+        self._jobs = jobs
+        self._pack = pack
         self.shard_summaries: list[Path] = []
         """The shard summaries that `run` has written."""
 
     def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
         """See `Executor.run`. It reads about two seconds of work ahead per job. An abandoned run leaves nothing."""
-        pending, elapsed_s, size = iter(specs), stopwatch(), 1
+        pending = iter(specs)
+        elapsed_s = stopwatch()
+        size = 1
         errors: list[KControllerError] = []
         with (
             closing(Output(self._pack, self.shard_summaries)) as output,
@@ -131,7 +135,8 @@ class _Jobs:
     """The unfinished Spark jobs of one call of `run`."""
 
     def __init__(self, spark: SparkSession, pack: bool) -> None:
-        self._context, self._pack = spark.sparkContext, pack
+        self._context = spark.sparkContext
+        self._pack = pack
         self._group = f"kcontroller-{uuid.uuid4().hex}"
         self._threads = ThreadPoolExecutor(MAX_JOBS, "spark job")
         self._jobs: list[_Job] = []
@@ -178,7 +183,8 @@ class _Jobs:
     def close(self) -> None:
         """Cancels the jobs. It repeats that, because a thread may be just about to submit its job."""
         self._threads.shutdown(wait=False)
-        running, elapsed_s = {job.future for job in self._jobs}, stopwatch()
+        running = {job.future for job in self._jobs}
+        elapsed_s = stopwatch()
         while running and elapsed_s() < timing.scaled(CANCEL_TIMEOUT_S):
             with suppress(Exception):  # if the JVM is dead, the jobs fail by themselves
                 self._context.cancelJobGroup(self._group)

@@ -21,7 +21,8 @@ class Output:
     """With `pack`, it writes one shard summary for each `out`. `close` completes them and adds their paths to `written`."""
 
     def __init__(self, pack: bool, written: list[Path]) -> None:
-        self._pack, self._written = pack, written
+        self._pack = pack
+        self._written = written
         self._writers: dict[Path, SummaryWriter] = {}
         self._names = Counter[str]()
         self._stack = ExitStack()

@@ -48,7 +48,9 @@ class Location:
         url = _URL.fullmatch(_WITHOUT_HOST.sub(r"\1:///", where)) if isinstance(where, str) else None
         if url is None:
             return cls(str(Path(where)))
-        scheme, authority, path = url["scheme"].lower(), url["authority"], url["path"]
+        scheme = url["scheme"].lower()
+        authority = url["authority"]
+        path = url["path"]
         if not _AUTHORITY.fullmatch(authority) or _QUERY.search(path):
             raise UsageError(
                 "this URL has a password, a query or an invalid port",
@@ -246,7 +248,8 @@ def strings(array: Any) -> list[str]:
 
 def _array_of(element_class: Any, array: Any) -> Any:
     """Copies a Java array. py4j does not accept an array of a subclass as an argument."""
-    context, length = _context(), len(array)
+    context = _context()
+    length = len(array)
     copy = context._gateway.new_array(element_class, length)
     context._jvm.java.lang.System.arraycopy(array, 0, copy, 0, length)
     return copy

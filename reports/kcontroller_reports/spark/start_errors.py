@@ -18,7 +18,8 @@ DEFAULT_TIMEOUT_S = 300.0
 REMOTE_TIMEOUT_S = 900.0
 """The default for a start that downloads packages, or waits in a cluster's queue."""
 
-_LINES, _LINE_LENGTH = 30, 1000
+_LINES = 30
+_LINE_LENGTH = 1000
 _STACK_FRAME = re.compile(r"\s+(at \S+\(.*|\.\.\. \d+ more)")
 
 
@@ -41,7 +42,8 @@ def starting(
         suspects = [*(["--master and --conf"] if conf else []), *filter(os.environ.get, OPTION_VARIABLES)]
         hint = f"check {', '.join(suspects)}" if suspects else "KCONTROLLER_DEBUG=1 shows the stack traces"
         if supervisor.timed_out:
-            what, hint = f" within {timeout_s:g} s", f"to wait longer, pass --conf {START_TIMEOUT}=SECONDS"
+            what = f" within {timeout_s:g} s"
+            hint = f"to wait longer, pass --conf {START_TIMEOUT}=SECONDS"
         elif (status := supervisor.exit_status()) is None:
             what, output = ":", _message(error) or output
         else:

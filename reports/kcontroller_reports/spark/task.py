@@ -50,7 +50,8 @@ class _Child:
                 self.directory = None
             directory = new_directory(Path(tempfile.gettempdir()))
             write_files(directory, files)
-            self.directory, self.files = directory, files
+            self.directory = directory
+            self.files = files
         return self.directory
 
 
@@ -59,7 +60,8 @@ _child = _Child()
 
 def run(specs: Sequence[str], plugin_files: Mapping[str, bytes], env: Mapping[str, str], pack: bool) -> Result:
     """Runs the specs, which are JSON. With `pack`, a run that can be a row returns no files."""
-    plugins, result = str(_child.plugin_directory(plugin_files)), Result(socket.gethostname())
+    plugins = str(_child.plugin_directory(plugin_files))
+    result = Result(socket.gethostname())
     with session_directory() as out, environment(env):
         for spec in map(RunSpec.from_json, specs):
             local = replace(spec, out=out, env={**spec.env, PATH_VARIABLE: plugins, ROOT_VARIABLE: plugins})

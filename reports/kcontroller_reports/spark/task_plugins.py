@@ -93,7 +93,8 @@ def _locations(name: str) -> list[Path]:
 
 
 def _read(tops: Mapping[Path, Path]) -> dict[str, bytes]:
-    files, size = dict[str, bytes](), 0
+    files = dict[str, bytes]()
+    size = 0
     for top, target in sorted(tops.items()):
         try:
             for file in _files(top):

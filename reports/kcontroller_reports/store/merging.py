@@ -66,7 +66,8 @@ def merge(store: Store, sources: Sources | None, *, everything: bool = False) ->
     runs = [group for group in groups if not group["superseded"] and not group["copy"]]
     stored = sum(group["count"] for group in runs)
     if everything or given is None:
-        given, given_runs = without("superseded"), stored
+        given = without("superseded")
+        given_runs = stored
     tune(store.spark, given_runs, stored)
     return Merged(
         scope=given.select(*schemas.RUN_ROWS.fieldNames()),
