@@ -1,4 +1,7 @@
-"""Every allowance that decides whether a fault explains a delay, an exit or an expired session."""
+"""The allowances of the verdict: how late, slow or uncertain something may be before it counts against the system.
+
+The audit keeps its own, because it is independent on purpose. A limit that users can set stands with its parameter.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,8 @@ class Traffic(NamedTuple):
     bytes_per_partition: int = 0
 
 
+# Traffic on slow links
+
 CONTROLLER_WORK = Traffic(100, 2000, round_trips_per_transaction=4, bytes_per_partition=500)
 """Any step of a controller or a broker. A failover takes about 30 round trips."""
 PROGRAM_WORK = Traffic(20, 4096)
@@ -23,23 +28,77 @@ PROGRAM_WORK = Traffic(20, 4096)
 NEXT_FETCH = Traffic(8, 1000)
 """A follower connects, and truncates other partitions."""
 
+# Time for the work of controllers and brokers
+
 SIMULATED_BOUND_S = 0.5
 """One reconnection to ZooKeeper (0.2 s) and one retry of a request (0.1 s), with a margin for the work itself."""
 REAL_BOUND_S = 2.0
 """The time for the work itself on a real machine. A session timeout is added for the ZooKeeper client's back-off."""
 STEP_US = 2_000_000
 """The time without faults in which any broker certainly handles a request or a notification, reconnections included."""
+EXCEPTION_EFFECT_US = 1_000_000
+"""The time in which an exception makes its node exit, or its controller resign."""
+ORDINARY_OFFLINE_US = 100_000
+"""A partition can be offline for less than this during its creation or an ordinary failover."""
+QUIET_MARGIN_US = 50_000
+"""A cluster is at rest when it has been quiet for this much longer than its bound."""
+
+# Time for the work of users' programs
+
+REACTION_US = 2_000_000
+"""How long a program may take to react to what ZooKeeper tells it."""
+FAILOVER_REACTIONS = 2
+"""The former owner of a znode reacts, and then its successor."""
+BACKOFF_FACTOR = 2
+"""A client that backs off exponentially may wait this many times as long as it was without ZooKeeper."""
+SHUTDOWN_US = 2_000_000
+"""How long a process may take to exit once it has begun to, and how late an exit is recorded at most."""
+
+# Clients and their records
+
+SLOW_ACK_US = 500_000
+"""A longer wait for an acknowledgement is an outage even without an error, because a producer may retry silently."""
+MAX_SILENCE_US = 2_000_000
+"""A longer time in which a client records no write may be a gap in the observation."""
+CLIENT_RECOVERY_STEPS = 5
+"""A client gets this many `step_us` to recover: 10 s, which is librdkafka's longest wait before it reconnects."""
+WRITE_BACK_US = 30_000_000
+"""When appended data is on disk without a flush: Linux's default of vm.dirty_expire_centisecs."""
+
+# Sessions
 
 AFTERMATH_TIMEOUTS = 2
 """For how many session timeouts after its healing a fault can still cost a session. ZooKeeper rounds up to a tick."""
 DEFAULT_SESSION_TIMEOUT_US = 3_000_000
 """Stands for the session timeout of a node whose history does not have it."""
+
+# Stalls of the host
+
+HARMFUL_STALL_SHARE = 1 / 3
+"""The part of a session timeout after which a ZooKeeper client gives up a silent connection, at the earliest."""
+FINAL_WAIT_US = 10_000_000
+"""The least time that a run waits for the final state. A stall may take up to half of it."""
+
+# Precision of recorded times
+
 RECORD_SLACK_US = 100_000
 """How long after its record a test action can take effect, and how long before its record a healing can."""
 CLOCK_SLACK_US = 50_000
 """How far the time of a transaction may be off, compared with the time of a client operation."""
+CLAIM_SKEW_US = 20_000
+"""How far a time in ZooKeeper's log can be from the clock that times the claims."""
+EVENT_ORDER_SLACK_US = 50_000
+"""Events of two processes that are closer than this may have happened in the opposite order."""
+EARLY_TIMEOUT_SHARE = 0.9
+"""The share of a request's timeout after which a broker may report that it has expired."""
 
-BURST_GAP, SHORTEST_BURST, PAUSE_PER_PARTITION = 0.01, 0.1, 0.04
-"""In bounds: the longest gap within a burst of transactions, the shortest burst that counts, and its longest pause."""
+# Bursts of ZooKeeper transactions
+
+BURST_GAP = 0.01
+"""The longest gap within a burst, in bounds."""
+SHORTEST_BURST = 0.1
+"""The shortest burst that counts, in bounds."""
+PAUSE_PER_PARTITION = 0.04
+"""The longest pause that a burst excuses, in bounds per partition."""
 PAUSE_PER_BURST = 3
 """The length of that pause, in lengths of the burst. The requests that a burst queues take longer than its writes."""

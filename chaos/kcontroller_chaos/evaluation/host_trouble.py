@@ -10,15 +10,11 @@ from kcontroller_chaos.analysis.health.exits import exit_cause
 from kcontroller_chaos.analysis.health.programs import session_timeout_us
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import FOREVER, end_us, seconds
-from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, FINAL_WAIT_US, HARMFUL_STALL_SHARE
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import HostDiskFull, HostOverload, HostStalled, ProcessExited, RunEnded
 
-HARMFUL_STALL = 1 / 3
-"""The part of a session timeout after which a ZooKeeper client gives up a silent connection, at the earliest."""
-FINAL_WAIT_US = 10_000_000
-"""The least time that a run waits for the final state. A stall may take up to half of it."""
 _DATED = {"due_us", "from_us", "status"}
 """A witness with one of these keys has the time of a missed deadline or of an exit, when the violation was complete."""
 
@@ -83,7 +79,7 @@ def _harmful_stalls(history: History, ended_us: int) -> Iterator[Trouble]:
         stalled_us = time.delay_us(from_us, t_us)
         if (
             t_us < ended_us
-            and stalled_us >= HARMFUL_STALL * timeout_us
+            and stalled_us >= HARMFUL_STALL_SHARE * timeout_us
             and not _caused(history, node, loss, timeout_us)
         ):
             session = loss.get("session")

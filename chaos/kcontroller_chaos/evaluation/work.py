@@ -7,13 +7,11 @@ from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
 from kcontroller_chaos.analysis.clients.completed import Completed
+from kcontroller_chaos.analysis.tolerances import ORDINARY_OFFLINE_US
 from kcontroller_chaos.evaluation.documents import Outages, Work
 from kcontroller_chaos.evaluation.placement import Placement, replay
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import RunStarted
-
-_OUTAGE_US = 100_000
-"""A partition can be offline for less than this during its creation or an ordinary failover."""
 
 
 def completed_work(history: History) -> Work:
@@ -33,7 +31,7 @@ def completed_work(history: History) -> Work:
         clients=dict(sorted(completed.counts.items())),
         balance_us=_balance_us(history),
     )
-    if outages_us := [duration_us for duration_us in _offline_us(history) if duration_us > _OUTAGE_US]:
+    if outages_us := [duration_us for duration_us in _offline_us(history) if duration_us > ORDINARY_OFFLINE_US]:
         work["outages"] = Outages(count=len(outages_us), total_us=sum(outages_us))
     return work
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from kcontroller_chaos.analysis.tolerances import EARLY_TIMEOUT_SHARE
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import ADMIN_CLIENT, ADMIN_REQUEST, FILE_NAME, INVOKE, Operation
 from kcontroller_chaos.history.read import History
@@ -21,8 +22,6 @@ CIRCUMSTANTIAL = frozenset(
     }
 )
 """The errors that depend on the controller, the live brokers or the settings, which the client does not know."""
-TIMER_TOLERANCE = 0.9
-"""The share of a request's timeout after which a broker may report that it has expired."""
 
 
 def check_admin_responses(history: History, checks: int) -> Verdict:
@@ -55,7 +54,7 @@ def _problem(step: Operation, took_us: int) -> str | None:
         value = step.get("value")
         return None if value == step["expected_value"] else f"{value!r} instead of {step['expected_value']!r}"
     if error == ErrorCode.REQUEST_TIMED_OUT.name and expected == ErrorCode.NONE.name and step["timeout_ms"]:
-        is_early = took_us < step["timeout_ms"] * 1000 * TIMER_TOLERANCE
+        is_early = took_us < step["timeout_ms"] * 1000 * EARLY_TIMEOUT_SHARE
         return f"{error} after {took_us // 1000} ms of {step['timeout_ms']} ms" if is_early else None
     return None if error in CIRCUMSTANTIAL else f"{_describe(error)} instead of {_describe(expected)}"
 

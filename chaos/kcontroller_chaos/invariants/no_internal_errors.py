@@ -10,6 +10,7 @@ ZooKeeper, the network, the disk or a corrupt znode do not count. The verdict na
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.tolerances import EXCEPTION_EFFECT_US
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict, node_of
 from kcontroller_chaos.history.read import History
@@ -19,8 +20,6 @@ from pytest_kcontroller.model.history import NodeInternalError, NodeStarted
 from pytest_kcontroller.model.history.codes import Activity
 
 FIRST_SCHEMA = 4
-EFFECT_US = 1_000_000
-"""The time in which an exception makes its node exit, or its controller resign."""
 _OF_ONE_NODE = (Activity.TASK, Activity.REQUEST_HANDLER)
 """The other activities are the controller's, which works for all nodes."""
 
@@ -50,7 +49,7 @@ class NoInternalErrors(Invariant):
                     aspect=code,
                     signs=("fails-failovers",) if event["error"] in fatal else (),
                     nodes=None if code in _OF_ONE_NODE else (),
-                    onset=(t_us, t_us + EFFECT_US),
+                    onset=(t_us, t_us + EXCEPTION_EFFECT_US),
                 )
             )
         return first_of(found, checks, "no built-in node was started")

@@ -13,6 +13,7 @@ from functools import lru_cache
 
 from kcontroller_chaos.analysis.facts.changes import PlanChange, TopicChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.tolerances import EVENT_ORDER_SLACK_US
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
@@ -22,9 +23,6 @@ from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
 
 Targets = dict[str, list[int]]
-
-UNCERTAINTY_US = 50_000
-"""Events of two processes that are closer than this may have happened in the opposite order."""
 
 
 class ReassignmentsComplete(Invariant):
@@ -86,19 +84,22 @@ def _requested_targets(history: History) -> Targets:
     requests: dict[str, Event] = {
         f"{e['topic']}-{e['partition']}": e
         for e in history.of(ReassignmentRequested)
-        if e["topic"] not in deleted_us or deleted_us[e["topic"]] < e["t_us"] - UNCERTAINTY_US
+        if e["topic"] not in deleted_us or deleted_us[e["topic"]] < e["t_us"] - EVENT_ORDER_SLACK_US
     }
     targets = {name: target for name, (t_us, target) in written.items() if name not in requests}
     for name, request in requests.items():
         between_us = int(request["t_us"]) - written.get(name, (0, []))[0]
-        if between_us < -UNCERTAINTY_US:
+        if between_us < -EVENT_ORDER_SLACK_US:
             targets[name] = written[name][1]
-        elif between_us > UNCERTAINTY_US and _started(history, request):
+        elif between_us > EVENT_ORDER_SLACK_US and _started(history, request):
             targets[name] = request["target"]
             if name in written and _started_after(history, request, *written[name]):
                 targets[name] = written[name][1]
     for name, withdrawn_us in _withdrawal_times(history).items():
-        asked_us = written.get(name, (-1, []))[0], requests[name]["t_us"] - UNCERTAINTY_US if name in requests else -1
+        asked_us = (
+            written.get(name, (-1, []))[0],
+            requests[name]["t_us"] - EVENT_ORDER_SLACK_US if name in requests else -1,
+        )
         if max(asked_us) < withdrawn_us:
             targets.pop(name, None)
     return {name: target for name, target in targets.items() if (name, target) not in rejected}

@@ -7,9 +7,8 @@ from collections.abc import Sequence
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.health.programs import without_zookeeper
 from kcontroller_chaos.analysis.intervals import merged
-from kcontroller_chaos.analysis.ownership.timelines import BACKOFF, REACTION_US
 from kcontroller_chaos.analysis.ownership.znodes import path_error
-from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, BACKOFF_FACTOR, FAILOVER_REACTIONS, REACTION_US
 from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.catalogue.invariants import to_entries
@@ -21,8 +20,6 @@ from pytest_kcontroller.model.history import ProcessExited, RunEnded, SessionGra
 from pytest_kcontroller.runtime.ports import Clock
 
 POLL_US = 100_000
-REACTIONS = 2
-"""The former owner of a znode reacts, and then its successor."""
 
 
 def awaited_in(campaign: Campaign, schedule: Schedule) -> tuple[ZnodeInvariant, ...]:
@@ -78,7 +75,7 @@ def _recovered_by_us(history: History) -> int:
     if not disruptions_us:
         return 0
     timeout_us: int = max((grant["timeout_ms"] * 1000 for grant in grants), default=0)
-    return max(disruptions_us) + AFTERMATH_TIMEOUTS * timeout_us + REACTIONS * REACTION_US
+    return max(disruptions_us) + AFTERMATH_TIMEOUTS * timeout_us + FAILOVER_REACTIONS * REACTION_US
 
 
 def _backoff_end_us(history: History, node: int) -> int:
@@ -86,5 +83,5 @@ def _backoff_end_us(history: History, node: int) -> int:
     end_us = 0
     for from_us, to_us in merged(without_zookeeper(history, node)):
         left_us = max(0, end_us - from_us)
-        end_us = to_us + left_us + BACKOFF * (to_us - from_us)
+        end_us = to_us + left_us + BACKOFF_FACTOR * (to_us - from_us)
     return end_us

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.tolerances import QUIET_MARGIN_US
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.cluster.capabilities import BROKERS, DISKS
@@ -14,7 +15,6 @@ from pytest_kcontroller.runtime.ports import Clock
 
 MAX_INTERVAL_S = 10
 """The longest interval between leader balance checks that a run waits for."""
-MARGIN_US = 50_000
 ROUNDS = 4
 """The cluster must come to rest within this number of quiet periods."""
 RECHECKS = 10
@@ -52,7 +52,7 @@ def _stored(cluster: Cluster) -> dict[str, list[str]]:
 
 async def _come_to_rest(feed: Feed, clock: Clock, timing: Event) -> int | None:
     """Waits until a balance check, if enabled, has passed without a write. Returns the last zxid if none does."""
-    quiet_us = timing["bound_us"] + MARGIN_US
+    quiet_us = timing["bound_us"] + QUIET_MARGIN_US
     first_check_us = 0
     if AUTO_LEADER_REBALANCE.of(timing["config"]):
         first_check_us = INITIAL_DELAY_S * 1_000_000 + quiet_us

@@ -9,10 +9,10 @@ from typing import Any
 
 from kcontroller_chaos.analysis.intervals import end_us, seconds
 from kcontroller_chaos.analysis.ownership.epochs import falling_epoch
-from kcontroller_chaos.analysis.ownership.leadership_claims import SHUTDOWN_US, Claim, claimed_paths, ignored_values
+from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claimed_paths, ignored_values
 from kcontroller_chaos.analysis.ownership.timelines import Timeline, timelines
 from kcontroller_chaos.analysis.ownership.znodes import Pattern
-from kcontroller_chaos.analysis.tolerances import RECORD_SLACK_US
+from kcontroller_chaos.analysis.tolerances import RECORD_SLACK_US, SHUTDOWN_US
 from kcontroller_chaos.checking import SAFETY, Outcome, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import WIPE

@@ -10,10 +10,9 @@ from typing import TypedDict
 
 from kcontroller_chaos.analysis.clients.stuck import LastOutage
 from kcontroller_chaos.analysis.intervals import Span
+from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
 from kcontroller_chaos.history.operations import INVOKE, OK, Operation
 
-SLOW_US = 500_000
-"""A longer wait for an acknowledgement is an outage even without an error, because a producer may retry silently."""
 MAX_BUCKETS = 200
 MIN_BUCKET_US = 100_000
 
@@ -39,7 +38,7 @@ class _Wait:
 
     @property
     def is_outage(self) -> bool:
-        return self.failed or self.to_us - self.from_us > SLOW_US
+        return self.failed or self.to_us - self.from_us > SLOW_ACK_US
 
 
 class Availability:
@@ -74,7 +73,7 @@ class Availability:
         if not self._latencies and not self._errors_us and not any(one.doubt for one in last_outages):
             return None
         outages = [*self._outages, *(wait for wait in self._waits.values() if wait.is_outage)]
-        outages += (_Wait(*one.span) for one in last_outages if one.span[1] - one.span[0] > SLOW_US)
+        outages += (_Wait(*one.span) for one in last_outages if one.span[1] - one.span[0] > SLOW_ACK_US)
         total_us = covered_us = 0
         for outage in sorted(outages, key=lambda outage: outage.from_us):
             total_us += max(0, outage.to_us - max(outage.from_us, covered_us))
@@ -83,7 +82,7 @@ class Availability:
 
     def missed(self, from_us: int, to_us: int) -> bool:
         """Whether an outage in this period would have gone unnoticed, although producers report outages."""
-        if not self._observed or to_us - from_us <= SLOW_US:
+        if not self._observed or to_us - from_us <= SLOW_ACK_US:
             return False
         return not any(start <= to_us and from_us <= end for start, end in self._observed)
 

@@ -12,15 +12,12 @@ from kcontroller_chaos.analysis.clients.ledger import Sighting
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
-from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
+from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US, WRITE_BACK_US
 from kcontroller_chaos.effects import DataLoss, Exit, Halt, LogDirOffline, Pause, Starvation
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import ProcessExited
 from pytest_kcontroller.model.kafka_config import LOG_FLUSH_INTERVAL_MESSAGES, LOG_FLUSH_INTERVAL_MS
-
-WRITE_BACK_US = 30_000_000
-"""Linux's default of vm.dirty_expire_centisecs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

@@ -14,12 +14,10 @@ from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, seconds
+from kcontroller_chaos.analysis.tolerances import CLIENT_RECOVERY_STEPS
 from kcontroller_chaos.history.operations import CLIENT_PRODUCE, OK, STOPPED
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStopping
-
-RECOVERY_STEPS = 5
-"""A client gets this many `step_us` to recover: 10 s, which is librdkafka's longest wait before it reconnects."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +54,7 @@ def last_outage(history: History, who: str, sends: Sequence[Call], *, exit_gives
     if not any(one.implied for one in failed):  # it was not even trying, so no fault kept it from writing
         chances.append((last_us, stop_us))
     usual_us = median_low([b - a for a, b in pairwise(sorted(one.end_us for one in acks))] or [0])
-    allowed_us = RECOVERY_STEPS * step_us(history) + 2 * usual_us
+    allowed_us = CLIENT_RECOVERY_STEPS * step_us(history) + 2 * usual_us
     is_stuck = any(b - a - unstalled(history).delay_us(a, b) > allowed_us for a, b in chances if b - a > allowed_us)
     doubt = f"{who} did not recover: no write succeeded from {seconds(from_us)} until the stop at {seconds(stop_us)}"
     return LastOutage((from_us, to_us), doubt if is_stuck or gave_up else "")

@@ -14,17 +14,16 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from statistics import median
 
-from kcontroller_chaos.analysis.clients.availability import SLOW_US, ClientSpan, client_spans
+from kcontroller_chaos.analysis.clients.availability import ClientSpan, client_spans
 from kcontroller_chaos.analysis.clients.stuck import last_outage, producer_outages
 from kcontroller_chaos.analysis.clients.writes import Call, write_analysis
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, seconds
+from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStarted, WorkloadStopping
 from pytest_kcontroller.model.wording import abridge
-
-MAX_SILENCE_US = 2_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +65,7 @@ def write_availability(history: History) -> WriteAvailability | None:
     waits_us = (end_us - from_us for from_us, end_us in zip(waits_from_us, ends_us, strict=True))
     latencies = [(one.end_us, one.end_us - one.start_us) for one in acks]
     observed = [*zip(waits_from_us, ends_us, strict=True), *((one.start_us, one.end_us) for one in attempts)]
-    unavailable_s = sum(us for us in waits_us if us > SLOW_US) / 1e6
+    unavailable_s = sum(us for us in waits_us if us > SLOW_ACK_US) / 1e6
     clients = client_spans(latencies, errors_us)
     stuck = "" if outage is None else outage.doubt
     return WriteAvailability(unavailable_s, clients, _unobserved(history, observed), stuck)

@@ -8,9 +8,8 @@ from dataclasses import dataclass
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.programs import session_timeout_us
 from kcontroller_chaos.analysis.ownership.terms import Term
-from kcontroller_chaos.analysis.ownership.timelines import REACTION_US
 from kcontroller_chaos.analysis.ownership.znodes import CLOSED, DELETED, EXPIRED, lifetimes
-from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, REACTION_US
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import LinkCut, LinkReset, SessionEnd, ZooKeeperDown, ZooKeeperIsolation, ZooKeeperWipe
 from pytest_kcontroller.model.history import SessionMoved

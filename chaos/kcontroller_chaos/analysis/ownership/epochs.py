@@ -13,9 +13,7 @@ from typing import NamedTuple
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim
 from kcontroller_chaos.analysis.ownership.owners import Ownership
 from kcontroller_chaos.analysis.ownership.timelines import Timeline
-
-_SKEW_US = 20_000
-"""How far a time in ZooKeeper's log can be from the clock that times the claims."""
+from kcontroller_chaos.analysis.tolerances import CLAIM_SKEW_US
 
 
 class _Placed(NamedTuple):
@@ -51,10 +49,10 @@ def _place(claimed: Sequence[Claim], owned: Sequence[Ownership]) -> Iterator[_Pl
     starts_us = [one.from_us for one in owned]
     first = -1
     for claim in claimed:
-        if claim.epoch is None or (last := bisect_right(starts_us, claim.from_us + _SKEW_US) - 1) < 0:
+        if claim.epoch is None or (last := bisect_right(starts_us, claim.from_us + CLAIM_SKEW_US) - 1) < 0:
             continue
         # Where the times leave a choice, a new claim belongs to a new ownership.
-        first = min(last, max(first + 1, bisect_right(starts_us, claim.earliest_us - _SKEW_US) - 1))
+        first = min(last, max(first + 1, bisect_right(starts_us, claim.earliest_us - CLAIM_SKEW_US) - 1))
         yield _Placed(owned[first].from_zxid, owned[last].from_zxid, claim.epoch, claim)
         if claim.repeated_us is not None and (again := bisect_right(starts_us, claim.repeated_us) - 1) > last:
             yield _Placed(owned[again].from_zxid, owned[again].from_zxid, claim.epoch, claim)

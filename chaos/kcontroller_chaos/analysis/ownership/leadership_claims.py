@@ -19,14 +19,12 @@ from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import end_us
 from kcontroller_chaos.analysis.ownership.znodes import CLOSED, DELETED, Pattern, lifetimes, numeric_suffix, parent_of
+from kcontroller_chaos.analysis.tolerances import SHUTDOWN_US
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import Exit, SessionEnd
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ProcessExited, ProgramEnded, ProgramSaid
 from pytest_kcontroller.model.text import int_or_none, printable
-
-SHUTDOWN_US = 2_000_000
-"""How long a process may take to exit once it has begun to, and how late an exit is recorded at most."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)

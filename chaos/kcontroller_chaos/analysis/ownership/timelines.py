@@ -15,14 +15,9 @@ from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims
 from kcontroller_chaos.analysis.ownership.owners import Ownership, ownerships
 from kcontroller_chaos.analysis.ownership.sessions import left_sessions
 from kcontroller_chaos.analysis.ownership.znodes import DELETED, WIPED, Pattern, lifetimes
-from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
+from kcontroller_chaos.analysis.tolerances import BACKOFF_FACTOR, CLOCK_SLACK_US, REACTION_US
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.read import History
-
-REACTION_US = 2_000_000
-"""How long a program may take to react to what ZooKeeper tells it."""
-BACKOFF = 2
-"""A client that backs off exponentially may wait this many times as long as it was without ZooKeeper."""
 
 
 class Lead(NamedTuple):
@@ -123,7 +118,7 @@ class Timeline:
             timeout_us = session_timeout_us(self.history, node)
             since_us = max(owned.from_us, owned.to_us - timeout_us)
             cut_off_us = unpaused(self.history, node).free_us(since_us, t_us) - healthy.free_us(since_us, t_us)
-            needed_us += timeout_us + BACKOFF * cut_off_us
+            needed_us += timeout_us + BACKOFF_FACTOR * cut_off_us
         return healthy.free_us(owned.to_us, t_us) > needed_us
 
     def _knows_from_leaving(self, owned: Ownership, t_us: int) -> bool:
