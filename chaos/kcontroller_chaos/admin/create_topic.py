@@ -14,8 +14,10 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.history import HistoryEvent
 
-MAX_PARTITIONS, MAX_REPLICAS = 6, 3
-"""Limits for generated topics."""
+MAX_PARTITIONS = 6
+"""The most partitions of a generated topic."""
+MAX_REPLICAS = 3
+"""The highest replication factor of a generated topic."""
 WITHOUT_ID = 0.3
 """The share of generated topics that have no topic id, as from a tool before Kafka 2.8."""
 REUSE_NAME = 0.5

@@ -108,8 +108,11 @@ class _Execution:
             try:
                 state = await self.cluster.write("the progress of the plan was read", partial(_progress, batch=batch))
                 if state != last:
-                    last, progress_at = state, now()
-                if isinstance(state, dict) and not (requested and any(one.reassigning for one in state.values())):
+                    last = state
+                    progress_at = now()
+                if isinstance(state, dict) and not (
+                    requested and any(assignment.reassigning for assignment in state.values())
+                ):
                     if requested:
                         return _difference(batch, state)
                     write = partial(create_znode, path=REASSIGN_PARTITIONS, data=encode_reassignments(batch))

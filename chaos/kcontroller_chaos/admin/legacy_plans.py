@@ -25,8 +25,10 @@ from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, enc
 from pytest_kcontroller.zookeeper.session import Create
 from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION, REASSIGN_PARTITIONS, delete_topic_path
 
-NO_OP, OVERWRITE = 0.3, 0.6
-"""The shares of generated plans that keep the current replicas, and that replace a pending plan."""
+NO_OP = 0.3
+"""The share of generated plans that keep the current replicas."""
+OVERWRITE = 0.6
+"""The share of generated plans that replace a pending plan."""
 REASSIGNMENT = "reassignment"
 ELECTION = "election"
 DELETION = "deletion"

@@ -27,8 +27,12 @@ from pytest_kcontroller.model.history import HistoryEvent
 
 MAX_REPLICAS = 3
 """The limit for generated reassignments."""
-WHOLE_TOPIC, REPEAT, BY_REQUEST = 0.4, 0.4, 0.4
-"""The shares of generated reassignments that cover a whole topic, repeat the previous partition, and use a request."""
+WHOLE_TOPIC = 0.4
+"""The share of generated reassignments that cover a whole topic."""
+REPEAT = 0.4
+"""The share that repeat the previous partition."""
+BY_REQUEST = 0.4
+"""The share that use a request."""
 SAME_NODES = 0.5
 """The share of repeats that only reorder or shrink the previous replicas, which completes immediately."""
 

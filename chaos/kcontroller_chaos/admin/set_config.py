@@ -35,8 +35,12 @@ _OF_RECORDS = {
     "message.timestamp.type": ("LogAppendTime", "CreateTime"),
 }
 """The topic configs that the generator changes if clients use a topic. Each value is equally likely."""
-OF_RECORDS, FOR_ALL_TOPICS, SAME_SETTING = 0.8, 0.25, 0.5
-"""The share of such changes, and the shares of those that set the brokers' default and that revise the last change."""
+OF_RECORDS = 0.8
+"""The share of such changes."""
+FOR_ALL_TOPICS = 0.25
+"""The share of those that set the brokers' default."""
+SAME_SETTING = 0.5
+"""The share of those that revise the last change."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

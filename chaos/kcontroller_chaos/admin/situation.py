@@ -11,8 +11,10 @@ from typing import Any, Protocol
 
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 
-SAME_TOPIC, UNKNOWN_BROKER = 0.4, 0.15
-"""The shares of unchecked requests that repeat the last action's topic, and that name a broker that never exists."""
+SAME_TOPIC = 0.4
+"""The share of unchecked requests that repeat the last action's topic."""
+UNKNOWN_BROKER = 0.15
+"""The share of unchecked requests that name a broker that never exists."""
 UNKNOWN_ID_OFFSET = 100
 """The distance of that broker's id from the highest, which is beyond the ids of added nodes."""
 
@@ -48,8 +50,10 @@ class Situation:
 
     def __post_init__(self) -> None:
         self.all_topics = {**self.standing, **self.topics}
-        self.names, self.generated_names = sorted(self.all_topics), sorted(self.topics)
-        """The sorted keys of `all_topics` and of `topics`."""
+        self.names = sorted(self.all_topics)
+        """The sorted keys of `all_topics`."""
+        self.generated_names = sorted(self.topics)
+        """The sorted keys of `topics`."""
         self.without_clients = [name for name in self.names if name not in self.with_clients]
         self.before: list[_Action] = []
         """The admin actions generated so far, in order."""
