@@ -64,7 +64,7 @@ class Configs:
 
     def is_corrupt(self, node: int, topic: str) -> bool:
         """Whether the latest version of one of these znodes is corrupt."""
-        return any(each[-1][1] is None for each in self.versions(node, topic) if each)
+        return any(versions[-1][1] is None for versions in self.versions(node, topic) if versions)
 
     def in_use(self, node: int, topic: str, since_us: int) -> list[Config]:
         """Returns the configs that a healthy broker may have used since this time, the latest first."""
@@ -84,7 +84,11 @@ class Configs:
         if (timeline := self._timelines.get((node, topic))) is None:
             layers: list[_Values] = [{}, {}, {}]
             timeline = self._timelines[node, topic] = [(-FOREVER, self._resolve(layers))]
-            writes = [(t_us, at, values) for at, each in enumerate(self.versions(node, topic)) for t_us, values in each]
+            writes = [
+                (t_us, at, values)
+                for at, versions in enumerate(self.versions(node, topic))
+                for t_us, values in versions
+            ]
             was_corrupt = any(values is None for _, _, values in writes)
             for t_us, at, values in sorted(writes, key=itemgetter(0)):
                 layers[at] = values or {}

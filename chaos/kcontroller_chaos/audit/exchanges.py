@@ -153,5 +153,5 @@ class Connection:
             self.server_end = reason
             return
         self.client_end = reason
-        for exchange in (*(one for _, one in self._responses.unread), *self._unanswered):
+        for exchange in (*(unread for _, unread in self._responses.unread), *self._unanswered):
             self._notify("abandoned", exchange)

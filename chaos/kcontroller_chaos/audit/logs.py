@@ -89,8 +89,10 @@ class Logs:
                 del self._by_directory[node, log.directory]
                 if self._logs.get((node, log.tp)) is log:
                     del self._logs[node, log.tp]
-                    others = (one for one in self._by_directory.values() if (one.node, one.tp) == (node, log.tp))
-                    self._logs |= {(node, one.tp): one for one in others}
+                    others = (
+                        other for other in self._by_directory.values() if (other.node, other.tp) == (node, log.tp)
+                    )
+                    self._logs |= {(node, other.tp): other for other in others}
         return changes
 
 
@@ -111,5 +113,6 @@ def _cut(log: StoredLog, size: int) -> tuple[BatchHeader, ...]:
     while log.complete_size > size:
         removed.append(log.batches.pop())
         log.complete_size -= removed[-1].size
-    log.size, log.flushed_offset = size, min(log.flushed_offset, log.end_offset)
+    log.size = size
+    log.flushed_offset = min(log.flushed_offset, log.end_offset)
     return tuple(reversed(removed))

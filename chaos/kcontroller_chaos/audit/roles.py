@@ -43,8 +43,14 @@ class Roles:
     """A replica has no role before its first LeaderAndIsr in a process, or once it is deleted or offline."""
 
     KINDS = tuple(
-        one.kind
-        for one in (BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica, BrokerLogDirOffline, ProcessExited)
+        event_class.kind
+        for event_class in (
+            BrokerBecomeLeader,
+            BrokerBecomeFollower,
+            BrokerStopReplica,
+            BrokerLogDirOffline,
+            ProcessExited,
+        )
     )
 
     def __init__(self) -> None:

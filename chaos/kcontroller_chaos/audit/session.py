@@ -27,13 +27,13 @@ _TIME = itemgetter("t_us")
 
 @cache
 def auditor_classes() -> tuple[type[Auditor], ...]:
-    names = sorted(one.name for one in pkgutil.iter_modules(auditors.__path__) if not one.name.startswith("_"))
+    names = sorted(module.name for module in pkgutil.iter_modules(auditors.__path__) if not module.name.startswith("_"))
     modules = [importlib.import_module(f"{auditors.__name__}.{name}") for name in names]
     return tuple(
-        one
+        member
         for module in modules
-        for one in vars(module).values()
-        if isinstance(one, type) and issubclass(one, Auditor) and one.__module__ == module.__name__
+        for member in vars(module).values()
+        if isinstance(member, type) and issubclass(member, Auditor) and member.__module__ == module.__name__
     )
 
 
@@ -76,8 +76,8 @@ class Audit:
         self._catch_up()
         changes = self._observed.logs.apply(change)
         self._tell("disk", None, change)
-        for one in changes:
-            self._tell("log", None, one)
+        for log_change in changes:
+            self._tell("log", None, log_change)
 
     def _catch_up(self) -> None:
         """Passes on the new events and transactions. At equal times, a transaction comes first."""
@@ -86,7 +86,8 @@ class Audit:
             return
         txns = self._txn_lines()
         new = sorted([*txns[self._txns_seen :], *events[self._events_seen :]], key=_TIME)
-        self._events_seen, self._txns_seen = len(events), len(txns)
+        self._events_seen = len(events)
+        self._txns_seen = len(txns)
         for event in new:
             if event["kind"] == ZkTxn.kind:
                 self._observed.znodes.apply(event)
@@ -95,7 +96,7 @@ class Audit:
             self._tell("event", event["kind"], event)
 
     def _find_listeners(self, method: str, subject: object) -> list[tuple[Auditor, Callable[..., None]]]:
-        return [(one, listener) for one in self._auditors if (listener := one.listener(method, subject))]
+        return [(auditor, listener) for auditor in self._auditors if (listener := auditor.listener(method, subject))]
 
     def _tell(self, method: str, subject: object, *step: Any) -> None:
         for auditor, listener in self._listeners(method, subject):
@@ -120,12 +121,12 @@ class Audit:
         return [
             RunAudited(
                 invariant=name,
-                checks=one.checks,
-                findings=one.found.copy(),
-                error=one.error or unfinished,
-                unchecked=one.unchecked(),
-                obligations=count(one.excused) if one.excused else {},
+                checks=auditor.checks,
+                findings=auditor.found.copy(),
+                error=auditor.error or unfinished,
+                unchecked=auditor.unchecked(),
+                obligations=count(auditor.excused) if auditor.excused else {},
             )
             for name in self._invariants
-            for one in [self._findings[name]]
+            for auditor in [self._findings[name]]
         ]

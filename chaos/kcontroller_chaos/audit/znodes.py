@@ -63,7 +63,8 @@ class Znodes:
                 self._states[op["path"]][0 if is_created else op["version"]] = str(data), txn["t_us"]
         elif parent == BROKER_IDS and (node := int_or_none(name)) is not None:
             if is_created:
-                self.latest_broker_epochs[node], self._sessions[node] = txn["zxid"], txn["session"]
+                self.latest_broker_epochs[node] = txn["zxid"]
+                self._sessions[node] = txn["session"]
             elif self.latest_broker_epochs.get(node) != txn["zxid"]:
                 self._sessions.pop(node, None)
         elif parent == _TOPICS:

@@ -23,8 +23,8 @@ class Deadlines:
     """Collects the events of KINDS. Call the other methods only after the last one."""
 
     KINDS = tuple(
-        one.kind
-        for one in (
+        event_class.kind
+        for event_class in (
             *(events.FaultAsked, events.FaultApplied, events.FaultNotApplied, events.FaultHealed, events.FaultSkipped),
             *(events.TestAction, events.HoldReached, events.HoldReleased, events.AnswerLost, events.NodeStarted),
         )
@@ -46,7 +46,9 @@ class Deadlines:
     def working(self, *parts: Part, node: int, peer: int | None = None) -> Stretches:
         """A step at the very time of a healing still counts as part of the fault."""
         found = self.health.impairments(*parts, node=node, peer=peer)
-        return self.health.working((one._replace(end_us=one.end_us + 1) for one in found), NEXT_FETCH)
+        return self.health.working(
+            (impairment._replace(end_us=impairment.end_us + 1) for impairment in found), NEXT_FETCH
+        )
 
     def missed(self, needs: Stretches, span: Span, deadline_us: int, resume_us: int) -> int | None:
         """Returns the deadline that passed in `span`, or None. After an interruption, it is at least `resume_us` later."""

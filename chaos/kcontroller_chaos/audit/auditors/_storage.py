@@ -51,8 +51,12 @@ def results(exchange: Exchange) -> dict[TopicPartition, Any]:
     if (response := exchange.response) is None:
         return {}
     if exchange.api == FETCH:
-        return {TopicPartition(t.topic, one.partition_index): one for t in response.responses for one in t.partitions}
-    return {TopicPartition(t.topic, one.partition): one for t in response.topics for one in t.partitions}
+        return {
+            TopicPartition(t.topic, result.partition_index): result
+            for t in response.responses
+            for result in t.partitions
+        }
+    return {TopicPartition(t.topic, result.partition): result for t in response.topics for result in t.partitions}
 
 
 class StorageAuditor(Auditor):

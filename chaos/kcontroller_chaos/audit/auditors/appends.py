@@ -60,7 +60,7 @@ class Appends(StorageAuditor):
             if not self._was_fetched(log, added):
                 seen = f"{appended}, which its leader {role.leader} had not just sent in epoch {role.leader_epoch}"
                 self.report.add("not-fetched", seen, node, tp)
-        elif wrong := [one.leader_epoch for one in added if one.leader_epoch != role.leader_epoch]:
+        elif wrong := [batch.leader_epoch for batch in added if batch.leader_epoch != role.leader_epoch]:
             seen = f"{appended} with leader epoch {wrong[0]}, while it led in epoch {role.leader_epoch}"
             self.report.add("leader-epoch", seen, node, tp)
 

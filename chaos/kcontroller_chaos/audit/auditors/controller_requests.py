@@ -56,7 +56,7 @@ class _Process:
 
     @property
     def brokers(self) -> list[int]:
-        return [] if self.update is None else sorted(one.id for one in self.update.live_brokers)
+        return [] if self.update is None else sorted(broker.id for broker in self.update.live_brokers)
 
 
 class ControllerRequests(Auditor):
@@ -105,7 +105,7 @@ class ControllerRequests(Auditor):
         self._check_epochs(node, process, exchange)
         is_accepted = exchange.response.error_code == ErrorCode.NONE
         if exchange.api == ApiKey.UPDATE_METADATA:
-            process.unanswered = [one for one in process.unanswered if one is not exchange]
+            process.unanswered = [pending for pending in process.unanswered if pending is not exchange]
             if is_accepted:
                 _update(process, exchange.request)
         elif is_accepted and self._before[0] is exchange and exchange.handled_us == exchange.answered_us:
@@ -136,7 +136,7 @@ class ControllerRequests(Auditor):
 
     def _check_roles(self, node: int, exchange: Exchange) -> None:
         process = self._processes[node]
-        errors = [one.error_code for topic in exchange.response.topics for one in topic.partition_errors]
+        errors = [result.error_code for topic in exchange.response.topics for result in topic.partition_errors]
         entries = _entries(exchange.request)
         live = [node] if process.unanswered else [node, *process.brokers]
         if len(errors) != len(entries):
@@ -165,7 +165,10 @@ class ControllerRequests(Auditor):
             self._found.add(rule, f"node {node} {seen}", node, tp)
 
     def _check_stops(self, node: int, exchange: Exchange) -> None:
-        errors = {(one.topic_name, one.partition_index): one.error_code for one in exchange.response.partition_errors}
+        errors = {
+            (result.topic_name, result.partition_index): result.error_code
+            for result in exchange.response.partition_errors
+        }
         for tp, entry in _entries(exchange.request):
             before = self._before[1][tp]
             error = errors.get(tp)
@@ -193,20 +196,30 @@ class ControllerRequests(Auditor):
                 seen = f"node {node} reported {reported} as {what}, but the controller had last sent it {told}"
                 self._found.add("metadata", seen, node, tp)
 
-        compare("the brokers", sorted(one.node_id if is_metadata else one.broker_id for one in response.brokers), live)
+        compare(
+            "the brokers",
+            sorted(broker.node_id if is_metadata else broker.broker_id for broker in response.brokers),
+            live,
+        )
         controller = process.update.controller_id
         compare("the controller", response.controller_id, controller if controller in live else -1)
         for topic in response.topics if is_metadata else ():
             epochs, entries = process.topics.get(topic.name, (process.epochs, {}))
             is_unknown = topic.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and epochs == process.epochs
             if topic.error_code == ErrorCode.NONE or (is_unknown and exchange.handled_us == exchange.answered_us):
-                numbers = sorted(one.partition_index for one in topic.partitions)
+                numbers = sorted(partition.partition_index for partition in topic.partitions)
                 compare(f"the partitions of {topic.name}", numbers, sorted(entries))
-            for one in topic.partitions if exchange.version >= 7 else ():  # older versions lack the leader epoch
-                if (entry := entries.get(one.partition_index)) is not None:
-                    tp = TopicPartition(topic.name, one.partition_index)
+            for partition in topic.partitions if exchange.version >= 7 else ():  # older versions lack the leader epoch
+                if (entry := entries.get(partition.partition_index)) is not None:
+                    tp = TopicPartition(topic.name, partition.partition_index)
                     leader = entry.leader
-                    reported = one.leader_id, one.leader_epoch, one.replica_nodes, one.isr_nodes, one.offline_replicas
+                    reported = (
+                        partition.leader_id,
+                        partition.leader_epoch,
+                        partition.replica_nodes,
+                        partition.isr_nodes,
+                        partition.offline_replicas,
+                    )
                     told = entry.leader_epoch, entry.replicas, entry.isr, entry.offline_replicas
                     compare(f"the {_STATE} of {tp}", reported, (leader if leader in live else NO_LEADER, *told), tp)
 
@@ -225,7 +238,8 @@ def _update(process: _Process, request: Any) -> None:
         process.epochs = request.controller_epoch, max(request.broker_epoch, process.epochs[1])
         epochs, entries = process.topics.get(topic.topic_name, (None, {}))
         if epochs != process.epochs:
-            _, entries = process.topics[topic.topic_name] = process.epochs, {}
+            entries = {}
+            process.topics[topic.topic_name] = (process.epochs, entries)
         for entry in topic.partition_states:
             if entry.leader == LEADER_DURING_DELETE:
                 entries.pop(entry.partition_index, None)

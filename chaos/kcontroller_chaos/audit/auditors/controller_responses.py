@@ -180,7 +180,9 @@ class ControllerResponses(Auditor):
             self._add("broker-epoch", exchange, error, f"it knew the current broker epoch {epoch:#x}")
 
     def _check_isr_changes(self, term: _Term, exchange: Exchange) -> None:
-        results = {(t.topic_id, one.partition_index): one for t in exchange.response.topics for one in t.partitions}
+        results = {
+            (t.topic_id, result.partition_index): result for t in exchange.response.topics for result in t.partitions
+        }
         for topic in exchange.request.topics:
             if (name := self._znodes.topic_name(topic.topic_id)) is None:
                 continue
@@ -194,7 +196,7 @@ class ControllerResponses(Auditor):
 
     def _isr_problem(self, term: _Term, exchange: Exchange, tp: TopicPartition, item: Any, result: Any) -> str:
         error = result.error_code
-        isr = item.new_isr or tuple(one.broker_id for one in item.new_isr_with_epochs)
+        isr = item.new_isr or tuple(member.broker_id for member in item.new_isr_with_epochs)
         if (written := self._znodes.state(tp, result.partition_epoch if error == ErrorCode.NONE else None)) is None:
             return ""  # responses-match-zookeeper reports a success without a write
         state = written.state
@@ -229,7 +231,9 @@ class ControllerResponses(Auditor):
 
     def _check_shutdown(self, term: _Term, exchange: Exchange) -> None:
         broker = exchange.request.broker_id
-        remaining = {(one.topic_name, one.partition_index) for one in exchange.response.remaining_partitions}
+        remaining = {
+            (partition.topic_name, partition.partition_index) for partition in exchange.response.remaining_partitions
+        }
         for tp in self._znodes.partitions():
             replicas = self._znodes.fixed_replicas_of(tp)
             if tp in remaining or (replicas and (len(replicas) == 1 or broker not in replicas)):

@@ -171,13 +171,13 @@ class Flushes(StorageAuditor):
         topic = log.tp.topic
         needed = due.records if due.key == "flush.messages" else (until_us - due.appended_us - 1) // 1000
         changes = sorted(
-            t_us for one in self._configs.versions(node, topic) for t_us, _ in one if t_us <= due.appended_us
+            t_us for versions in self._configs.versions(node, topic) for t_us, _ in versions if t_us <= due.appended_us
         )
         stricter = [t_us for t_us in changes if self._limit_at(node, topic, due.key, t_us - 1) > needed]
         if not stricter:
             return True
         connected = self._deadlines.working(Part.PROCESS, Part.ZOOKEEPER, node=node)
-        slow = (one[:2] for one in connected.slowdowns)
+        slow = (slowdown[:2] for slowdown in connected.slowdowns)
         gaps = (*slow, *((from_us, to_us + 1) for from_us, to_us in self._disconnected[node]))
         needs = replace(connected, slowdowns=()).without(gaps)
         recovery_us = self.observed.settings.session_timeout_ms * 1000  # a broken connection can go unnoticed

@@ -195,7 +195,8 @@ class Truncations(StorageAuditor):
                 self._followers[log].has_compared = False
             elif exchange.api == EPOCH_END and result.error_code == ErrorCode.NONE:
                 follower = self._followers[log]
-                follower.has_compared, follower.compared_us = True, self.observed.now_us()
+                follower.has_compared = True
+                follower.compared_us = self.observed.now_us()
                 self._open_epochs.pop(log, None)
 
     def _leaders_batches(self, exchange: Exchange, log: StoredLog, entry: Any) -> Sequence[BatchHeader] | None:
@@ -208,7 +209,7 @@ class Truncations(StorageAuditor):
             return None
         if (leaders := self.live_log(leader, tp)) is not None:
             self._check_epoch(leaders, len(leaders.batches))
-            if len({self.topic_ids.get(one) for one in (log, leaders)} - {None}) > 1:
+            if len({self.topic_ids.get(replica_log) for replica_log in (log, leaders)} - {None}) > 1:
                 self._incomparable.setdefault(tp, _OTHER_TOPIC)
         if (reason := self._incomparable.get(tp)) is not None:
             self.report.skip(reason, tp)
@@ -217,7 +218,7 @@ class Truncations(StorageAuditor):
         return () if leaders is None else leaders.batches
 
 
-def _shared_end(one: Sequence[BatchHeader], other: Sequence[BatchHeader]) -> int:
+def _shared_end(batches: Sequence[BatchHeader], other: Sequence[BatchHeader]) -> int:
     """Returns the end offset of two logs' common prefix. Logs that differ at an offset differ at all later ones."""
-    count = bisect_left(range(min(len(one), len(other))), True, key=lambda index: one[index] != other[index])
-    return one[count - 1].next_offset if count else 0
+    count = bisect_left(range(min(len(batches), len(other))), True, key=lambda index: batches[index] != other[index])
+    return batches[count - 1].next_offset if count else 0

@@ -38,7 +38,11 @@ def _latest(led: Led, producer: int) -> list[BatchHeader]:
 
 def note_producer(led: Led, stored: BatchHeader) -> None:
     if stored.producer_id >= 0 and led.producers is not None:
-        same = [one for one in led.producers.get(stored.producer_id, ()) if one.producer_epoch == stored.producer_epoch]
+        same = [
+            batch
+            for batch in led.producers.get(stored.producer_id, ())
+            if batch.producer_epoch == stored.producer_epoch
+        ]
         led.producers[stored.producer_id] = [*same, stored][-RETAINED_BATCHES:]
 
 
@@ -47,7 +51,7 @@ def original_of(led: Led, header: BatchHeader) -> BatchHeader | None:
     if header.producer_id < 0:
         return None
     identity = fingerprint(header)[:4]
-    return next((one for one in _latest(led, header.producer_id) if fingerprint(one)[:4] == identity), None)
+    return next((batch for batch in _latest(led, header.producer_id) if fingerprint(batch)[:4] == identity), None)
 
 
 def rejections(
@@ -72,12 +76,12 @@ def rejections(
     is_limited = not config.log_append_time and min(config.before_max_ms, config.after_max_ms) < MAX_LONG
     if header.compression != "none" or (decoded := _decoded(records)) is None:
         return certain, possible | _MALFORMED
-    if config.needs_key and any(one.key is None for one in decoded):
+    if config.needs_key and any(record.key is None for record in decoded):
         certain.add(ErrorCode.INVALID_RECORD)
     if is_limited and wall_ms is None:
         possible.add(ErrorCode.INVALID_TIMESTAMP)
     elif is_limited and wall_ms is not None:
-        ages = [wall_ms - one.timestamp_ms for one in decoded if one.timestamp_ms != -1]
+        ages = [wall_ms - record.timestamp_ms for record in decoded if record.timestamp_ms != -1]
         if not all(-config.after_max_ms <= age <= config.before_max_ms for age in ages):
             certain.add(ErrorCode.INVALID_TIMESTAMP)
     return certain, possible
@@ -93,7 +97,7 @@ def wrong_timestamp(
         return "" if wall_ms in (None, stored.max_timestamp) else "its timestamp is not the time of the append"
     if header is None or header.max_timestamp == stored.max_timestamp or (decoded := _decoded(records)) is None:
         return ""
-    is_newest = stored.max_timestamp == max(-1, *(one.timestamp_ms for one in decoded))
+    is_newest = stored.max_timestamp == max(-1, *(record.timestamp_ms for record in decoded))
     return "" if is_newest else "its largest timestamp is not that of its newest record"
 
 

@@ -60,7 +60,7 @@ class Brokers:
 
     def disk(self, change: DiskChange) -> None:
         if change.operation == "wipe":
-            self._damaged = {one for one in self._damaged if one[0] != node_of(change.machine)}
+            self._damaged = {damaged for damaged in self._damaged if damaged[0] != node_of(change.machine)}
         if not change.name.endswith(f"/{METADATA}") or (node := node_of(change.machine)) is None:
             return
         if (tp := partition_of(change.name.split("/")[-2])) is not None:
@@ -76,9 +76,13 @@ class Brokers:
         now_us = self.observed.now_us()
         led.set_log(log, now_us)
         if log is not None and led.pending is None:
-            led.may_join |= {one for one in led.replicas if one not in led.isr and broker.was_live(one, led.settled_us)}
+            led.may_join |= {
+                replica
+                for replica in led.replicas
+                if replica not in led.isr and broker.was_live(replica, led.settled_us)
+            }
             led.may_leave |= set(led.isr) if self.observed.settings.log_dirs > 1 else set()
-        activating = {one: at for one, at in led.followers.items() if at.fetched_us == now_us}
+        activating = {follower: at for follower, at in led.followers.items() if at.fetched_us == now_us}
         led.reset_followers(now_us)
         led.followers |= activating
 
@@ -155,8 +159,8 @@ class Brokers:
         if list(before) != list(event["brokers"]):
             for led in broker.led.values():
                 led.raise_ceiling(now_us)
-            broker.live = {one: before.get(one, now_us) for one in event["brokers"]}
-            broker.died_us |= {one: now_us for one in before if one not in broker.live}
+            broker.live = {broker_id: before.get(broker_id, now_us) for broker_id in event["brokers"]}
+            broker.died_us |= {broker_id: now_us for broker_id in before if broker_id not in broker.live}
 
     def _fault(self, event: Event) -> None:
         """A fault that declares no effects may have any."""
@@ -166,7 +170,7 @@ class Brokers:
             nodes = list(self.observed.settings.possible_ids)
         if effects is None or event["fault_kind"] == "clock_jump":
             self.jumped.update(nodes)
-        if effects is None or any(one["effect"] in (Halt.name, LogDirOffline.name) for one in effects):
+        if effects is None or any(effect["effect"] in (Halt.name, LogDirOffline.name) for effect in effects):
             self._disk_faults[event["fault"]] = nodes
             for broker in filter(None, map(self.get, nodes)):
                 broker.has_disk_fault = True

@@ -133,8 +133,8 @@ def _diverging(led: Led, entry: FetchPartition) -> tuple[int, int] | None:
 
 
 def _reported_divergence(result: FetchedPartition) -> tuple[int, int] | None:
-    one = result.diverging_epoch
-    return None if one is None or one.end_offset < 0 else (one.epoch, one.end_offset)
+    diverging = result.diverging_epoch
+    return None if diverging is None or diverging.end_offset < 0 else (diverging.epoch, diverging.end_offset)
 
 
 def _wrong_records(
@@ -146,8 +146,8 @@ def _wrong_records(
     except InvalidBatchError as error:
         return f"has invalid records: {error}"
     at = index_of(log, offset)
-    if returned != list(log[at : at + len(returned)]) or sum(one.size for one in returned) != len(records):
-        return f"has other batches than the log, with the offsets {[one.base_offset for one in returned[:5]]}"
+    if returned != list(log[at : at + len(returned)]) or sum(batch.size for batch in returned) != len(records):
+        return f"has other batches than the log, with the offsets {[batch.base_offset for batch in returned[:5]]}"
     if returned and returned[-1].next_offset > until:
         return f"has records up to offset {returned[-1].next_offset}, but the reader may read only up to {until}"
     if len(records) > max(0, limit) and not (first and len(returned) == 1):

@@ -61,7 +61,10 @@ class IsrRules(Rules):
             at.is_assumed = False
         if at.end == led.end:
             at.behind_us = now_us
-        at.end, at.highest, at.fetched_us, at.leader_end = offset, max(at.highest, offset), now_us, led.end
+        at.end = offset
+        at.highest = max(at.highest, offset)
+        at.fetched_us = now_us
+        at.leader_end = led.end
         at.silent_us = now_us + self._silence_us
         if lagged_us < now_us:
             led.may_leave.add(follower)
@@ -76,7 +79,7 @@ class IsrRules(Rules):
 
     def sent(self, exchange: Exchange, broker: Broker) -> None:
         now_us = self.now_us()
-        carried = list[tuple[Led, Proposal]]()
+        carried: list[tuple[Led, Proposal]] = []
         for led, proposal in _proposals(exchange, broker):
             self.check_due(led, now_us, announcements=False)
             self.report.checked(ISR)
@@ -102,29 +105,35 @@ class IsrRules(Rules):
             yield "partition-epoch", f"with partition epoch {proposal.partition_epoch}, not {led.partition_epoch}"
         if len(set(isr)) < len(isr):
             yield "repeated-member", "a member is repeated"
-        for one in (one for one in isr if one not in led.isr):
-            if one not in led.followers:
-                yield "addition", f"broker {one} is not a replica"
+        for added in (member for member in isr if member not in led.isr):
+            if added not in led.followers:
+                yield "addition", f"broker {added} is not a replica"
             elif led.log is None:
-                if not broker.was_live(one, led.settled_us):
-                    yield "addition", f"broker {one} is not live"
-            elif one not in led.may_join or led.followers[one].highest < led.reported:
+                if not broker.was_live(added, led.settled_us):
+                    yield "addition", f"broker {added} is not live"
+            elif added not in led.may_join or led.followers[added].highest < led.reported:
                 needed = f"the high watermark {led.reported} and the epoch's start {led.epoch_start}"
-                yield "addition", f"follower {one} has not fetched up to {needed} as a live broker"
-        for one in (one for one in led.isr if one not in isr):
-            if one == broker.id:
+                yield "addition", f"follower {added} has not fetched up to {needed} as a live broker"
+        for removed in (member for member in led.isr if member not in isr):
+            if removed == broker.id:
                 yield "removal", "that lacks the leader"
             elif led.log is None:
-                if one in led.followers and not self._several_dirs:
-                    yield "removal", f"follower {one} cannot lag, because the partition has no records"
-            elif one in led.followers and one not in led.may_leave and led.lagging_since(one) >= self.now_us():
-                caught_up = f"was caught up at {seconds(led.followers[one].caught_up_us)}"
-                yield "removal", f"follower {one} has not lagged for replica.lag.time.max.ms: it {caught_up}"
+                if removed in led.followers and not self._several_dirs:
+                    yield "removal", f"follower {removed} cannot lag, because the partition has no records"
+            elif (
+                removed in led.followers
+                and removed not in led.may_leave
+                and led.lagging_since(removed) >= self.now_us()
+            ):
+                caught_up = f"was caught up at {seconds(led.followers[removed].caught_up_us)}"
+                yield "removal", f"follower {removed} has not lagged for replica.lag.time.max.ms: it {caught_up}"
 
     def received(self, exchange: Exchange, broker: Broker) -> None:
         now_us = self.now_us()
         response = exchange.response
-        results = {(topic.topic_id, one.partition_index): one for topic in response.topics for one in topic.partitions}
+        results = {
+            (topic.topic_id, result.partition_index): result for topic in response.topics for result in topic.partitions
+        }
         for led, proposal in self._carried.get(exchange, ()):
             result = None if response.error_code else results.get((led.topic_id, led.tp.partition))
             if result is None or led.resigned or led.pending != proposal:
@@ -156,11 +165,11 @@ class IsrRules(Rules):
         if led.owed is not None:
             due_us, rule, what = led.owed
             self._check_sent(led, rule, what, due_us, now_us, SEND_US * (2 if rule == _RETRY else 1))
-        for one in led.isr:
-            if one != led.broker.id:
-                self._check_removed(led, one, led.lagging_since(one), now_us)
-        for one in led.followers if announcements else ():
-            self.check_announced(led, one, now_us)
+        for member in led.isr:
+            if member != led.broker.id:
+                self._check_removed(led, member, led.lagging_since(member), now_us)
+        for follower in led.followers if announcements else ():
+            self.check_announced(led, follower, now_us)
 
     def _check_removed(self, led: Led, follower: int, lagged_us: int, now_us: int) -> None:
         """A leader checks its followers twice per lag time."""
@@ -196,7 +205,9 @@ class IsrRules(Rules):
 def _proposals(exchange: Exchange, broker: Broker) -> Iterator[tuple[Led, Proposal]]:
     """A request may have been built in an earlier leader epoch, while the broker was connecting."""
     entries = {
-        (topic.topic_id, one.partition_index): one for topic in exchange.request.topics for one in topic.partitions
+        (topic.topic_id, proposal.partition_index): proposal
+        for topic in exchange.request.topics
+        for proposal in topic.partitions
     }
     for led in broker.led.values():
         entry = entries.get((led.topic_id, led.tp.partition))

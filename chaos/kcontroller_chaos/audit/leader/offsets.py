@@ -26,7 +26,9 @@ _NOT_SEARCHED = Skip("timestamp lookup", f"the log has compressed batches, or mo
 class ListOffsetsRules(Rules):
     def answered(self, exchange: Exchange, broker: Broker) -> None:
         request = exchange.request
-        counts = Counter((topic.name, one.partition_index) for topic in request.topics for one in topic.partitions)
+        counts = Counter(
+            (topic.name, partition.partition_index) for topic in request.topics for partition in topic.partitions
+        )
         lowest = _MAX_TIMESTAMP if exchange.version >= _FIRST_VERSION_WITH_MAX_TIMESTAMP else _EARLIEST
         for topic, results in zip(request.topics, exchange.response.topics, strict=True):
             for entry, result in zip(topic.partitions, results.partitions, strict=True):
@@ -92,7 +94,7 @@ class ListOffsetsRules(Rules):
                 self.check_high_watermark(led, offset, "ListOffsets")
             if offset < led.epoch_start:
                 return f"the epoch began at offset {led.epoch_start}, which an earlier leader may have reported"
-        elif len(led.batches) > _MAX_SEARCHED_BATCHES or any(one.compression != "none" for one in led.batches):
+        elif len(led.batches) > _MAX_SEARCHED_BATCHES or any(batch.compression != "none" for batch in led.batches):
             self.report.skip(_NOT_SEARCHED, tp)
             return ""
         else:
@@ -106,8 +108,8 @@ def _wrong_search(
 ) -> str:
     batches = led.batches
     if timestamp == _MAX_TIMESTAMP:
-        timestamp = max([0, *(one.max_timestamp for one in batches)])
-    batch = next((one for one in batches if one.max_timestamp >= timestamp), None)
+        timestamp = max([0, *(batch.max_timestamp for batch in batches)])
+    batch = next((batch for batch in batches if batch.max_timestamp >= timestamp), None)
     floor, ceiling = (led.floor, led.ceiling) if is_consumer else (led.end, led.end)
     if result.offset < 0:
         if batch is not None and batch.next_offset <= floor:

@@ -115,14 +115,20 @@ class Led:
         self.set_log(log, now_us)
 
     def set_log(self, log: StoredLog | None, now_us: int) -> None:
-        self.log, self.end = log, 0 if log is None else log.end_offset
-        self.reported, self.reported_us, self.floor, self.ceiling = 0, now_us, 0, self.end
+        self.log = log
+        self.end = 0 if log is None else log.end_offset
+        self.reported = 0
+        self.reported_us = now_us
+        self.floor = 0
+        self.ceiling = self.end
         self.producers: dict[int, list[BatchHeader]] | None = None
         if log is not None:
             self.broker.config_needed_us.setdefault(self.tp.topic, now_us)
 
     def begin_epoch(self, state: LeaderAndIsrPartitionState, topic_id: bytes, now_us: int) -> None:
-        self.topic_id, self.epoch, self.replicas = topic_id, state.leader_epoch, state.replicas
+        self.topic_id = topic_id
+        self.epoch = state.leader_epoch
+        self.replicas = state.replicas
         self.outdated = False
         """Whether the controller has rejected a change as stale. The leader then waits for a new epoch."""
         self.settle(state.isr, state.partition_epoch, now_us)
@@ -130,14 +136,16 @@ class Led:
 
     def reset_followers(self, now_us: int) -> None:
         """Each ISR member gets the full lag time for its first fetch."""
-        self.epoch_start, self.stepped_us, members = self.end, now_us, self.maximal_isr
+        self.epoch_start = self.end
+        self.stepped_us = now_us
+        members = self.maximal_isr
         self.followers = {
-            one: Position(now_us if one in members or one in self.may_join else -FOREVER, now_us, now_us)
-            for one in self.replicas
-            if one != self.broker.id
+            replica: Position(now_us if replica in members or replica in self.may_join else -FOREVER, now_us, now_us)
+            for replica in self.replicas
+            if replica != self.broker.id
         }
-        for one, position in self.followers.items():
-            position.is_assumed = one in self.may_join and one not in members
+        for follower, position in self.followers.items():
+            position.is_assumed = follower in self.may_join and follower not in members
 
     def settle(self, isr: tuple[int, ...], partition_epoch: int, now_us: int) -> None:
         """Adopts a state without a pending change."""
@@ -164,7 +172,7 @@ class Led:
 
     def min_isr(self, since_us: int) -> tuple[int, int]:
         """Returns the lowest and the highest min.insync.replicas since this time, capped by the replica count."""
-        values = [one.min_isr for one in self.broker.configs.in_use(self.broker.id, self.tp.topic, since_us)]
+        values = [config.min_isr for config in self.broker.configs.in_use(self.broker.id, self.tp.topic, since_us)]
         return min(*values, len(self.replicas)), min(max(values), len(self.replicas))
 
     def isr_sizes(self, since_us: int) -> list[int]:
@@ -183,8 +191,14 @@ class Led:
         if self.ceiling < self.end and not self.resigned and len(self.isr) >= self.min_isr(self.stepped_us)[0]:
             live = self.broker.live or ()
             since_us = now_us - self.broker.max_lag_us
-            joining = [one for one, at in self.followers.items() if at.caught_up_us >= since_us and one in live]
-            fetched = [one for one in joining if self.followers[one].end >= 0 and not self.followers[one].is_assumed]
+            joining = [
+                follower for follower, at in self.followers.items() if at.caught_up_us >= since_us and follower in live
+            ]
+            fetched = [
+                follower
+                for follower in joining
+                if self.followers[follower].end >= 0 and not self.followers[follower].is_assumed
+            ]
             self.ceiling = max(self.ceiling, self._lowest((*self.maximal_isr, *fetched)))
 
     def step(self, now_us: int) -> None:
@@ -200,8 +214,8 @@ class Led:
             has_config = topic in broker.configured or now_us > broker.config_needed_us[topic] + PROPAGATION_US
             if has_config and len(self.isr) >= self.min_isr(now_us)[1]:
                 since_us = self.stepped_us - broker.max_lag_us
-                joining = [one for one, at in self.followers.items() if at.caught_up_us >= since_us]
-                live = [one for one in joining if broker.was_live(one, self.stepped_us)]
+                joining = [follower for follower, at in self.followers.items() if at.caught_up_us >= since_us]
+                live = [follower for follower in joining if broker.was_live(follower, self.stepped_us)]
                 self.floor = max(self.floor, self._lowest((*self.maximal_isr, *sorted(self.may_join), *live)))
         for wait, awaited in list(self.waits.items()) if self.waits else ():
             if awaited.offset <= (self.floor if awaited.committed else self.end):
@@ -213,14 +227,15 @@ class Led:
 
     def _lowest(self, members: Sequence[int]) -> int:
         lowest = self.end
-        for one in members:
-            if one != self.broker.id:
-                lowest = min(lowest, self.followers[one].end if one in self.followers else -1)
+        for member in members:
+            if member != self.broker.id:
+                lowest = min(lowest, self.followers[member].end if member in self.followers else -1)
         return lowest
 
     def describe(self) -> str:
         ends = ", ".join(
-            f"{one} at {at.end}" if at.end >= 0 else f"{one} not yet" for one, at in self.followers.items()
+            f"{follower} at {at.end}" if at.end >= 0 else f"{follower} not yet"
+            for follower, at in self.followers.items()
         )
         pending = "" if self.pending is None else f", requested ISR {list(self.pending.isr)}"
         minimum = self.min_isr(FOREVER)[0]

@@ -74,7 +74,7 @@ class ProduceRules(Rules):
 
     def handled(self, exchange: Exchange, broker: Broker) -> None:
         request = exchange.request
-        batches = list[_Batch]()
+        batches: list[_Batch] = []
         for topic in request.topic_data:
             for entry in topic.partition_data:
                 tp = TopicPartition(topic.name, entry.index)
@@ -89,7 +89,7 @@ class ProduceRules(Rules):
                     self._unappended.setdefault((broker, tp, fingerprint(header)), []).append(batch)
                 if led is not None:
                     broker.config_needed_us.setdefault(tp.topic, self.now_us())
-        configured = all(one.tp.topic in broker.configured for one in batches)
+        configured = all(batch.tp.topic in broker.configured for batch in batches)
         state = self._requests[exchange] = _Request(batches, Wait(), configured)
         if len(batches) > 1:
             for batch in batches:
@@ -178,9 +178,9 @@ class ProduceRules(Rules):
     def answered(self, exchange: Exchange, broker: Broker) -> None:
         self.abandoned(exchange, broker)
         state = self._requests.pop(exchange)
-        results = [one for topic in exchange.response.responses for one in topic.partition_responses]
+        results = [result for topic in exchange.response.responses for result in topic.partition_responses]
         is_single = len(results) == 1
-        is_exact = is_single or (state.configured and len({one.tp for one in state.batches}) == len(results))
+        is_exact = is_single or (state.configured and len({batch.tp for batch in state.batches}) == len(results))
         for batch, result in zip(state.batches, results, strict=True):
             if batch.header is not None and state.configured:
                 waiting = self._unappended.get(key := (broker, batch.tp, fingerprint(batch.header)), [])
@@ -212,7 +212,7 @@ class ProduceRules(Rules):
             if batch.led is not broker.led.get(tp):
                 causes.add(ErrorCode.NOT_LEADER_OR_FOLLOWER)
             for led in filter(None, (batch.led, broker.led.get(tp))):
-                highest = max(one.min_isr for one in broker.configs.in_use(broker.id, tp.topic, since_us))
+                highest = max(config.min_isr for config in broker.configs.in_use(broker.id, tp.topic, since_us))
                 replicas = len(led.replicas) if led.settled_us < since_us else highest  # a reassignment changes the cap
                 if min(led.isr_sizes(since_us)) < min(highest, replicas):
                     causes.add(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
@@ -251,7 +251,8 @@ class ProduceRules(Rules):
         if has_resigned := batch.stored is not None and batch.led is not led:
             problem = "it had lost the leadership since the append"
         elif led.ceiling < stored.next_offset:
-            problem, since_us = f"only offsets below {led.ceiling} are committed", min(since_us, led.reported_us)
+            problem = f"only offsets below {led.ceiling} are committed"
+            since_us = min(since_us, led.reported_us)
         elif len(led.isr) < led.min_isr(since_us)[0] and not is_reassigned:
             problem = "the ISR is below min.insync.replicas"
         else:
@@ -260,7 +261,8 @@ class ProduceRules(Rules):
             excuses = {} if has_resigned else stale_config(broker, tp.topic, since_us)
             self.report.add(RESPONSES, "acks-all", f"{seen}, but {problem} ({led.describe()})", broker, tp, **excuses)
         led.reported = max(led.reported, stored.next_offset)
-        led.floor, led.ceiling = max(led.floor, led.reported), max(led.ceiling, led.reported)
+        led.floor = max(led.floor, led.reported)
+        led.ceiling = max(led.ceiling, led.reported)
 
 
 def _misplaced(led: Led, stored: BatchHeader) -> str:

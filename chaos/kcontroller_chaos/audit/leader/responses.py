@@ -68,9 +68,9 @@ class Rules:
         A broker reads the partitions in order. If a read fails the directory, the earlier results predate that failure.
         """
         if broker.offline_us.get(tp) == self.now_us():
-            results = [one for topic in topics for one in topic.partitions]
-            at = next(index for index, one in enumerate(results) if one is result)
-            failed = [one.error_code in _STORAGE_ERRORS for one in results[at:]]
+            results = [partition for topic in topics for partition in topic.partitions]
+            at = next(index for index, partition in enumerate(results) if partition is result)
+            failed = [partition.error_code in _STORAGE_ERRORS for partition in results[at:]]
             if not failed[0] and any(failed):
                 self.report.skip(_FAILED_MEANWHILE, tp, ERRORS if result.error_code else RESPONSES)
                 return False
@@ -85,7 +85,7 @@ class Rules:
             return False
         self.report.checked(RESPONSES)
         if required:
-            due = " or ".join(_NAMES[one] for one in required)
+            due = " or ".join(_NAMES[error_code] for error_code in required)
             seen = f"{self.describe(exchange, broker, tp)} succeeded, but must fail with {due}"
             self.report.add(RESPONSES, "missing-error", f"{seen} ({self.state(broker, tp)})", broker, tp)
         return not required
@@ -148,8 +148,8 @@ class Rules:
         reason = "its timeout expired" if due_us == expired_us else wait.reason
         excuses: dict[str, int] = {}
         if due_us != expired_us:
-            each = [stale_config(broker, led.tp.topic, due_us, or_missing=True) for led in wait.led]
-            excuses = max(filter(None, each), key=lambda one: one["config_changed_us"], default={})
+            witnesses = [stale_config(broker, led.tp.topic, due_us, or_missing=True) for led in wait.led]
+            excuses = max(filter(None, witnesses), key=lambda witness: witness["config_changed_us"], default={})
         seen = f"broker {broker.id} did not respond to a waiting {api} request when {reason}"
         rule = f"{api.lower()}-delayed"
         self.report.late(rule, seen, broker, tp, (due_us, now_us), WAKE_UP_US, NEEDS_PROCESS, **excuses)
