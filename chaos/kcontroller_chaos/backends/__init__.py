@@ -87,7 +87,7 @@ class Backend:
         """Raises NotOnThisBackend unless the backend can run a user's program with or without an image."""
         if self.runs_programs(in_image=in_image):
             return
-        others = [each.name for each in BACKENDS if each.runs_programs(in_image=in_image)]
+        others = [candidate.name for candidate in BACKENDS if candidate.runs_programs(in_image=in_image)]
         hint = f"use backend {' or '.join(others)}"
         problem = "cannot run your own program as its nodes"
         if self.programs:
@@ -102,7 +102,7 @@ class Backend:
     def check_measures(self, campaign: Campaign) -> None:
         """Raises NotOnThisBackend if the backend cannot check one of the campaign's upper limits."""
         if names := self.unmeasurable(campaign):
-            others = " or ".join(each.name for each in BACKENDS if not each.unmeasurable(campaign))
+            others = " or ".join(candidate.name for candidate in BACKENDS if not candidate.unmeasurable(campaign))
             raise NotOnThisBackend(
                 f"backend {self.name!r} cannot measure this figure, because its brokers record no elections",
                 where=f"{campaign.file}: `thresholds.{names[0]}`",
@@ -130,13 +130,13 @@ class Backend:
         """Returns the first Kafka setting that any seed of the campaign uses and that this backend lacks, or None."""
         if self.releases:  # loading the campaign has checked them
             return None
-        for one in (campaign, *campaign.alternatives):
+        for variant in (campaign, *campaign.alternatives):
             changed = {
                 getattr(spec.admin_action, "setting", ""): ""
-                for spec in one.workload
+                for spec in variant.workload
                 if getattr(spec.admin_action, "needs_kafka", False)
             }
-            if (invalid := self.find_invalid_config({**one.cluster.config, **changed})) is not None:
+            if (invalid := self.find_invalid_config({**variant.cluster.config, **changed})) is not None:
                 return invalid
         return None
 
@@ -204,27 +204,27 @@ HELP = "; ".join(f"{backend.name}: {backend.help}" for backend in BACKENDS)
 
 def backend(name: str) -> Backend:
     """Returns the backend with this name. Raises UsageError if there is none."""
-    for each in BACKENDS:
-        if each.name == name:
-            return each
+    for candidate in BACKENDS:
+        if candidate.name == name:
+            return candidate
     raise UsageError(f"there is no backend {name!r}", hint=f"one of {', '.join(NAMES)}")
 
 
 def with_capabilities(needed: Iterable[Capability[object]]) -> tuple[Backend, ...]:
     """Returns the backends that have all the capabilities, in registry order."""
     wanted = tuple(needed)
-    return tuple(each for each in BACKENDS if not any(capability in each.lacks for capability in wanted))
+    return tuple(candidate for candidate in BACKENDS if not any(capability in candidate.lacks for capability in wanted))
 
 
 def supporting(campaign: Campaign) -> tuple[Backend, ...]:
     """Returns the backends that can run the campaign, in registry order."""
     program = campaign.program
     return tuple(
-        each
-        for each in with_capabilities(campaign.needs)
-        if (program is None or each.runs_programs(in_image=bool(program.image)))
-        and not each.unmeasurable(campaign)
-        and each.unsupported_setting(campaign) is None
+        candidate
+        for candidate in with_capabilities(campaign.needs)
+        if (program is None or candidate.runs_programs(in_image=bool(program.image)))
+        and not candidate.unmeasurable(campaign)
+        and candidate.unsupported_setting(campaign) is None
     )
 
 
@@ -235,9 +235,9 @@ def first_supporting(campaign: Campaign) -> Backend:
 
 def with_releases() -> Backend:
     """Returns the backend that runs releases of Apache Kafka."""
-    return next(each for each in BACKENDS if each.releases)
+    return next(candidate for candidate in BACKENDS if candidate.releases)
 
 
 def simulated() -> Backend:
     """Returns the simulated backend. Hunts use it because it is fast and deterministic."""
-    return next(each for each in BACKENDS if each.simulated)
+    return next(candidate for candidate in BACKENDS if candidate.simulated)

@@ -77,7 +77,8 @@ class _Stopwatch:
         """Returns the stall since the last lap, if any. The harness's own work, which holds the GIL, is none."""
         since_us = self.since_us
         cpu_s = self._cpu_s
-        self.since_us, self._cpu_s = self._clock.now_us(), time.process_time()
+        self.since_us = self._clock.now_us()
+        self._cpu_s = time.process_time()
         if self.since_us - since_us - (expected_s + self._cpu_s - cpu_s) * 1e6 < MIN_STALL_US:
             return None
         return HostStalled(part=self._part, since_us=since_us, until_us=self.since_us, timeout_ms=self._timeout_ms)

@@ -226,7 +226,7 @@ async def _run_with_limit(limit_s: float, work: Coroutine[Any, Any, None]) -> No
     except TimeoutError:
         if not limit.expired():
             raise
-        names = sorted(each.get_name() for each in asyncio.all_tasks() if each.get_name().startswith("action "))
+        names = sorted(task.get_name() for task in asyncio.all_tasks() if task.get_name().startswith("action "))
         status = f"still running: {', '.join(names)}" if names else "no action is running"
     finally:
         task.cancel()

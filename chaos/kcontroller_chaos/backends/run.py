@@ -195,7 +195,7 @@ async def record_state(cluster: Cluster, record: Record) -> None:
             if summary := cluster.non_json_stdout(node):
                 record(ProgramPrinted(node=node, otherwise=summary))
         return
-    reports = list[HistoryEvent]()
+    reports: list[HistoryEvent] = []
     after = await cluster.tree()
     for _ in range(MAX_READS):
         before = after
@@ -213,7 +213,7 @@ async def _reports(cluster: Cluster) -> list[HistoryEvent]:
     if not cluster.has(REPORTS):
         return []
     reports = cluster.capability(REPORTS)
-    events = list[HistoryEvent]()
+    events: list[HistoryEvent] = []
     for node in cluster.running:
         if (status := await reports.status(node)) is not None:
             events.append(status.event())

@@ -59,7 +59,8 @@ START = RunStart(WALL_START_MS * 1_000_000, 0)
 """The fixed start of every simulated run, so that its history does not depend on when it runs."""
 
 _ONLY_JSON_TYPES = frozenset(
-    one.kind for one in (ZkTxn, BrokerMetadata, BrokerBecomeLeader, BrokerBecomeFollower, LeaderAnswered)
+    event_class.kind
+    for event_class in (ZkTxn, BrokerMetadata, BrokerBecomeLeader, BrokerBecomeFollower, LeaderAnswered)
 )
 """The kinds that JSON would not change. They make up most of a history."""
 
@@ -82,7 +83,7 @@ class TxnLines:
 
     def __init__(self, txns: Sequence[tuple[int, Txn]]) -> None:
         self._txns = txns
-        self._lines = list[Event]()
+        self._lines: list[Event] = []
 
     def __call__(self) -> Sequence[Event]:
         for t_us, txn in self._txns[len(self._lines) :]:
@@ -198,7 +199,8 @@ class Simulation:
             self._run = SimRun(world, loop, self._settings, self._directory, self._plugins)
             self._audit = Audit(world, self._run.settings, self._run.txn_lines)
             guard = self._guard = LivelockGuard(world, loop, self._settings)
-            self._audit.on_exchange, self._audit.on_connection = guard.detector.exchanged, guard.detector.connected
+            self._audit.on_exchange = guard.detector.exchanged
+            self._audit.on_connection = guard.detector.connected
             try:
                 with guard.watching():
                     scheduler.run_until_complete(loop.create_task(perform(self._run, self._work), name=ENGINE))

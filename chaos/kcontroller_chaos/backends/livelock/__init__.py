@@ -59,7 +59,8 @@ class LivelockGuard:
     def _check(self) -> None:
         """Checks now, and then at every interval of simulated time."""
         events = self._world.events[self._seen :]
-        self._seen, self._checks = self._seen + len(events), self._checks + 1
+        self._seen += len(events)
+        self._checks += 1
         self._errors += sum(event["kind"] == NodeInternalError.kind for event in events)
         if self._errors >= MAX_INTERNAL_ERRORS:
             seconds = self._world.clock.now_us() / 1e6

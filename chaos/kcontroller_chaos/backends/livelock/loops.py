@@ -20,14 +20,16 @@ from pytest_kcontroller.wire.messages import ApiKey
 from pytest_kcontroller.zookeeper.txn import Op
 from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS, TOPICS, parse_state_path
 
+# For each rule, the number of repetitions and the longest mean interval between them.
 MAX_RESUMES = 50_000
 RESUME_GAP_US = 50
 MAX_READS = 3000
 READ_GAP_US = 5000
 MAX_REQUESTS = 300
 REQUEST_GAP_US = 10_000
-MAX_WRITES, WRITE_GAP_US = 200, 100_000
-"""For each rule, the number of repetitions and the longest mean interval between them."""
+MAX_WRITES = 200
+WRITE_GAP_US = 100_000
+
 ALLOWANCE = 10
 """The repetitions that one input or one znode explains."""
 SLACK = 50
@@ -63,7 +65,7 @@ class _Repetitions:
 
     def __init__(self, gap_us: float) -> None:
         self._gap_us = gap_us
-        self._streaks = dict[Hashable, _Streak]()
+        self._streaks: dict[Hashable, _Streak] = {}
         self.inputs = 0
         """The number of inputs so far that can explain repetitions."""
 
@@ -183,8 +185,17 @@ class LoopDetector:
                         self._report(self._write_loop(op, node, streak, t_us))
 
     def _write_loop(self, op: Op, node: int, streak: _Streak, t_us: int) -> Loop:
-        recent = [one for _, txn in self._world.zookeeper.txns[-MAX_WRITES:] for one in txn.ops if one.path == op.path]
-        steps = [one.data.decode(errors="replace") if one.data else one.type for one in recent if one.type != "check"]
+        recent = [
+            logged_op
+            for _, txn in self._world.zookeeper.txns[-MAX_WRITES:]
+            for logged_op in txn.ops
+            if logged_op.path == op.path
+        ]
+        steps = [
+            logged_op.data.decode(errors="replace") if logged_op.data else logged_op.type
+            for logged_op in recent
+            if logged_op.type != "check"
+        ]
         seen = f"the nodes wrote {op.path} {_rate(streak, t_us)}, with no fault or request to explain it"
         tp = parse_state_path(op.path or "")
         subject = {"path": op.path} if tp is None else {"topic": tp.topic, "partition": tp.partition}
@@ -210,6 +221,6 @@ def _outcome(response: object) -> str:
 def _error_codes(entry: object) -> list[int]:
     """Returns the error codes of a response and of its nested entries."""
     if isinstance(entry, list):
-        return [code for one in entry for code in _error_codes(one)]
+        return [code for part in entry for code in _error_codes(part)]
     nested = [getattr(entry, name, None) for name in ("responses", "topics", "partitions", "partition_errors")]
-    return [getattr(entry, "error_code", 0), *(code for one in nested if one for code in _error_codes(one))]
+    return [getattr(entry, "error_code", 0), *(code for part in nested if part for code in _error_codes(part))]

@@ -38,7 +38,7 @@ def spin_watchdog(scheduler: Scheduler, report: Callable[[Loop], None]) -> Itera
     def watch() -> None:
         step = -1
         began_s = 0.0
-        stack = list[FrameType]()
+        stack: list[FrameType] = []
         while not finished.wait(POLL_S):
             if step != scheduler.ran:
                 step = scheduler.ran
@@ -47,7 +47,7 @@ def spin_watchdog(scheduler: Scheduler, report: Callable[[Loop], None]) -> Itera
                 continue
             frames = _step_frames(thread)
             # The innermost frame that every sample has contains the loop.
-            stack = [one for one, other in zip(stack or frames, frames, strict=False) if one is other]
+            stack = [earlier for earlier, other in zip(stack or frames, frames, strict=False) if earlier is other]
             node = node_of(scheduler.running)
             if node is not None and cpu_time_s(proc_dir) - began_s > limit_s + began_s - start_s and _is_node(stack):
                 calls = " > ".join(frame.f_code.co_qualname for frame in stack[-SHOWN_FRAMES:])
@@ -64,7 +64,7 @@ def spin_watchdog(scheduler: Scheduler, report: Callable[[Loop], None]) -> Itera
 
 def _step_frames(thread: int) -> list[FrameType]:
     """Returns the frames of the step that the thread's scheduler is running, innermost last."""
-    frames = list[FrameType]()
+    frames: list[FrameType] = []
     frame = sys._current_frames().get(thread)
     while frame is not None and _module(frame) != Scheduler.__module__:
         frames.append(frame)
