@@ -104,7 +104,7 @@ def placement_of(cluster: ClusterSettings, *, added: int) -> Placement:
 def check_size(rows: Mapping[str, list[Row]]) -> None:
     """Limits the partitions and replicas that the file creates. Deleted ones count too, because the history keeps them."""
     actions = (row["admin_action"] for row in rows["workload"])
-    creating: list[Row] = [asdict(one) if hasattr(one, "partitions") else {"partitions": 0} for one in actions]
+    creating: list[Row] = [asdict(action) if hasattr(action, "partitions") else {"partitions": 0} for action in actions]
     factors: dict[str, int] = {}
     partitions = replicas = 0
     for section, entries in (("topics", rows["topics"]), ("workload", creating)):
@@ -176,7 +176,7 @@ def check_thresholds(rows: Mapping[str, list[Row]]) -> None:
     for limit in limits_in(minimum):
         if limit.system not in (None, system):
             what = f"a run {'with' if system else 'without'} [system] cannot measure this figure"
-            usable = ", ".join(one.name for one in LIMITS if one.system in (None, system))
+            usable = ", ".join(limit.name for limit in LIMITS if limit.system in (None, system))
             raise InvalidEntryError("thresholds", 0, limit.name, what, f"remove it; this campaign can set {usable}")
 
 
@@ -264,7 +264,7 @@ def check_no_deadlock(faults: Sequence[FaultSpec]) -> None:
     in_cycles: set[str] = set()
     visited: set[str] = set()
     for spec in faults:
-        chain = list[str]()
+        chain: list[str] = []
         following = spec.id
         while following and following not in visited:
             visited.add(following)

@@ -39,8 +39,10 @@ KINDS_OF_STEP = {
 """Roughly how many kinds of step each phase has. N is uniform up to that number, so each kind is equally likely."""
 POINT_WEIGHTS = {"step": 12, "rare-write": 2, "rare-written": 2, "write": 2, "written": 1, "request": 1}
 """The points that wait for any work. The `rare-` ones favour the writes that a run has seldom seen."""
-MEAN_WRITES, MEAN_REQUESTS = 2, 5
-"""The mean N of the points that count writes or requests. N is geometrically distributed."""
+MEAN_WRITES = 2
+"""The mean N of the points that count writes. N is geometrically distributed."""
+MEAN_REQUESTS = 5
+"""The same for the points that count requests."""
 TO_CONTROLLER = ("AlterPartition", "ControlledShutdown")
 CONTROLLER = "controller"
 ANY = "any"
@@ -100,7 +102,7 @@ def follow_up(
 def _phases_after(action: Action) -> list[str]:
     """Returns the phases that this fault is likely to send a node through."""
     fault = _fault(action)
-    phases = list[str]()
+    phases: list[str] = []
     if fault.ends_process:
         phases += ["startup", "catch-up", *(["shutdown"] * 2 if 0 in fault.exit_statuses else [])]
     elif fault.ends_session:

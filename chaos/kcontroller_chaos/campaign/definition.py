@@ -113,7 +113,9 @@ class Campaign:
         """What has no effect on a run: parts of the layout and plan files, and the `ineffective` entries."""
         plans = [spec.admin_action for spec in self.workload if isinstance(spec.admin_action, ExecutePlan)]
         files = (self.layout, *(action.plan for action in plans))
-        notes = [f"{one['file']}: {note}" for one in files if isinstance(one, Mapping) for note in one.get("notes", ())]
+        notes = [
+            f"{file['file']}: {note}" for file in files if isinstance(file, Mapping) for note in file.get("notes", ())
+        ]
         # One of several plans may be a rollback.
         if len(plans) == 1 and equals_placement(plans[0], {topic.name: topic.replicas for topic in self.topics}):
             notes.append(f"{plans[0].table['file']}: {MOVES_NOTHING}")

@@ -68,7 +68,8 @@ def parse_describe(text: str, path: Path) -> Listing:
 
     def where(position: int) -> str:
         nonlocal line, counted
-        line, counted = line + text.count("\n", counted, position), position
+        line += text.count("\n", counted, position)
+        counted = position
         return f"{path}:{line}"
 
     while True:
@@ -135,29 +136,35 @@ def _read_header(record: re.Match[str], where: str, listing: Listing) -> int:
 def _read_partition(record: re.Match[str], where: str, listing: Listing) -> int:
     fields, end = _read_fields(record.string, record.end(), where, listing)
     isr, adding, removing = (_ids(fields.get(label, "")) for label in ("isr", "adding replicas", "removing replicas"))
-    one = ListedPartition(where, record["topic"], int(record["number"]), _ids(record["replicas"]), adding, removing)
+    partition = ListedPartition(
+        where, record["topic"], int(record["number"]), _ids(record["replicas"]), adding, removing
+    )
     if observers := _ids(fields.get("observers", "")) or _ids(fields.get("liveobservers", "")):
-        raise observers_error(one.name, list(observers), where)
-    if unknown := [broker for broker in (*adding, *removing) if broker not in one.replicas]:
-        raise UsageError(f"{one.name} adds or removes {unknown[0]}, which is no replica", where=where, hint=_EXPECTED)
+        raise observers_error(partition.name, list(observers), where)
+    if unknown := [broker for broker in (*adding, *removing) if broker not in partition.replicas]:
+        raise UsageError(
+            f"{partition.name} adds or removes {unknown[0]}, which is no replica", where=where, hint=_EXPECTED
+        )
     if "adding replicas" in fields and "removing replicas" not in fields:
-        raise UsageError(f"{one.name} has `Adding Replicas:` but no `Removing Replicas:`", where=where, hint=_EXPECTED)
+        raise UsageError(
+            f"{partition.name} has `Adding Replicas:` but no `Removing Replicas:`", where=where, hint=_EXPECTED
+        )
     has_leader = record["leader"].isdigit()
     if _END_OF_FILE.match(record.string, end):  # Kafka ends each line with a line break
         last = next(reversed(fields))
-        cut_isr = last == "isr" and (isr[-1] not in one.replicas if isr else has_leader)
+        cut_isr = last == "isr" and (isr[-1] not in partition.replicas if isr else has_leader)
         if cut_isr or (last == "removing replicas" and len(removing) < len(adding)):
-            raise UsageError(f"the file seems to end within the line of {one.name}", where=where, hint=_CUT)
+            raise UsageError(f"the file seems to end within the line of {partition.name}", where=where, hint=_CUT)
     for what, applies, occurrence in (
-        (OFFLINE, not has_leader or _ids(fields.get("offline", "")), one.name),
-        (LEADERS, has_leader and record["leader"] != str(one.replicas[0]) and not adding, one.name),
-        (SHRUNK, any(broker not in isr and broker not in adding for broker in one.replicas), one.name),
-        (MOVING, adding or removing, one.name),
-        (DELETIONS, fields.get("markedfordeletion", "").lower() == "true", one.topic),
+        (OFFLINE, not has_leader or _ids(fields.get("offline", "")), partition.name),
+        (LEADERS, has_leader and record["leader"] != str(partition.replicas[0]) and not adding, partition.name),
+        (SHRUNK, any(broker not in isr and broker not in adding for broker in partition.replicas), partition.name),
+        (MOVING, adding or removing, partition.name),
+        (DELETIONS, fields.get("markedfordeletion", "").lower() == "true", partition.topic),
     ):
         if applies:
             listing.omit(what, occurrence)
-    listing.partitions.append(one)
+    listing.partitions.append(partition)
     return end
 
 

@@ -133,7 +133,7 @@ def _check_size(layout: Layout, own_topics: object) -> None:
         (topics, MAX_ENTRIES, "topics"),
         (max(map(len, layout.topics.values())), MAX_PARTITIONS, "partitions in one topic"),
         (sum(map(len, layout.topics.values())), MAX_TOTAL_PARTITIONS, "partitions"),
-        (sum(len(one) for topic in layout.topics.values() for one in topic), MAX_TOTAL_REPLICAS, "replicas"),
+        (sum(len(replicas) for topic in layout.topics.values() for replicas in topic), MAX_TOTAL_REPLICAS, "replicas"),
     ):
         if count > limit:
             raise _invalid(f"the cluster would have {count:,} {noun}; the limit is {limit:,}", SMALLER)

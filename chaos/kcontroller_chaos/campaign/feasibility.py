@@ -61,16 +61,19 @@ class Feasibility:
 
     def __init__(self, variants: Sequence[Campaign]) -> None:
         self._variants = variants
-        self._needs = {need for one in variants for need in _met_needs(one)}
+        self._needs = {need for variant in variants for need in _met_needs(variant)}
         self._any_topic = Need.COMMAND in self._needs or any(map(_has_plugin_fault, variants))
         """Whether a user's code runs, which may create any topic or partition."""
-        self._generators = [one.generator for one in variants if one.generator is not None]
+        self._generators = [variant.generator for variant in variants if variant.generator is not None]
         self._generated = list(dict.fromkeys(kind for spec in self._generators for kind in spec.admin))
-        clients = (spec for one in variants for spec in one.client_workloads)
+        clients = (spec for variant in variants for spec in variant.client_workloads)
         self._prefixes = ("__", *(f"{spec.id}-" for spec in clients if isinstance(spec.workload, AdminClient)))
         """The prefixes of Kafka's internal topics, and of the topics that an `admin_client` creates."""
         shared = variants[0].workload
-        self._workload: list[AdminSpec] = [*shared, *(spec for one in variants for spec in one.workload[len(shared) :])]
+        self._workload: list[AdminSpec] = [
+            *shared,
+            *(spec for variant in variants for spec in variant.workload[len(shared) :]),
+        ]
         """The admin actions of the file and of all options. Each seed has some of them, in this order."""
 
     def entries_without_client(self) -> Iterator[InvalidEntryError]:
@@ -109,7 +112,7 @@ class Feasibility:
         for limit in campaign.limits:
             needs = [need for need in limit.needs if need not in _CLIENT_NEEDS]
             yield "thresholds", 0, self._unmet(limit.name, "this limit", *needs)
-        by_name = {one.name: one for one in campaign.invariants}
+        by_name = {invariant.name: invariant for invariant in campaign.invariants}
         for index, known in enumerate(campaign.expected):
             needs = _needs_of(by_name[known.invariant]) if known.invariant in by_name else []
             yield "expected", index, self._unmet("invariant", plain_name(known.invariant), *needs)
@@ -123,7 +126,7 @@ class Feasibility:
         return None
 
     def _missing_kind(self, kinds: Sequence[str]) -> KeyProblem | None:
-        names = {name for one in self._variants for name in one.fault_names}
+        names = {name for variant in self._variants for name in variant.fault_names}
         for kind in kinds:
             if kind not in names and not (kind == "kill" and "graceful_stop" in names):  # formerly `kill:sigterm`
                 return "faults", f"the campaign has no fault {kind!r}, so the entry never matches", "remove the name"
@@ -133,14 +136,16 @@ class Feasibility:
     def _growth(self) -> dict[str, list[tuple[_Position, int]]]:
         """The most partitions that each topic can have from each position on, starting with its first creation."""
         growth: dict[str, list[tuple[_Position, int]]] = {}
-        for spec in sorted((spec for one in self._variants for spec in one.topics), key=lambda spec: spec.partitions):
+        for spec in sorted(
+            (spec for variant in self._variants for spec in variant.topics), key=lambda spec: spec.partitions
+        ):
             growth[spec.name] = [(_START, spec.partitions)]
         for number, entry in sorted(enumerate(self._workload), key=lambda pair: pair[1].at_s):
             action = entry.admin_action
             topic = getattr(entry.admin_action, "topic", "")
             before = {topic: growth[topic][-1][1]} if topic in growth else {}
             counts = (before, action.topics_after(before), action.topics_after({}))  # it may have been deleted
-            if most := max(one.get(topic, 0) for one in counts):
+            if most := max(by_topic.get(topic, 0) for by_topic in counts):
                 growth.setdefault(topic, []).append(((entry.at_s, number), most))
         return growth
 
@@ -177,7 +182,7 @@ class Feasibility:
         """The cluster of each variant, with the nodes that all variants add."""
         added = sum(spec.admin_action.nodes_added for spec in self._workload)
         added += MAX_GENERATED_NODES * (AddNode.kind in self._generated)
-        return [placement_of(one.cluster, added=added) for one in self._variants]
+        return [placement_of(variant.cluster, added=added) for variant in self._variants]
 
     def _fault_problem(self, spec: FaultSpec) -> KeyProblem | None:
         name, _, partition = spec.target.partition(":")
@@ -202,19 +207,19 @@ class Feasibility:
                     "also list create_topic or reassign, whichever the action needs, or remove the name"
                 )
                 yield "admin", f"the generator never has anything to apply {kind} to", hint
-        longest_s = max(one.duration_s for one in self._variants)
-        end_s = longest_s - min(one.heal_before_end_s for one in self._generators)
-        if not any(one.swarm or one.every_s[0] <= end_s for one in self._generators):
+        longest_s = max(variant.duration_s for variant in self._variants)
+        end_s = longest_s - min(generator.heal_before_end_s for generator in self._generators)
+        if not any(generator.swarm or generator.every_s[0] <= end_s for generator in self._generators):
             what = f"the first action would come after {spec.every_s[0]:g} s, but none is planned after {end_s:g} s"
             yield "every_s", what, "lower `every_s` or `heal_before_end_s`, or make the campaign longer"
 
     @cached_property
     def _possible_actions(self) -> set[str]:
         """The generated kinds of admin action that are possible at once, or after other generated ones."""
-        standing = {topic.name: topic.partitions for one in self._variants for topic in one.topics}
+        standing = {topic.name: topic.partitions for variant in self._variants for topic in variant.topics}
         at = Situation(number=0, nodes=3, up=3, standing=standing)
         draw = Random(0)
-        possible = set[str]()
+        possible: set[str] = set()
         while ready := [kind for kind in self._generated if kind not in possible and ACTIONS[kind].possible(at)]:
             possible.update(ready)
             for kind in ready:
@@ -240,7 +245,8 @@ def _met_needs(campaign: Campaign) -> Iterator[Need]:
         Need.BROKERS: program is None,
         Need.TIMING: campaign.cluster.timed_invariants is not False,
         Need.CLAIMS: program is not None,
-        Need.LEADER_ZNODE: any(one.startswith("owner-of:") for one in targets) or set(kinds) & set(OWNERSHIP_KINDS),
+        Need.LEADER_ZNODE: any(target.startswith("owner-of:") for target in targets)
+        or set(kinds) & set(OWNERSHIP_KINDS),
         Need.RESPAWN: program is not None and program.respawn,
     }
     yield from (need for need, is_met in met.items() if is_met)

@@ -101,6 +101,8 @@ def parse_campaign(
 
 
 def _is_shrunk(text: str) -> bool:
+    # Shrinking keeps limits but may remove their clients, and earlier releases wrote no `concurrent_topics`. Such files
+    # must still run as they did, and only the comment in their first line identifies them.
     return _SHRUNK in text.partition("\n")[0]
 
 
@@ -207,7 +209,9 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         generator=_generator(rows),
         thresholds=Thresholds(**rows["thresholds"][0]),
         own_invariants=own,
-        expected=_expected(rows["expected"], [*(one.name for one in (*catalogue.invariants, *own)), *limits]),
+        expected=_expected(
+            rows["expected"], [*(invariant.name for invariant in (*catalogue.invariants, *own)), *limits]
+        ),
         layout=layout,
         text=text,
         catalogue=catalogue,

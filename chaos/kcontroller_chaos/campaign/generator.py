@@ -79,7 +79,8 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
     while True:
         if rare and not provoke and quiet_from_us <= at_us < end_us:
             actions = [_prolonged(action, at_us, quiet_us, end_us) for action in actions]
-            at_us, quiet_from_us = at_us + quiet_us, end_us
+            at_us += quiet_us
+            quiet_from_us = end_us
         at_us += _between(times, PROVOKED_S if provoke else spec.every_s)
         ends = [end for end in ends if end > at_us]
         if len(ends) >= spec.max_concurrent and not provoke:

@@ -26,8 +26,10 @@ MAX_FILE_BYTES = 16 * MIB
 """The limit for a campaign file, with its layout expanded."""
 MAX_PARTITIONS = 10_000
 """The limit for each of `[[topics]]`."""
-MAX_TOTAL_PARTITIONS, MAX_TOTAL_REPLICAS = 250_000, 1_000_000
-"""The limits for all topics and listed admin actions together. The largest benchmark has 200,000 partitions."""
+MAX_TOTAL_PARTITIONS = 250_000
+"""The limit for all topics and listed admin actions together. The largest benchmark has 200,000 partitions."""
+MAX_TOTAL_REPLICAS = 1_000_000
+"""The limit for the replicas of those partitions."""
 
 DEFAULT_GENERATOR_TARGETS = ("controller", "leader", "random")
 GENERATOR_TARGETS = (*DEFAULT_GENERATOR_TARGETS, "others", "rack")

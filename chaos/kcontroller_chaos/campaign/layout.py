@@ -79,11 +79,11 @@ def _listing(text: str, path: Path) -> Listing:
 
 def _layout(listing: Listing, path: Path) -> Layout:
     topics: Topics = {header.topic: {} for header in listing.headers}
-    for each in listing.partitions:
-        replicas = each.target()
-        if topics.setdefault(each.topic, {}).setdefault(each.number, replicas) != replicas:
-            what = f"{each.name} is listed twice, with different replicas"
-            raise UsageError(what, where=each.where, hint="remove one")
+    for partition in listing.partitions:
+        replicas = partition.target()
+        if topics.setdefault(partition.topic, {}).setdefault(partition.number, replicas) != replicas:
+            what = f"{partition.name} is listed twice, with different replicas"
+            raise UsageError(what, where=partition.where, hint="remove one")
     if not listing.partitions:
         raise UsageError("lists no partitions", where=str(path), hint=FORMATS)
     _check_partition_counts(listing, topics, path)
@@ -92,7 +92,7 @@ def _layout(listing: Listing, path: Path) -> Layout:
         if len({len(replicas) for replicas in numbered.values()}) > 1:
             listing.omit(MIXED, topic)
     return Layout(
-        tuple(sorted({broker for each in listing.partitions for broker in each.replicas})),
+        tuple(sorted({broker for partition in listing.partitions for broker in partition.replicas})),
         {topic: tuple(numbered[n] for n in sorted(numbered)) for topic, numbered in topics.items()},
         {header.topic: header.configs for header in listing.headers if header.configs is not None},
         listing.notes,
@@ -116,9 +116,9 @@ def _check_partition_counts(listing: Listing, topics: Topics, path: Path) -> Non
 def _check_replication_factors(listing: Listing) -> None:
     """Kafka prints the replica count of one partition. The release decides which, and whether moving replicas count."""
     counts = {
-        (each.topic, len(each.replicas) - len(moving))
-        for each in listing.partitions
-        for moving in ((), each.adding, each.removing)
+        (partition.topic, len(partition.replicas) - len(moving))
+        for partition in listing.partitions
+        for moving in ((), partition.adding, partition.removing)
     }
     for header in listing.headers:
         if (factor := header.replication_factor) is not None and (header.topic, factor) not in counts:

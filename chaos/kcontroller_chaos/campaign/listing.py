@@ -43,7 +43,7 @@ class ListedPartition:
         """Returns the replicas that remain after a reassignment in progress. Raises UsageError if they are invalid."""
         if (why := topic_name_error(self.topic)) is not None:
             raise UsageError(why, where=self.where, hint=RULE)
-        replicas = tuple(one for one in self.replicas if one not in self.removing)
+        replicas = tuple(replica for replica in self.replicas if replica not in self.removing)
         if (why := replica_list_error(replicas, replicas)) is not None:
             raise UsageError(f"replicas of {self.name}: {why}", where=self.where, hint="list distinct broker ids")
         return replicas

@@ -30,12 +30,12 @@ def read_plan(path: Path, name: str) -> dict[str, Any]:
     with file_kinds.expecting(path, "a plan file"):
         listing = parse_reassignment(read_pasted(path), path, PROPOSED)
     replicas: dict[str, list[int]] = {}
-    for each in listing.partitions:
-        if each.name in replicas:
+    for partition in listing.partitions:
+        if partition.name in replicas:
             raise UsageError(
-                f"{each.name} is listed twice, so Kafka rejects the plan", where=each.where, hint="remove one"
+                f"{partition.name} is listed twice, so Kafka rejects the plan", where=partition.where, hint="remove one"
             )
-        replicas[each.name] = list(each.target())
+        replicas[partition.name] = list(partition.target())
     if not replicas:
         raise UsageError("lists no partitions", where=str(path), hint="a plan must move at least one")
     return {"file": name, "notes": list(listing.notes), "replicas": replicas}

@@ -14,8 +14,10 @@ from kcontroller_chaos.catalogue.key import short_repr
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import parse_json
 
-CURRENT, PROPOSED = "current", "proposed"
-"""The words that distinguish the two titles in the output of `--generate`."""
+CURRENT = "current"
+"""The word that marks the title of the current assignment in the output of `--generate`."""
+PROPOSED = "proposed"
+"""The word that marks the title of the proposed assignment."""
 EXAMPLE = '{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}'
 LOG_DIRS = "`log_dirs` is ignored, so brokers choose the directory"
 
@@ -87,7 +89,7 @@ def _title(before: str) -> str:
 def _partition(entry: object, where: str, listing: Listing, title: str) -> ListedPartition:
     match entry:
         case {"topic": str(topic), "partition": int(number), "replicas": list(replicas)} if all(
-            type(each) is int and each >= 0 for each in (number, *replicas)
+            type(identifier) is int and identifier >= 0 for identifier in (number, *replicas)
         ):
             partition = ListedPartition(where, topic, number, tuple(replicas))
         case _:
@@ -100,7 +102,7 @@ def _partition(entry: object, where: str, listing: Listing, title: str) -> Liste
         if title == PROPOSED and (not isinstance(log_dirs, list) or len(log_dirs) != len(replicas)):
             what = f"`log_dirs` of {partition.name} does not have one entry per replica, so Kafka rejects the plan"
             raise UsageError(what, where=where, hint="correct it, or remove it")
-        if not isinstance(log_dirs, list) or any(one != "any" for one in log_dirs):
+        if not isinstance(log_dirs, list) or any(log_dir != "any" for log_dir in log_dirs):
             listing.omit(LOG_DIRS, partition.name)
     for key in entry:
         if key not in _KEYS:

@@ -156,7 +156,8 @@ def invariants_table() -> str:
     for kind, classes in KINDS.items():
         paths = "(...)" if any(key.name == "path" for key in invariants_of(kind)) else ""
         verdicts = "<br>".join(
-            f"`{plain_name(one.rule)}{paths}`, {one.kind}: {docstring_summary(one)}" for one in classes
+            f"`{plain_name(invariant.rule)}{paths}`, {invariant.kind}: {docstring_summary(invariant)}"
+            for invariant in classes
         )
         lines.append(f"| `{kind}` | {_names(invariants_of(kind))} | {verdicts} |")
     return "\n".join([*lines, "", _key_summary({kind: invariants_of(kind) for kind in KINDS})])

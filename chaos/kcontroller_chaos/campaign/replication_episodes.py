@@ -123,5 +123,7 @@ class ReplicationEpisodes:
         episode.admin(ElectPreferred(topic=self.partition.topic))
 
     def _reassign(self, episode: Episode, replicas: tuple[int, ...]) -> None:
-        self.replicas, (topic, number) = replicas, (self.partition.topic, self.partition.partition)
+        self.replicas = replicas
+        topic = self.partition.topic
+        number = self.partition.partition
         episode.admin(Reassign(topic=topic, partition=number, replicas=replicas, by_request=episode.chance(0.7)))

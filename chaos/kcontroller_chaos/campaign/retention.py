@@ -37,7 +37,11 @@ def check_records_stay(
     changes = [spec.admin_action for spec in actions if isinstance(spec.admin_action, SetConfig)]
     for topic in (topic for topic in topics if topic.name in used):
         values = [*(defaults | dict(topic.config)).items()]
-        values += [(one.setting.removeprefix("log."), one.value) for one in changes if one.topic in ("", topic.name)]
+        values += [
+            (change.setting.removeprefix("log."), change.value)
+            for change in changes
+            if change.topic in ("", topic.name)
+        ]
         for name, value in values:
             if _deletes(name, format_config(value).strip(), longest_s):
                 what = f"with {name} = {value}, Kafka can delete records of {topic.name!r} that a workload checks"

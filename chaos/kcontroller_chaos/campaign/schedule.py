@@ -100,7 +100,8 @@ class Schedule:
 
 def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | None = None) -> Schedule:
     """Returns the schedule of this campaign for one seed. `session_timeout_ms` is the negotiated one, once known."""
-    campaign, rng = campaign.for_seed(seed), NamedRng(seed)
+    campaign = campaign.for_seed(seed)
+    rng = NamedRng(seed)
     actions = _workload(campaign.workload, rng)
     actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
     if campaign.generator is not None:

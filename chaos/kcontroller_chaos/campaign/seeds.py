@@ -30,7 +30,7 @@ def parse_seeds(value: object) -> Sequence[int]:
         if invalid := [seed for seed in value if not 0 <= seed <= MAX_SEED]:
             raise ValueError(f"{short_repr(invalid[0])} is not a valid seed: use 0 to {MAX_SEED}")
         return tuple(dict.fromkeys(value))
-    ranges = list[range]()
+    ranges: list[range] = []
     count = 0
     for part in str(value).split(","):
         match = re.fullmatch(r"\s*([0-9]{1,19})(?:\.\.([0-9]{1,19}))?\s*", part)
@@ -51,7 +51,7 @@ def format_seeds(seeds: Iterable[int]) -> str:
     parts = seeds.parts if isinstance(seeds, Chain) else (seeds,)
     spans: list[list[int]] = []
     for part in filter(None, parts):
-        ends = [(part[0], part[-1])] if isinstance(part, range) and part.step == 1 else [(one, one) for one in part]
+        ends = [(part[0], part[-1])] if isinstance(part, range) and part.step == 1 else [(seed, seed) for seed in part]
         for first, last in ends:
             if spans and spans[-1][1] + 1 == first:
                 spans[-1][1] = last
@@ -63,15 +63,16 @@ def format_seeds(seeds: Iterable[int]) -> str:
 def _without_repeats(ranges: Iterable[range]) -> Iterator[range]:
     """Yields the parts of each range that no earlier one covers."""
     covered: list[range] = []  # sorted and disjoint
-    for one in ranges:
-        first = last = bisect_right(covered, one.start, key=lambda earlier: earlier.stop)
-        start = one.start
-        while last < len(covered) and covered[last].start < one.stop:
+    for seeds in ranges:
+        first = last = bisect_right(covered, seeds.start, key=lambda earlier: earlier.stop)
+        start = seeds.start
+        while last < len(covered) and covered[last].start < seeds.stop:
             yield range(start, covered[last].start)
-            start, last = covered[last].stop, last + 1
-        yield range(start, one.stop)
-        merged = [one, *covered[first:last]]
-        covered[first:last] = [range(min(each.start for each in merged), max(each.stop for each in merged))]
+            start = covered[last].stop
+            last += 1
+        yield range(start, seeds.stop)
+        merged = [seeds, *covered[first:last]]
+        covered[first:last] = [range(min(span.start for span in merged), max(span.stop for span in merged))]
 
 
 def ascending(seeds: Iterable[int]) -> Sequence[int]:

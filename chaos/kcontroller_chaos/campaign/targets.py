@@ -46,7 +46,7 @@ def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | Non
     if name == "owner-of" and colon:
         why = owner_path_problem(argument)
         return None if why is None else (f"{target!r} is not a znode path: {why}", "write owner-of:/a/znode")
-    plain = target in [one for one in TARGETS if ":" not in one]
+    plain = target in [form for form in TARGETS if ":" not in form]
     topic, _, partition = argument.rpartition("-")
     numbered = argument if name == "node" else partition if name == "leader-of" and topic else None
     if plain or (name == "rack" and argument) or int_or_none(numbered) is not None:

@@ -23,7 +23,10 @@ def document_lines(document: Mapping[str, Any]) -> Iterator[str]:
             yield head
             for key, item in table.items():
                 if isinstance(item, Mapping) and len(item) > _MAX_INLINE:
-                    yield from (f"{_key(key)}.{_key(inner)} = {format_value(each)}" for inner, each in item.items())
+                    yield from (
+                        f"{_key(key)}.{_key(inner)} = {format_value(inner_value)}"
+                        for inner, inner_value in item.items()
+                    )
                 else:
                     yield f"{_key(key)} = {format_value(item)}"
 

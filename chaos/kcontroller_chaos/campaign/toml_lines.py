@@ -38,7 +38,8 @@ class Lines:
         at = (self._first(f"{table}.{inner}") if inner and not index else None) or self.headers.get((table, 0))
         at = at or self.keys.get((section, index, key)) or self.headers.get((section, index))
         while table and not at:
-            at, table = self._first(table), table.rpartition(".")[0]
+            at = self._first(table)
+            table = table.rpartition(".")[0]
         return at or 1
 
     def _first(self, path: str) -> int | None:

@@ -72,9 +72,13 @@ def with_defaults(campaign: Campaign, settings: ClusterSettings, *, apache: bool
         document["system"] = _stated(document["system"], keys.SYSTEM.keys)
     clients = {kind: workload.keys for kind, workload in campaign.catalogue.workloads.items()}
     document |= {
-        "topics": [one if "replicas" in one else _stated(one, keys.TOPICS.keys) for one in document.get("topics", ())],
-        "workload": [_stated(one, clients.get(one["kind"], ())) for one in document.get("workload", ())],
-        "invariants": [_stated(one, invariants.keys_of(one["kind"])) for one in document.get("invariants", ())],
+        "topics": [
+            topic if "replicas" in topic else _stated(topic, keys.TOPICS.keys) for topic in document.get("topics", ())
+        ],
+        "workload": [_stated(workload, clients.get(workload["kind"], ())) for workload in document.get("workload", ())],
+        "invariants": [
+            _stated(invariant, invariants.keys_of(invariant["kind"])) for invariant in document.get("invariants", ())
+        ],
     }
     return "\n".join(document_lines(document)).strip()
 

@@ -88,7 +88,9 @@ class Variations:
         if own and isinstance(own, list):  # merging gives the entries of an array of tables other positions
             merged = self.document({group: name})[error.section][error.index]
             positions = (
-                n for n, one in enumerate(own) if one is merged or (_name(one) and _name(one) == _name(merged))
+                n
+                for n, own_entry in enumerate(own)
+                if own_entry is merged or (_name(own_entry) and _name(own_entry) == _name(merged))
             )
             own = None if (index := next(positions, -1)) < 0 else own[index]
         if not isinstance(own, dict) or error.key not in own:
@@ -117,7 +119,11 @@ def _check_option(group: str, name: str, option: object) -> None:
         if key not in known and name in VARIED_SECTIONS:
             raise error("the option's name is missing", f"write {header}, and {name}.{key} below it")
         if key not in known:
-            hint = f"write cluster.{key}" if any(one.name == key for one in CLUSTER.keys) else nearest(key, known)
+            hint = (
+                f"write cluster.{key}"
+                if any(cluster_key.name == key for cluster_key in CLUSTER.keys)
+                else nearest(key, known)
+            )
             raise error(f"an option cannot set `{key}`", hint, key)
         if key in _ARRAYS and isinstance(value, dict):
             raise error(f"`{key}` is not an array of tables", f"write [[{VARY}.{group}.{name}.{key}]]", key)
@@ -135,7 +141,11 @@ def _merged(base: Any, change: Any) -> Any:
     """Merges tables, and extends lists of names or tables. Any other value, such as a list of numbers, is replaced."""
     if isinstance(base, dict) and isinstance(change, dict):
         return base | {key: _merged(base.get(key), value) for key, value in change.items()}
-    if not (isinstance(base, list) and isinstance(change, list) and all(isinstance(one, str | dict) for one in change)):
+    if not (
+        isinstance(base, list)
+        and isinstance(change, list)
+        and all(isinstance(addition, str | dict) for addition in change)
+    ):
         return change
     merged = list(base)
     for entry in change:
