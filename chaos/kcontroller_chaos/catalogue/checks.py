@@ -73,7 +73,7 @@ def _attribute_problem(offer: type[Fault]) -> str | None:
     """Checks the types of the class attributes. `(-9)` instead of `(-9,)` is an easy mistake."""
     for name, members in (("mode_aliases", str), ("exit_statuses", int), ("needs", Capability)):
         value = getattr(offer, name)
-        if not isinstance(value, tuple | list) or not all(isinstance(one, members) for one in value):
+        if not isinstance(value, tuple | list) or not all(isinstance(member, members) for member in value):
             return f"has `{name}` = {safe_repr(value)}, expected a tuple of {members.__name__}"
     for name in Fault.__annotations__:
         expected = type(getattr(Fault, name, None))

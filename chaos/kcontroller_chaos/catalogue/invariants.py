@@ -21,7 +21,7 @@ def invariants_of(kind: str, arguments: Mapping[str, Any]) -> tuple[ZnodeInvaria
     if kind not in KINDS:
         raise InvalidKeyError("invariants", KIND, f"{kind!r} is not known", nearest(kind, KINDS))
     check_values(kind, keys_of(kind), arguments, (KIND,))
-    invariants = tuple(one(**arguments) for one in KINDS[kind])
+    invariants = tuple(invariant_class(**arguments) for invariant_class in KINDS[kind])
     if (problem := invariants[0].parameter_error()) is not None:
         raise InvalidKeyError(kind, *problem)
     return invariants
@@ -30,12 +30,14 @@ def invariants_of(kind: str, arguments: Mapping[str, Any]) -> tuple[ZnodeInvaria
 def to_entries(invariants: Iterable[ZnodeInvariant]) -> list[dict[str, Any]]:
     """Returns the `kind` and parameters of each entry, for run.json."""
     kinds = {classes[0]: kind for kind, classes in KINDS.items()}
-    return [{KIND: kinds[type(one)], **one.parameters} for one in invariants if type(one) in kinds]
+    return [
+        {KIND: kinds[type(invariant)], **invariant.parameters} for invariant in invariants if type(invariant) in kinds
+    ]
 
 
 def from_entries(facts: Iterable[Mapping[str, Any]]) -> tuple[ZnodeInvariant, ...]:
     """Rebuilds a run's invariants from its run.json. Raises InvalidKeyError."""
     invariants: list[ZnodeInvariant] = []
-    for one in facts:
-        invariants += invariants_of(str(one[KIND]), {name: value for name, value in one.items() if name != KIND})
+    for entry in facts:
+        invariants += invariants_of(str(entry[KIND]), {name: value for name, value in entry.items() if name != KIND})
     return tuple(invariants)

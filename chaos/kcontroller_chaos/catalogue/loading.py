@@ -80,7 +80,11 @@ def catalogue_of(plugins: Plugins) -> Catalogue:
     """Builds the catalogue. Raises UsageError, naming the plugin, for an invalid fault, invariant or workload."""
     offered = [(by, current_invariant(offer, Invariant)) for by, offer in plugins.offered("kcontroller_invariants")]
     invariants, plugin_of = _invariants(without_replaced(offered, _name))
-    faults = [(by, one) for by, offer in plugins.offered("kcontroller_faults") for one in current_fault_classes(offer)]
+    faults = [
+        (by, fault_class)
+        for by, offer in plugins.offered("kcontroller_faults")
+        for fault_class in current_fault_classes(offer)
+    ]
     workloads = workload_kinds(without_replaced(plugins.offered("kcontroller_workloads"), _kind))
     figures = plugin_figures(plugins.offered("kcontroller_figures"))
     return Catalogue(_kinds(without_replaced(faults, _kind)), invariants, plugin_of, plugins, workloads, figures)
@@ -100,9 +104,9 @@ def offers(plugins: Plugins) -> list[tuple[str, str]]:
     known = catalogue_of(plugins)
     return [
         *(("fault", name) for name in known.kinds),
-        *(("invariant", one.name) for one in known.invariants),
+        *(("invariant", invariant.name) for invariant in known.invariants),
         *(("workload", name) for name in known.workloads),
-        *(("figure", one.name) for one in known.figures),
+        *(("figure", figure.name) for figure in known.figures),
     ]
 
 
@@ -119,7 +123,9 @@ def _kinds(offered: Sequence[tuple[str, Any]]) -> dict[str, Kind]:
             )
         by_name[kind.name] = dataclasses.replace(kind, classes=(*kind.classes, offer))
     for kind in by_name.values():
-        if len(kind.classes) > 1 and len({one.mode for one in kind.classes} - {None}) < len(kind.classes):
+        if len(kind.classes) > 1 and len({fault_class.mode for fault_class in kind.classes} - {None}) < len(
+            kind.classes
+        ):
             raise UsageError(
                 f"the plugin {kind.plugin} provides {kind.name!r} twice", hint="give each class a different `mode`"
             )

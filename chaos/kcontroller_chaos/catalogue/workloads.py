@@ -78,7 +78,7 @@ def _problem(offer: Any) -> str | None:
         return f"has the reserved kind {kind!r}"
     if "__dataclass_params__" not in vars(offer):
         return "is not decorated with @dataclass(frozen=True, kw_only=True)"
-    if not isinstance(needs, tuple) or not all(isinstance(one, Capability) for one in needs):
+    if not isinstance(needs, tuple) or not all(isinstance(need, Capability) for need in needs):
         return f"has `needs` = {safe_repr(needs)}, expected a tuple of Capability"
     if offer.run is Workload.run or not inspect.iscoroutinefunction(offer.run):
         return "needs a method `async def run(self, on)`"
