@@ -39,31 +39,31 @@ def withhold_unfair(
     declared = {figure.name: figure for figure in figures}
     alpha = ALPHA / max(1, len(results))
     earned = [
-        replace(one, withheld=LESS_WORK)
+        replace(result, withheld=LESS_WORK)
         if _needs_less_work(
-            one, declared[one.name], shortfalls, (unfinished or {}).get((one.name, one.ahead), ()), alpha
+            result, declared[result.name], shortfalls, (unfinished or {}).get((result.name, result.ahead), ()), alpha
         )
-        else one
-        for one in results
+        else result
+        for result in results
     ]
-    better = {one.name: one.better for one in earned if isinstance(declared[one.name], PlacementFigure)}
+    better = {result.name: result.better for result in earned if isinstance(declared[result.name], PlacementFigure)}
 
     def ends_worse(result: FigureComparison) -> bool:
         figure = declared[result.name]
         later = figure.outlasted_by if isinstance(figure, PlacementFigure) else ()
         return result.better is not None and any(better.get(name) not in (None, result.better) for name in later)
 
-    return tuple(replace(one, withheld=ENDS_WORSE) if ends_worse(one) else one for one in earned)
+    return tuple(replace(result, withheld=ENDS_WORSE) if ends_worse(result) else result for result in earned)
 
 
 def _needs_less_work(
     result: FigureComparison, figure: Figure, shortfalls: Sequence[Shortfall], unfinished: Sequence[int], alpha: float
 ) -> bool:
     """Whether the win disappears once the values of the runs that did less are discounted."""
-    shares = dict[int, float]()
-    for one in shortfalls:
-        if one.variant == result.ahead and _can_improve(one.kind, figure):
-            shares[one.seed] = min(one.share, shares.get(one.seed, 1))
+    shares: dict[int, float] = {}
+    for shortfall in shortfalls:
+        if shortfall.variant == result.ahead and _can_improve(shortfall.kind, figure):
+            shares[shortfall.seed] = min(shortfall.share, shares.get(shortfall.seed, 1))
     if not shares and not unfinished:
         return False
     largest = max(abs(b - a) for a, b in zip(result.a, result.b, strict=True))

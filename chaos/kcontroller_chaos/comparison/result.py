@@ -11,10 +11,17 @@ from kcontroller_chaos.evaluation.outcome import exit_code, worst_exit_code
 from pytest_kcontroller.errors import ExitCode
 
 NOTHING_TESTED = "nothing tested"
-ADMIN, CLIENTS, OFFLINE = "admin", "clients", "offline"
-"""The kinds of `Shortfall`."""
-LESS_WORK, ENDS_WORSE, RUN_LENGTH = "did less work", "ends worse", "gains from run length"
-"""The reasons to withhold a win."""
+
+# The kinds of `Shortfall`.
+ADMIN = "admin"
+CLIENTS = "clients"
+OFFLINE = "offline"
+
+# The reasons to withhold a win.
+LESS_WORK = "did less work"
+ENDS_WORSE = "ends worse"
+RUN_LENGTH = "gains from run length"
+
 ALPHA = 0.05
 """The largest probability of a false difference in any figure of one comparison."""
 DECIMALS = 9

@@ -50,8 +50,10 @@ def withhold_by_length(
         return not pairs or compare_figure(figure, pairs, ALPHA / len(results)).ahead == result.ahead
 
     return [
-        replace(one, withheld=RUN_LENGTH) if one.better and one.name in _FINAL_LEVELS and not survives(one) else one
-        for one in results
+        replace(result, withheld=RUN_LENGTH)
+        if result.better and result.name in _FINAL_LEVELS and not survives(result)
+        else result
+        for result in results
     ]
 
 
@@ -62,7 +64,9 @@ def _equalized(
     own = endings[shorter]
     longer_us = endings[1 - shorter].balance_us
     other = values[1 - shorter]
-    live: list[FinalBroker] = [{**one, "drained": False} for one in own.brokers if one["live"]]  # as in the average
+    live: list[FinalBroker] = [
+        {**broker, "drained": False} for broker in own.brokers if broker["live"]
+    ]  # as in the average
     if own.balance_us >= _SAME_LENGTH * longer_us or (level := measure.over(live)) is None:
         return values
     extended = level + (values[shorter] - level) * own.balance_us / longer_us

@@ -48,7 +48,7 @@ def warning(comparison: Comparison) -> str:
     unsafe = " and ".join(comparison.unsafe)
     sentences = [f"{unsafe} violated an invariant. The figures leave those pairs out."] if unsafe else []
     for variant in "AB":
-        if seeds := {one.seed for one in comparison.shortfalls if one.variant == variant}:
+        if seeds := {shortfall.seed for shortfall in comparison.shortfalls if shortfall.variant == variant}:
             sentences.append(f"{variant} did less work in {len(seeds)} of {comparison.pairs} pairs.")
     if comparison.shortfalls:
         sentences.append("A win that this explains does not count.")
@@ -58,11 +58,11 @@ def warning(comparison: Comparison) -> str:
 def shortfalls(comparison: Comparison) -> list[str]:
     """Returns a line for each of the most frequent causes of unequal work, with its seeds."""
     groups: dict[tuple[str, str], list[Shortfall]] = {}
-    for one in comparison.shortfalls:
-        groups.setdefault((one.variant, without_numbers(one.cause)), []).append(one)
+    for shortfall in comparison.shortfalls:
+        groups.setdefault((shortfall.variant, without_numbers(shortfall.cause)), []).append(shortfall)
     lines = []
     for group in sorted(groups.values(), key=len, reverse=True)[:SHOWN_SHORTFALLS]:
-        seeds = list(dict.fromkeys(one.seed for one in group))
+        seeds = list(dict.fromkeys(shortfall.seed for shortfall in group))
         listed = abridge(seeds, limit=SHOWN_SEEDS)
         lines.append(f"{group[0].variant}, {inflect(len(seeds), 'seed')} {listed}: {plain_text(group[0].cause)}")
     more = len(groups) - len(lines)
@@ -162,7 +162,7 @@ def notes(comparison: Comparison) -> list[str]:
         lines.append(f"Only the pairs in which both runs measured it count for: {', '.join(partial)}.")
     lines += _exception_notes(comparison, [figure for figure in figures if figure.ties], "a difference, of any size")
     lines += _exception_notes(comparison, [figure for figure in figures if not figure.ties], "another difference")
-    if any(one.interval and 0 in one.interval and 0 < one.ties < len(one.seeds) for one in figures):
+    if any(figure.interval and 0 in figure.interval and 0 < figure.ties < len(figure.seeds) for figure in figures):
         lines.append("An interval that ends at 0 does so because of ties. A rare difference beyond 0 remains possible.")
     if any(figure.withheld == ENDS_WORSE for figure in figures):
         lines.append(

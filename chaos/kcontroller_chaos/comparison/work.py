@@ -37,7 +37,7 @@ def shortfalls(own: Done, other: Done, *, same_plan: bool) -> Iterator[tuple[str
         mine = own.work["clients"].get(name, 0)
         if mine < CLIENT_SHARE * theirs and theirs - mine >= CLIENT_GAP:
             yield CLIENTS, f"{name} succeeded {mine:,} times instead of {theirs:,}", mine / theirs
-    ours, others = (one.work.get("outages", Outages(count=0, total_us=0)) for one in (own, other))
+    ours, others = (run.work.get("outages", Outages(count=0, total_us=0)) for run in (own, other))
     if ours["count"] > others["count"] or ours["total_us"] - others["total_us"] > OUTAGE_SLACK_US * ours["count"]:
         yield OFFLINE, f"partition outages: {_describe(ours)} instead of {_describe(others)}", 0.0
 
@@ -47,12 +47,12 @@ def _describe(outages: Outages) -> str:
 
 
 def _admin_shortfalls(own: Done, other: Done, same_plan: bool) -> Iterator[str]:
-    others = {one["id"]: one for one in other.operations}
+    others = {operation["id"]: operation for operation in other.operations}
     for mine in own.operations:
         if _fell_short(mine, others.get(mine["id"]), same_plan):
             outcome = {OK: "succeeded in this run only", FAIL: "was rejected"}.get(mine["status"], "did not finish")
             yield f"{mine['action']} ({plain_name(mine['id'])}) {outcome}" + (f": {mine['why']}" if mine["why"] else "")
-    started = {one["id"] for one in own.operations}
+    started = {operation["id"] for operation in own.operations}
     for theirs in other.operations:
         if theirs["id"] not in started and theirs["status"] != FAIL:
             yield f"{theirs['action']} ({plain_name(theirs['id'])}) did not run"
