@@ -49,4 +49,8 @@ def plain_text(text: str) -> str:
 
 def matching_name(name: str, known: Collection[str]) -> str:
     """Returns the invariant in `known` that has this stored or plain name, or else `name`. An exact match wins."""
-    return name if name in known else next((one for one in known if plain_name(one) == plain_name(name)), name)
+    return (
+        name
+        if name in known
+        else next((candidate for candidate in known if plain_name(candidate) == plain_name(name)), name)
+    )
