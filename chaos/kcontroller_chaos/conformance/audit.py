@@ -75,15 +75,19 @@ class Audit:
         end = self._trees[-1]
         every = [(stub, request) for stub, requests in received.items() for request in requests]
         last = {(stub, request.api): (stub, request) for stub, request in every if broker_path(stub) in end}
-        found = [one for stub, request in last.values() for one in self._check(stub, request, [end])]
-        found = found or [one for stub, request in every for one in self._check(stub, request, self._trees[::-1])]
+        found = [mismatch for stub, request in last.values() for mismatch in self._check(stub, request, [end])]
+        found = found or [
+            mismatch for stub, request in every for mismatch in self._check(stub, request, self._trees[::-1])
+        ]
         paths = [config_path(TOPIC_CONFIGS, topic) for topic in self._deleted]
         found += [(f"whether {path} outlives its topic", False, True) for path in paths if path in end]
-        return sorted({one[0]: one for one in reversed(found)}.values())
+        return sorted({mismatch[0]: mismatch for mismatch in reversed(found)}.values())
 
     def _check(self, stub: int, request: ReceivedRequest, trees: Sequence[Tree]) -> Iterator[Mismatch]:
         """Yields the mismatches with the tree that has the fewest."""
-        attempts = ([one for one in self._fields(stub, request, tree) if one[1] != one[2]] for tree in trees)
+        attempts = (
+            [compared for compared in self._fields(stub, request, tree) if compared[1] != compared[2]] for tree in trees
+        )
         first = next(attempts)
         closest = first and min([first, *attempts], key=len)
         name = type(request.message).__name__.removesuffix("Request")
@@ -120,7 +124,7 @@ class Audit:
 
 def _live_leaders(message: LeaderAndIsrRequest, leaders: set[str], brokers: Mapping[str, Any]) -> Iterator[Mismatch]:
     """Each registered leader must be listed. Leaders are stubs, whose listeners share one address."""
-    sent = {str(one.broker_id): f"{one.host_name}:{one.port}" for one in message.live_leaders}
+    sent = {str(leader.broker_id): f"{leader.host_name}:{leader.port}" for leader in message.live_leaders}
     for name in sorted({*sent, *leaders}):
         endpoints = brokers.get(name, {}).get("endpoints", ())
         address = next((endpoint.partition("://")[2] for endpoint in endpoints), None)
@@ -132,12 +136,16 @@ def _live_broker(
 ) -> Iterator[Mismatch]:
     """A controller may omit a listener that its own node lacks, as the built-in one does."""
     sent = [
-        (one.listener, f"{one.host}:{one.port}", PROTOCOLS.get(one.security_protocol, str(one.security_protocol)))
-        for one in broker.endpoints
+        (
+            endpoint.listener,
+            f"{endpoint.host}:{endpoint.port}",
+            PROTOCOLS.get(endpoint.security_protocol, str(endpoint.security_protocol)),
+        )
+        for endpoint in broker.endpoints
     ]
     needed = {listener for listener, *_ in (*sent, *_endpoints(controller))}
-    expected = [one for one in _endpoints(registration) if one[0] in needed]
-    shown = [sorted("{}://{} ({})".format(*one) for one in side) for side in (expected, sent)]
+    expected = [endpoint for endpoint in _endpoints(registration) if endpoint[0] in needed]
+    shown = [sorted("{}://{} ({})".format(*endpoint) for endpoint in side) for side in (expected, sent)]
     yield f"endpoints of {broker.id}", shown[0], shown[1]
     yield f"rack of {broker.id}", registration.get("rack"), broker.rack
 

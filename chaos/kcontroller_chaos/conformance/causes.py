@@ -48,7 +48,10 @@ def election_without_state(moment: Moment) -> Iterator[str]:
 def deleted_while_moved(moment: Moment) -> Iterator[str]:
     if moment.step[0] == "delete":
         for side in moment.before:
-            if any(topic_of(name) == moment.step[1] and one.reassigning for name, one in side.assignments.items()):
+            if any(
+                topic_of(name) == moment.step[1] and assignment.reassigning
+                for name, assignment in side.assignments.items()
+            ):
                 yield topic_path(moment.step[1])
 
 
@@ -61,7 +64,9 @@ def moved_without_state(moment: Moment) -> Iterator[str]:
 
 def failover_with_such_a_move(moment: Moment) -> Iterator[str]:
     for before in moment.before:
-        stuck = any(one.reassigning and name not in before.states for name, one in before.assignments.items())
+        stuck = any(
+            assignment.reassigning and name not in before.states for name, assignment in before.assignments.items()
+        )
         if stuck and moment.step[0] in FAILOVERS:
             yield SETTLING
 
@@ -80,7 +85,7 @@ def leader_dropped(moment: Moment) -> Iterator[str]:
 def in_sync_replicas_dropped(moment: Moment) -> Iterator[str]:
     for name, before, dropped in _dropped_additions(moment):
         isr = before.states[name]["isr"]
-        if all(one in dropped for one in [one for one in isr if one not in before.unavailable] or isr):
+        if all(replica in dropped for replica in [member for member in isr if member not in before.unavailable] or isr):
             yield name
 
 
@@ -90,26 +95,26 @@ def _dropped_additions(moment: Moment) -> Iterator[tuple[str, Situation, list[in
         for name in partitions_of(moment.step) if moment.step[0] in REQUESTS else ():
             if name in before.states and name in before.assignments and name in after.assignments:
                 replicas = after.assignments[name].replicas
-                yield name, before, [one for one in before.assignments[name].adding if one not in replicas]
+                yield name, before, [replica for replica in before.assignments[name].adding if replica not in replicas]
 
 
 def target_elected(moment: Moment) -> Iterator[str]:
     """One side has an unfinished reassignment, although an unclean election has just put its target into the ISR."""
     for before, after in moment.sides:
-        for name, one in after.assignments.items():
+        for name, assignment in after.assignments.items():
             old, new = before.states.get(name), after.states.get(name)
             unclean = old and new and new.get("leader") not in (*old["isr"], -1)
-            if new and unclean and one.reassigning and set(one.target) <= set(new["isr"]):
+            if new and unclean and assignment.reassigning and set(assignment.target) <= set(new["isr"]):
                 yield name
 
 
 def target_cannot_lead(moment: Moment) -> Iterator[str]:
     """One side has kept its leader, because the whole target is in sync but unavailable."""
     for after in moment.after:
-        for name, one in after.assignments.items():
+        for name, assignment in after.assignments.items():
             state = after.states.get(name, {"isr": ()})
-            waits = one.reassigning and state.get("leader") in one.removing
-            if waits and set(one.target) <= after.unavailable.intersection(state["isr"]):
+            waits = assignment.reassigning and state.get("leader") in assignment.removing
+            if waits and set(assignment.target) <= after.unavailable.intersection(state["isr"]):
                 yield name
 
 
@@ -120,8 +125,8 @@ def rejected_alter_partition(moment: Moment) -> Iterator[str]:
 
 
 def only_offline_replicas(difference: Difference) -> bool:
-    one = difference.recorded
-    other = difference.actual
-    if difference.aspect is not Aspect.METADATA or not (one and other):
+    recorded = difference.recorded
+    actual = difference.actual
+    if difference.aspect is not Aspect.METADATA or not (recorded and actual):
         return False
-    return bool(one | {"offline": None} == other | {"offline": None})
+    return bool(recorded | {"offline": None} == actual | {"offline": None})

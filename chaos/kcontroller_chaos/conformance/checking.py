@@ -132,7 +132,7 @@ def check_against(scenario: Scenario, controller: Controller, reference: Control
         log = reference.play(scenario, directory / "reference", quiet_s=2 * QUIET_S)
         recording = Recording(scenario, reference.name, log)
         result = _check(recording, controller, directory)
-        if any(one.aspect is not Aspect.AUDIT for one in result.comparison.differences):
+        if any(difference.aspect is not Aspect.AUDIT for difference in result.comparison.differences):
             again = _play(recording.up_to(result.comparison.steps - 1), reference, directory / "reference-again", 2)
             if not _repeats(again):
                 result = replace(result, outcome=Outcome.UNKNOWN, unstable=reference.name)
@@ -144,7 +144,7 @@ def coverage_of(scenario: Scenario) -> RunCoverage:
     with tracing(lambda: 0) as steps:
         _play_builtin(scenario)
     reached = sorted({(event, transition, "") for _, event, transition in steps})
-    return {"combinations": [list(one) for one in reached], "faults": {}, "admin_actions": {}}
+    return {"combinations": [list(combination) for combination in reached], "faults": {}, "admin_actions": {}}
 
 
 def _check(recording: Recording, controller: Controller, directory: Path) -> Result:
@@ -188,7 +188,10 @@ def _play(
 
 def _repeats(again: Comparison) -> bool:
     """Whether a controller did what its own recording shows, including that it never settled."""
-    return all(one.aspect is Aspect.SETTLING and one.recorded == one.actual for one in again.differences)
+    return all(
+        difference.aspect is Aspect.SETTLING and difference.recorded == difference.actual
+        for difference in again.differences
+    )
 
 
 @contextmanager

@@ -59,9 +59,9 @@ def compare(
         builtin_before = result.situations[2]
         after = (before[0].after(step, recorded), before[1].after(step, actual))
         moment = Moment(step, (recorded, actual), before, after)
-        present = {scope: one for one in reversed(DELIBERATE) for scope in one.scopes(moment)}
-        result.lasting = {scope: one for scope, one in present.items() if one.lasting} | result.lasting
-        causes = {scope: one.cause for scope, one in result.excused.items() if scope not in (ELECTION, PLAN)}
+        present = {scope: cause for cause in reversed(DELIBERATE) for scope in cause.scopes(moment)}
+        result.lasting = {scope: cause for scope, cause in present.items() if cause.lasting} | result.lasting
+        causes = {scope: excuse.cause for scope, excuse in result.excused.items() if scope not in (ELECTION, PLAN)}
         causes = _strongest(causes, result.lasting, present)
         causes = _strongest(causes, dict(_consequences(moment, causes, result)))
         found = differences(number, recorded, actual, before)
@@ -90,15 +90,19 @@ def _within_excuses(
     from_builtin: list[Difference], excused: list[Difference], moment: Moment, result: Comparison
 ) -> list[Difference]:
     """Returns the differences from the built-in controller in the results that the recording cannot check."""
-    if any(one.aspect is Aspect.SETTLING for one in (*excused, *from_builtin)):
+    if any(difference.aspect is Aspect.SETTLING for difference in (*excused, *from_builtin)):
         return from_builtin
-    subjects = {one.what for one in excused}
+    subjects = {difference.what for difference in excused}
     diverged = {
-        scope: one.cause
-        for scope, one in result.excused.items()
-        if one.cause.only is None and scope not in (ELECTION, PLAN)
+        scope: excuse.cause
+        for scope, excuse in result.excused.items()
+        if excuse.cause.only is None and scope not in (ELECTION, PLAN)
     }
-    return [one for one in from_builtin if one.what in subjects or _excusing(one, moment, diverged)]
+    return [
+        difference
+        for difference in from_builtin
+        if difference.what in subjects or _excusing(difference, moment, diverged)
+    ]
 
 
 def _strongest(*tables: dict[str, Deliberate]) -> dict[str, Deliberate]:

@@ -152,6 +152,9 @@ DELIBERATE = (
 
 
 def docs_table() -> str:
-    rows = [(one.situation, one.kafka, one.builtin, ", ".join(one.recordings)) for one in DELIBERATE]
+    rows = [
+        (difference.situation, difference.kafka, difference.builtin, ", ".join(difference.recordings))
+        for difference in DELIBERATE
+    ]
     lines = [("Situation", "Kafka 3.9", "Built-in", "Recordings"), ("---",) * 4, *rows]
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)

@@ -70,7 +70,7 @@ def detail_lines(result: Result) -> list[str]:
         if NO_RESPONSE in (first.recorded, first.actual):
             lines.append("one controller sent no valid response; an older release may lack this request")
         if others:
-            lines.append(f"this step also differs in {abridge([one.what for one in others], limit=1)}")
+            lines.append(f"this step also differs in {abridge([difference.what for difference in others], limit=1)}")
     return lines + [f"logs: {result.directory}"] * (result.directory is not None)
 
 
@@ -94,13 +94,16 @@ def side_by_side(difference: Difference, recorded: str, actual: str) -> list[str
     rows: list[tuple[str, str]] = []
     for _, a, a_end, b, b_end in difflib.SequenceMatcher(None, left, right, autojunk=False).get_opcodes():
         rows += zip_longest(left[a:a_end], right[b:b_end], fillvalue="")
-    first = next((number for number, (one, other) in enumerate(rows) if one != other), 0)
+    first = next((number for number, (left_line, right_line) in enumerate(rows) if left_line != right_line), 0)
     start = max(0, min(first - MAX_ROWS // 4, len(rows) - MAX_ROWS))
     cut = [("...", "...")]
     rows = cut * (start > 0) + rows[start : start + MAX_ROWS] + cut * (start + MAX_ROWS < len(rows))
     recorded = recorded if len(recorded) <= MAX_TITLE else f"{recorded[: MAX_TITLE - 3]}..."
-    width = max(len(recorded), *(len(one) for one, _ in rows))
-    body = [f"{' ' if one == other else '*'} {one:<{width}} | {other}".rstrip() for one, other in rows]
+    width = max(len(recorded), *(len(left_line) for left_line, _ in rows))
+    body = [
+        f"{' ' if left_line == right_line else '*'} {left_line:<{width}} | {right_line}".rstrip()
+        for left_line, right_line in rows
+    ]
     return [f"  {recorded:<{width}} | {actual}", *body]
 
 

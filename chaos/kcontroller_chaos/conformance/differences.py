@@ -57,12 +57,18 @@ def differences(step: int, recorded: Entry, actual: Entry, before: tuple[Situati
     if recorded.get("restless") or actual.get("restless"):
         settled = [not entry.get("restless") for entry in (recorded, actual)]
         return [Difference(step=step, aspect=Aspect.SETTLING, recorded=settled[0], actual=settled[1])]
-    one = dict(_results(recorded, before[0], known=recorded))
-    other = dict(_results(actual, before[1], known=recorded))
+    recorded_results = dict(_results(recorded, before[0], known=recorded))
+    actual_results = dict(_results(actual, before[1], known=recorded))
     found = [
-        Difference(step=step, aspect=aspect, recorded=one.get(key), actual=other.get(key), **dict(subject))
-        for key in sorted({*one, *other})
-        if one.get(key) != other.get(key)
+        Difference(
+            step=step,
+            aspect=aspect,
+            recorded=recorded_results.get(key),
+            actual=actual_results.get(key),
+            **dict(subject),
+        )
+        for key in sorted({*recorded_results, *actual_results})
+        if recorded_results.get(key) != actual_results.get(key)
         for aspect, subject in [key]
     ]
     found += [
@@ -109,11 +115,14 @@ def _results(entry: Entry, before: Situation, *, known: Entry) -> Iterator[tuple
 
 def _assignment_changes(topic: str, values: list[Any], before: Situation) -> Iterator[tuple[Key, Any]]:
     """Splits the writes to a topic znode by partition, because Kafka handles a request's partitions in hash order."""
-    written = [{name: one for name, one in before.assignments.items() if topic_of(name) == topic}]
+    written = [{name: assignment for name, assignment in before.assignments.items() if topic_of(name) == topic}]
     written += [assignments_in(topic, value) for value in values]
     for name in sorted({name for assignments in written for name in assignments}):
         changes = [new.get(name) for old, new in pairwise(written) if old.get(name) != new.get(name)]
-        shown = [{key: list(ids) for key, ids in asdict(one).items()} if one else "absent" for one in changes]
+        shown = [
+            {key: list(ids) for key, ids in asdict(assignment).items()} if assignment else "absent"
+            for assignment in changes
+        ]
         yield _key(Aspect.ASSIGNMENT, partition=name), shown or None
     yield _key(Aspect.REWRITES, topic=topic), sum(old == new for old, new in pairwise(written)) or None
 

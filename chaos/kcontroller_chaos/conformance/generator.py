@@ -70,7 +70,7 @@ class _Model:
         return [stub for stub in self.stubs if stub not in self._down]
 
     def _stop(self) -> Step:
-        self._down.append(stub := self._rng.choice([each for each in self._up if each in self._stopping] or self._up))
+        self._down.append(stub := self._rng.choice([stub for stub in self._up if stub in self._stopping] or self._up))
         return ("stop", stub)
 
     def _start(self) -> Step:
@@ -78,7 +78,7 @@ class _Model:
         return ("start", self._restarted(stub))
 
     def _restarted(self, stub: int) -> int:
-        self._stopping = [each for each in self._stopping if each != stub]
+        self._stopping = [other for other in self._stopping if other != stub]
         self._never_led = [(t, p) for t, p in self._never_led if stub not in self._topics[t][p]]
         return stub
 
@@ -93,7 +93,8 @@ class _Model:
     # --- topics
 
     def _create(self) -> Step:
-        topic, self._created = f"t{self._created}", self._created + 1
+        topic = f"t{self._created}"
+        self._created += 1
         self._topics[topic] = []
         return ("create", topic, self._add(topic, [self._rng.randint(1, 3) for _ in range(self._rng.randint(1, 3))]))
 
@@ -130,7 +131,7 @@ class _Model:
     def _moves(self, brokers: Sequence[int]) -> list[list[object]]:
         """Favours partitions that are being moved, so that reassignments overlap."""
         rng = self._rng
-        moves = list[list[object]]()
+        moves: list[list[object]] = []
         for tp in self._partitions(2, self._moved):
             pool = [*self.stubs, *self.stubs] if rng.random() < ODD else brokers
             moves.append([*tp, rng.sample(pool, rng.randint(1, min(3, len(pool))))])

@@ -89,7 +89,9 @@ class Player:
         return self._log
 
     async def _play(self, step: Step) -> Entry:
-        step, response, settled = await self._resolve(step), None, True
+        step = await self._resolve(step)
+        response = None
+        settled = True
         try:
             response = await self._steps[step[0]](*step[1:])
         except (NodeExistsError, NoNodeError, ConnectionClosedError) as error:
@@ -118,7 +120,7 @@ class Player:
         stubs = scene.stubs.items()
         received = {number: stub.requests[self._received[number] :] for number, stub in stubs}
         entry["got"] = {
-            number: [each for request in requests for each in partition_entries(request)]
+            number: [entry for request in requests for entry in partition_entries(request)]
             for number, requests in received.items()
         }
         entry["cache"] = {
@@ -154,7 +156,8 @@ class Player:
         try:
             state = await self._scene.json(state_path(TopicPartition(topic, partition)))
             replicas = (await self._scene.json(topic_path(topic)))["partitions"][str(partition)]
-            isr, leader = list(state["isr"]), state["leader"]
+            isr = list(state["isr"])
+            leader = state["leader"]
         except (NoNodeError, KeyError, ValueError, TypeError):  # the log has shown an invalid znode already
             return ("nothing",)
         live = [int(name) for name in await self._scene.names(BROKER_IDS)]

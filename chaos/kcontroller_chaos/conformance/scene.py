@@ -257,10 +257,10 @@ class Scene:
                 p.leader_recovery_state,
                 p.partition_epoch,
             ]
-            for each in response.topics
-            for p in each.partitions
+            for topic in response.topics
+            for p in topic.partitions
         ]
-        return ["alter", response.error_code, [[each.topic_name, partitions] for each in response.topics]]
+        return ["alter", response.error_code, [[topic.topic_name, partitions] for topic in response.topics]]
 
     async def logdir(self, broker: int) -> None:
         value = {"version": 1, "broker": broker, "event": 1}

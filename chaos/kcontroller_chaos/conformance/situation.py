@@ -27,7 +27,8 @@ def partitions_of(step: Step) -> list[str]:
 def assignments_in(topic: str, value: Any) -> dict[str, Assignment]:
     """Decodes a logged value of a topic znode. An invalid one has no partitions."""
     try:
-        adding, removing = value.get("adding_replicas", {}), value.get("removing_replicas", {})
+        adding = value.get("adding_replicas", {})
+        removing = value.get("removing_replicas", {})
         return {
             f"{topic}-{number}": Assignment(tuple(ids), tuple(adding.get(number, ())), tuple(removing.get(number, ())))
             for number, ids in value["partitions"].items()
@@ -73,13 +74,15 @@ class Situation:
         stopped = set(self.stopped)
         unavailable = set(self.unavailable)
         if kind in ("start", "bounce", "rack"):
-            stopped, unavailable = stopped - {step[1]}, unavailable - {step[1]}
+            stopped = stopped - {step[1]}
+            unavailable = unavailable - {step[1]}
         elif kind in ("stop", "shutdown"):
-            stopped, unavailable = stopped | ({step[1]} if kind == "stop" else set()), unavailable | {step[1]}
+            stopped = stopped | ({step[1]} if kind == "stop" else set())
+            unavailable = unavailable | {step[1]}
         elif kind in ("depose", "kill"):  # only the controller's memory has the controlled shutdowns
             unavailable = stopped
         return Situation(
-            {name: one for name, one in assignments.items() if topic_of(name) in topics},
+            {name: assignment for name, assignment in assignments.items() if topic_of(name) in topics},
             states,
             frozenset(unavailable),
             frozenset(stopped),
