@@ -18,7 +18,7 @@ def start(on: Injection, work: Coroutine[Any, Any, None]) -> None:
 
 async def stop(on: Injection) -> None:
     """Cancels the task and waits for it. Ignores its exception, which `verify_running` reports."""
-    for task in (each for each in on.kept if isinstance(each, asyncio.Task)):
+    for task in (kept for kept in on.kept if isinstance(kept, asyncio.Task)):
         task.cancel()
         await wait_done(task)
         _ = task.cancelled() or task.exception()

@@ -137,21 +137,21 @@ def default_to_reset(fault: Fault, given: Mapping[str, Any]) -> Fault:
 
 
 async def impair(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:
-    for each in link_streams:
-        await on.cluster.impair(each.source, each.target, each.plane, toxic(each.stream))
+    for link in link_streams:
+        await on.cluster.impair(link.source, link.target, link.plane, toxic(link.stream))
 
 
 async def restore(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:
-    for each in link_streams:
-        await on.cluster.restore(each.source, each.target, each.plane, toxic(each.stream))
+    for link in link_streams:
+        await on.cluster.restore(link.source, link.target, link.plane, toxic(link.stream))
 
 
 async def verify_toxic(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:
     """Raises EnvironmentFailure if the toxic is no longer on one of these link directions."""
-    for each in link_streams:
-        state = await on.cluster.link_state(each.source, each.target, each.plane)
-        if not contains_toxic(state.toxics, wanted := toxic(each.stream)):
-            raise EnvironmentFailure(f"the link {each} was {wanted}, but now {state}")
+    for link in link_streams:
+        state = await on.cluster.link_state(link.source, link.target, link.plane)
+        if not contains_toxic(state.toxics, wanted := toxic(link.stream)):
+            raise EnvironmentFailure(f"the link {link} was {wanted}, but now {state}")
 
 
 async def responsive_links(on: Injection, pairs: list[Pair]) -> list[Pair]:
@@ -169,6 +169,7 @@ async def _is_responsive(on: Injection, node: int) -> bool:
     if not on.cluster.has(REPORTS):
         return True
     status = await on.cluster.capability(REPORTS).status(node)
+    # With a short session, a registering node is still probed: stored schedules depend on those requests.
     return status is not None and (status.phase != "registering" or on.cluster.session_timeout_ms <= SHORT_SESSION_MS)
 
 

@@ -31,8 +31,10 @@ INVALID_FRAME = b"\xff\xff\xff\xff"
 """An invalid frame length, which makes a node close the connection."""
 FUTURE_ZXID_HEADER = b"\x00" * 4 + b"\x7f" * 8
 """The start of a connect request: the protocol version, and a last zxid that no server has reached."""
-SHORT_WORD, LONG_WORD = b"srvr", b"mntr"
-"""Four-letter words that return a few hundred bytes, and over MIN_LONG_RESPONSE. ZooKeeper then disconnects."""
+SHORT_WORD = b"srvr"
+"""A four-letter word that returns a few hundred bytes. ZooKeeper then disconnects."""
+LONG_WORD = b"mntr"
+"""A four-letter word that returns over MIN_LONG_RESPONSE bytes. ZooKeeper then disconnects."""
 MIN_LONG_RESPONSE = 10_000
 PIPELINE_DEPTH = 50
 """The number of requests sent before their responses are read, to save round trips."""
@@ -112,7 +114,8 @@ class LinkProbe:
             for _ in range(count - 1):
                 await read_frame(link)
             await link.read_exactly(1)
-            result.sent, result.took_us = len(requests), self.on.clock.now_us() - began_us
+            result.sent = len(requests)
+            result.took_us = self.on.clock.now_us() - began_us
 
         return await self._run(script, limit_us)
 
@@ -127,7 +130,8 @@ class LinkProbe:
             response_size = FRAME + int.from_bytes(await link.read_exactly(FRAME), "big")
             link.write(_request(0) * (-(-size // response_size) - 1))
             await link.read_exactly(max(0, size - FRAME))
-            result.received, result.took_us = max(size, FRAME), self.on.clock.now_us() - began_us
+            result.received = max(size, FRAME)
+            result.took_us = self.on.clock.now_us() - began_us
 
         return await self._run(script, limit_us)
 

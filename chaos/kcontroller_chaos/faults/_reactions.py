@@ -60,4 +60,4 @@ def has_session_ended(on: Injection) -> bool:
 
 def session_now(on: Injection, node: int) -> NodeSession | None:
     """Returns the current state of the injection's session, which belongs to `node`."""
-    return next((each for each in on.cluster.sessions(node) if each.session_id == on.session), None)
+    return next((session for session in on.cluster.sessions(node) if session.session_id == on.session), None)

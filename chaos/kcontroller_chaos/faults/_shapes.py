@@ -36,11 +36,11 @@ def majorities_ring(node: int, others: Sequence[int]) -> Split:
     count = len(nodes)
     near = quorum_size(count) // 2
     pairs: Split = []
-    for at, one in enumerate(nodes):
+    for at, member in enumerate(nodes):
         for step in range(near + 1, count - near):
             other = nodes[(at + step) % count]
-            if (other, one) not in pairs:
-                pairs.append((one, other))
+            if (other, member) not in pairs:
+                pairs.append((member, other))
     return pairs
 
 
@@ -52,7 +52,11 @@ def bridge(node: int, others: Sequence[int]) -> Split:
 
 def ring(node: int, others: Sequence[int]) -> list[int]:
     """Returns all nodes in id order, starting at `node` and wrapping around."""
-    return [node, *sorted(one for one in others if one > node), *sorted(one for one in others if one < node)]
+    return [
+        node,
+        *sorted(other for other in others if other > node),
+        *sorted(other for other in others if other < node),
+    ]
 
 
 def quorum_size(count: int) -> int:
@@ -60,4 +64,4 @@ def quorum_size(count: int) -> int:
 
 
 def across(side: Sequence[int], rest: Sequence[int]) -> Split:
-    return [(one, other) for one in side for other in rest]
+    return [(node, other) for node in side for other in rest]

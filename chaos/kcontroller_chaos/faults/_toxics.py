@@ -70,13 +70,13 @@ class ToxicFault(Fault):
         Links are probed independently, because another fault may stop a node. Its links are ignored while it is down.
         """
         link_streams = self.link_streams(on)
-        pairs = list(dict.fromkeys(each.pair for each in link_streams))
-        (plane,) = {each.plane for each in link_streams}
+        pairs = list(dict.fromkeys(link.pair for link in link_streams))
+        (plane,) = {link.plane for link in link_streams}
         observed: dict[Pair, Evidence] = {}
         usable: list[Pair] = []
         async with Nursery() as tasks:
             for pair in pairs:
-                link = LinkProbe(on, pair, plane, tuple(each.stream for each in link_streams if each.pair == pair))
+                link = LinkProbe(on, pair, plane, tuple(link.stream for link in link_streams if link.pair == pair))
                 tasks.start(self._probe_until_observed(link, observed), name=f"probe {pair}")
             while not (usable := await self.usable_links(on, pairs)) or not (
                 any(observed.values()) and all(pair in observed for pair in usable)

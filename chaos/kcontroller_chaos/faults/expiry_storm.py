@@ -72,7 +72,7 @@ duration_s = 2
         return closed and event["session"] in self._granted_since(on)
 
     def _granted_since(self, on: Injection) -> list[str]:
-        granted = [hex(one.session_id) for one in on.cluster.sessions(on.node)]
+        granted = [hex(session.session_id) for session in on.cluster.sessions(on.node)]
         return granted[granted.index(hex(on.session)) + 1 :] if hex(on.session) in granted else []
 
     async def verify_active(self, on: Injection) -> None:

@@ -86,7 +86,7 @@ duration_s = 3
         accepted = self.accepted(on)
         if not self.to_zookeeper or self.to_nodes:
             require_links(opened + accepted)
-        between = [each for plane in self.planes(on) for each in peer_streams(opened, accepted, self.direction, plane)]
+        between = [link for plane in self.planes(on) for link in peer_streams(opened, accepted, self.direction, plane)]
         return between + (zookeeper_streams(on, self.direction) if self.to_zookeeper else [])
 
     async def inject(self, on: Injection) -> None:
@@ -226,10 +226,10 @@ class Shape(Partition):
         if not (pairs := self.split(on)):
             nodes = len(on.others) + 1
             raise EnvironmentFailure(f"{nodes} nodes are too few for a {self.mode} partition")
-        return [(str(one), str(other)) for one, other in pairs]
+        return [(str(source), str(target)) for source, target in pairs]
 
     def accepted(self, on: Injection) -> list[Pair]:
-        return [(other, one) for one, other in self.opened(on)]
+        return [(target, source) for source, target in self.opened(on)]
 
 
 class Halves(Shape):

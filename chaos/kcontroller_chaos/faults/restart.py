@@ -65,7 +65,7 @@ at_s = 2
 
     async def heal(self, on: Injection) -> None:
         """Waits until the node is registered or ready. Kills it first if it has not stopped yet."""
-        tasks: list[asyncio.Future[None]] = [each for each in on.kept if isinstance(each, asyncio.Future)]
+        tasks: list[asyncio.Future[None]] = [kept for kept in on.kept if isinstance(kept, asyncio.Future)]
         for starting in tasks:
             starting.cancel()
             with contextlib.suppress(asyncio.CancelledError, KControllerError):

@@ -69,10 +69,9 @@ duration_s = 6
 
     async def _wait_reconnects(self, on: Injection) -> Evidence:
         """Waits until ZooKeeper has twice resumed the session, or granted a new one, on a new connection."""
-        connection, session_ids = (
-            -1 if (session := on.cluster.session(on.node)) is None else session.connection,
-            list[str](),
-        )
+        session = on.cluster.session(on.node)
+        connection = -1 if session is None else session.connection
+        session_ids: list[str] = []
         while len(session_ids) < RECONNECTS:
             await on.clock.sleep_us(RETRY_US)
             session = on.cluster.session(on.node)

@@ -25,8 +25,10 @@ PROBE_PAUSE_US = 300_000
 """Probes are sized so that their pauses add up to at least this in each direction. Scaled, as a busy host is slow anyway."""
 MIN_PAUSE_US = 100_000
 """The shortest total pause that proves the effect of the toxic."""
-REQUEST_BYTES, RESPONSE_BYTES = 50, 100
-"""The maximum size of an empty request and the minimum size of a node's response, in bytes."""
+REQUEST_BYTES = 50
+"""The maximum size of an empty request."""
+RESPONSE_BYTES = 100
+"""The minimum size of a node's response."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
