@@ -68,7 +68,7 @@ class WallClockConverter:
         since_us, until_us = spans[-1].since_us, min(spans[0].until_us, seen_us)
         readings = [time_ms * 1000 - self._start_us - span.ahead_us for span in reversed(spans)]
         inside = [min(max(reading, since_us), until_us) for reading in readings]
-        _, at_us = min(zip(readings, inside, strict=True), key=lambda one: abs(one[0] - one[1]))
+        _, at_us = min(zip(readings, inside, strict=True), key=lambda candidate: abs(candidate[0] - candidate[1]))
         self._last_us = max(self._last_us, at_us)
         return int(self._last_us)
 

@@ -132,7 +132,9 @@ class LogReader:
         txns: list[Txn] = []
         while archives := self._next_archives():
             txns += self._new(_between_wipes(archives, self._since).poll())
-            self._wipes, self._last_zxid, self._since = self._wipes + 1, 0, None
+            self._wipes += 1
+            self._last_zxid = 0
+            self._since = None
             time_ms = wipe_time_ms(archives[0])
             txns.append(Txn(zxid=self._wipes << WIPE_SHIFT, session=0, cxid=0, time_ms=time_ms, type=WIPE))
             self._reader = _between_wipes(self._directories, None)
@@ -147,7 +149,7 @@ class LogReader:
 
     def _next_archives(self) -> list[Path]:
         """Returns each server's log from before the next wipe, or [] unless all servers have been wiped."""
-        found = [archive for each in self._directories if (archive := find_archive(each, self._wipes + 1))]
+        found = [archive for directory in self._directories if (archive := find_archive(directory, self._wipes + 1))]
         return found if len(found) == len(self._directories) else []
 
     def _new(self, txns: Sequence[Txn]) -> list[Txn]:

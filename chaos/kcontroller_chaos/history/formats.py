@@ -83,7 +83,7 @@ def _whole_families(where: Sequence[str]) -> Iterator[str]:
 
 
 def _type_and_meaning(hint: Any) -> tuple[str, str]:
-    about = next(each for each in hint.__metadata__ if isinstance(each, About))
+    about = next(annotation for annotation in hint.__metadata__ if isinstance(annotation, About))
     unit = f", in {about.unit}" if about.unit else ""
     return _type(get_args(hint)[0]), f"{about.meaning}{unit}"
 
@@ -92,7 +92,7 @@ def _type(hint: Any) -> str:
     origin = get_origin(hint)
     arguments = get_args(hint)
     if origin in (Union, UnionType):
-        return " or ".join("null" if each is NoneType else _type(each) for each in arguments)
+        return " or ".join("null" if argument is NoneType else _type(argument) for argument in arguments)
     if origin is list:
         return f"list of {_type(arguments[0])}s" if arguments[0] in (int, str) else "list of objects"
     return _SCALAR_NAMES.get(hint, "object")

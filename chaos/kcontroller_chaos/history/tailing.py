@@ -113,7 +113,8 @@ class TxnLogFollower:
             return
         if abs(step_us := ahead_us - self._ahead_us) > MIN_STEP_US:
             self.record_step()
-            self._ahead_us, self._step = ahead_us, _Step(step_us, self._last, now_us)
+            self._ahead_us = ahead_us
+            self._step = _Step(step_us, self._last, now_us)
             self._times.begin_step(step_us, since_us=self._last.at_us, after_zxid=self._last.zxid)
         self._last = _Poll(now_us, self._newest)
 

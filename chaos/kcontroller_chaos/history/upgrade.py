@@ -272,7 +272,7 @@ def _run(run: Json, directory: Path) -> Json:
     if isinstance(noop := run.get("noop_fault"), str):
         run["noop_fault"] = names.get(noop, noop)
     if isinstance(run.get("expected"), list):
-        run["expected"] = [one for known in run["expected"] for one in _expected(known, kills)]
+        run["expected"] = [upgraded for known in run["expected"] for upgraded in _expected(known, kills)]
     return run
 
 
