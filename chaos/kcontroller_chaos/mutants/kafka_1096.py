@@ -16,7 +16,8 @@ async def newest_epoch(context: Context, store: Store) -> Fence:
     if znode is None or znode.stat.version == context.epoch_version:
         unchanged(SEAM)
     else:
-        context.epoch, context.epoch_version = decode_controller_epoch(znode.data), znode.stat.version
+        context.epoch = decode_controller_epoch(znode.data)
+        context.epoch_version = znode.stat.version
     return Fence(context.epoch_version)
 
 

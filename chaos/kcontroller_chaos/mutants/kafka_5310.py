@@ -18,7 +18,8 @@ _contexts: WeakKeyDictionary[Any, Context] = WeakKeyDictionary()
 
 def including_earlier_term(term: Term) -> dict[TopicPartition, Assignment]:
     now: dict[TopicPartition, Assignment] = original(SEAM)(term)
-    before, _contexts[term.runtime] = _contexts.get(term.runtime), term.context
+    before = _contexts.get(term.runtime)
+    _contexts[term.runtime] = term.context
     if before is None:
         unchanged(SEAM)
         return now
