@@ -58,7 +58,9 @@ class _Variant:
     def add(self, run: RunSummary) -> None:
         details: Mapping[str, Any] = run.details or {}
         faults = details.get("faults", ())
-        self.targets[run.spec.seed] = frozenset((one["id"], one["node"]) for one in faults if one["status"] != SKIPPED)
+        self.targets[run.spec.seed] = frozenset(
+            (fault["id"], fault["node"]) for fault in faults if fault["status"] != SKIPPED
+        )
         for plugin in details.get("plugin_calls", ()):
             reason = f" for {plugin['reason']} elections" if plugin["reason"] else ""
             self.calls[f"{plugin['name']}{reason}"] += plugin["calls"]
@@ -67,15 +69,15 @@ class _Variant:
             self.brokers[run.spec.seed] = details.get("brokers", ())
             if work := details.get("work"):
                 self.done[run.spec.seed] = Done(details["operations"], work)
-            for one in details.get("plugin_figures", ()):
-                self.plugin_figures[one["name"]] = Figure(
-                    one["name"], one["label"], one["unit"], one["lower_is_better"]
+            for figure in details.get("plugin_figures", ()):
+                self.plugin_figures[figure["name"]] = Figure(
+                    figure["name"], figure["label"], figure["unit"], figure["lower_is_better"]
                 )
             self.unmeasured[run.spec.seed] = [note for note in run.notes if note.startswith(UNMEASURED_NOTE)]
             self.known_failures += run.verdict != Outcome.HELD
-            if any(one["recovered"] == "no" for one in details.get("recovery", ())):
+            if any(recovery["recovered"] == "no" for recovery in details.get("recovery", ())):
                 self.unfinished[_RECOVERY].add(run.spec.seed)
-            if any(one["outcome"] == "unfinished" for one in details.get("failovers", ())):
+            if any(failover["outcome"] == "unfinished" for failover in details.get("failovers", ())):
                 self.unfinished[_FAILOVER].add(run.spec.seed)
 
     def lacks(self, figure: str, other: _Variant, seeds: Sequence[int]) -> list[int]:
@@ -145,8 +147,10 @@ def compare(
     )
     unequal = tuple(_shortfalls(first, second, held))
     unfinished: dict[tuple[str, str | None], list[int]] = {
-        (one.name, own.name): [seed for seed in own.lacks(one.name, other, held) if not own.spared(one.name, seed)]
-        for one in figures
+        (figure.name, own.name): [
+            seed for seed in own.lacks(figure.name, other, held) if not own.spared(figure.name, seed)
+        ]
+        for figure in figures
         for own, other in ((first, second), (second, first))
     }
     return Comparison(
@@ -174,7 +178,9 @@ def _specs(a: _Variant, b: _Variant, seeds: Sequence[int]) -> Iterator[RunSpec]:
     """
     if a.spec.simulated:
         return (replace(variant.spec, seed=seed) for variant in (a, b) for seed in seeds)
-    return (replace(one.spec, seed=seed) for n, seed in enumerate(seeds) for one in ((b, a) if n % 2 else (a, b)))
+    return (
+        replace(variant.spec, seed=seed) for n, seed in enumerate(seeds) for variant in ((b, a) if n % 2 else (a, b))
+    )
 
 
 def _variant_of(run: RunSummary, a: _Variant, b: _Variant) -> _Variant:
@@ -195,7 +201,7 @@ def _command(run: RunSummary, variant: _Variant, base: RunSpec, a: Mapping[str, 
         return describe.replay_command(run)
     if variant.spec.campaign == base.campaign and all(isinstance(value, str) for value in variant.settings.values()):
         return describe.run_command(run.spec)
-    options = [word for flag, one in (("--a", a), ("--b", b)) for text in assignments(one) for word in (flag, text)]
+    options = [word for flag, side in (("--a", a), ("--b", b)) for text in assignments(side) for word in (flag, text)]
     options += ["--seeds", str(run.spec.seed), "--keep", *describe.flags(base)]
     return describe.command_line(base, "kcontroller", "compare", base.file, *options)
 

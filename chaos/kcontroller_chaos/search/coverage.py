@@ -67,9 +67,9 @@ class Coverage:
     @property
     def never_reached(self) -> dict[str, list[str]]:
         """Sorted names under `events`, `partition_transitions`, `replica_transitions`, `faults`, `admin_actions`."""
-        transitions = {one.transition for one in self.combinations}
+        transitions = {combination.transition for combination in self.combinations}
         return {
-            "events": sorted(_event_names() - {one.event for one in self.combinations}),
+            "events": sorted(_event_names() - {combination.event for combination in self.combinations}),
             "partition_transitions": sorted(_transition_names(PARTITION_FROM) - transitions),
             "replica_transitions": sorted(_transition_names(REPLICA_FROM) - transitions),
             "faults": sorted(name for name, runs in self.faults.items() if not runs),
@@ -79,7 +79,7 @@ class Coverage:
 
 def run_coverage(campaign: Campaign, history: History, steps: Sequence[Step]) -> RunCoverage:
     """Combines the controllers' steps with the faults that were active: from `fault.applied` to `fault.healed`."""
-    applied = [(one.kind, one.applied_us, one.end_us) for one in applied_faults(history)]
+    applied = [(fault.kind, fault.applied_us, fault.end_us) for fault in applied_faults(history)]
     combinations: set[tuple[str, str, str]] = set()
     without_fault = set(range(len(steps)))
     for fault, start_us, end_us in applied:
@@ -90,7 +90,7 @@ def run_coverage(campaign: Campaign, history: History, steps: Sequence[Step]) ->
     faults = {fault for fault, _, _ in applied}
     succeeded = {event["action"] for event in history.of(AdminOk)}
     return {
-        "combinations": [list(one) for one in sorted(combinations)],
+        "combinations": [list(combination) for combination in sorted(combinations)],
         "faults": {name: name in faults for name in _fault_names(campaign)},
         "admin_actions": {name: name in succeeded for name in _admin_names(campaign)},
     }
@@ -98,13 +98,13 @@ def run_coverage(campaign: Campaign, history: History, steps: Sequence[Step]) ->
 
 def _fault_names(campaign: Campaign) -> list[str]:
     generated = map(campaign.catalogue.named, campaign.generator.faults if campaign.generator else ())
-    return [_name(fault.kind, fault.mode) for fault in (*generated, *(type(one.fault) for one in campaign.faults))]
+    return [_name(fault.kind, fault.mode) for fault in (*generated, *(type(spec.fault) for spec in campaign.faults))]
 
 
 def _admin_names(campaign: Campaign) -> list[str]:
     return [
         *(campaign.generator.admin if campaign.generator else ()),
-        *(one.admin_action.kind for one in campaign.workload),
+        *(spec.admin_action.kind for spec in campaign.workload),
     ]
 
 
@@ -119,6 +119,8 @@ def _transition_names(
 
 
 def _event_names() -> set[str]:
-    modules = [import_module(one.name) for one in iter_modules(events.__path__, f"{events.__name__}.")]
+    modules = [import_module(module.name) for module in iter_modules(events.__path__, f"{events.__name__}.")]
     classes = (value for module in modules for value in vars(module).values() if isinstance(value, type))
-    return {one.name for one in classes if issubclass(one, Event) and hasattr(one, "name")} - NOT_SIMULATED
+    return {
+        event_class.name for event_class in classes if issubclass(event_class, Event) and hasattr(event_class, "name")
+    } - NOT_SIMULATED

@@ -65,8 +65,8 @@ def _loss(lost: float | None) -> str:
 
 
 def _figure_items(details: Verdicts) -> Iterator[str]:
-    if failovers := [one for one in details.get("failovers", ()) if one["outcome"] != "kept"]:
-        worst = max(failovers, key=lambda one: (one["outcome"] == "unfinished", one["elapsed_us"]))
+    if failovers := [failover for failover in details.get("failovers", ()) if failover["outcome"] != "kept"]:
+        worst = max(failovers, key=lambda failover: (failover["outcome"] == "unfinished", failover["elapsed_us"]))
         took = f"{'unfinished after' if worst['outcome'] == 'unfinished' else 'in'} {worst['elapsed_us'] / 1e6:.1f} s"
         yield f"failover {took}" + (f" (worst of {len(failovers)})" if len(failovers) > 1 else "")
     figures = details.get("figures", {})
@@ -87,7 +87,9 @@ def _figure_items(details: Verdicts) -> Iterator[str]:
         if count := figures.get(name):
             yield f"{count:,} {label}"
     if (unavailable_s := figures.get("client_unavailable_s")) is not None:
-        ongoing = any(one["outcome"] == "unfinished" for one in failovers)  # the figure stops with the workload
+        ongoing = any(
+            failover["outcome"] == "unfinished" for failover in failovers
+        )  # the figure stops with the workload
         yield f"unavailable for {'at least ' if ongoing else ''}{unavailable_s:.1f} s"
 
 
@@ -106,7 +108,9 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
         ):  # else already reported
             # Generated operations are often rejected, which is normal.
             operations = details.get("operations", ())
-            listed = [one for one in operations if verbose or not one["id"].startswith(GENERATED_ID_PREFIX)]
+            listed = [
+                operation for operation in operations if verbose or not operation["id"].startswith(GENERATED_ID_PREFIX)
+            ]
             lines += [f"operations: {text}" for text in describe_unsuccessful(listed)]
         lines += [f"[[expected]] entry has expired: {reason}" for reason in details.get("lapsed", ())]
         if verbose:
@@ -223,10 +227,12 @@ def failure_cause(run: RunSummary) -> str:
     """Returns why a failing run failed: the stored names of the violated invariants, or the reason for its verdict."""
     entries = by_importance(run.invariants)
     if run.unexpected == Outcome.VIOLATED:
-        return ", ".join(one["name"] for one in entries if one["verdict"] == Outcome.VIOLATED and not one.get("known"))
+        return ", ".join(
+            entry["name"] for entry in entries if entry["verdict"] == Outcome.VIOLATED and not entry.get("known")
+        )
     reasons = [part["detail"] for part in run.parts.values() if part["verdict"] == run.unexpected]
     if not reasons and run.unexpected != Outcome.ENVIRONMENT:
-        reasons = [f"{one['name']}: {one['seen']}" for one in entries if one["verdict"] == Outcome.UNKNOWN]
+        reasons = [f"{entry['name']}: {entry['seen']}" for entry in entries if entry["verdict"] == Outcome.UNKNOWN]
     return "; ".join(reasons) or run.error.partition("\n")[0] or "the run did not finish"
 
 
@@ -259,13 +265,13 @@ def totals_line(runs: Sequence[RunSummary]) -> str:
 
 def never_exercised(runs: Sequence[RunSummary]) -> list[str]:
     """Returns the invariants that had nothing to check in any of the runs."""
-    each = [run.never_exercised for run in runs if run.invariants]
-    return [name for name in each[0] if all(name in names for names in each)] if each else []
+    per_run = [run.never_exercised for run in runs if run.invariants]
+    return [name for name in per_run[0] if all(name in names for names in per_run)] if per_run else []
 
 
 def _counted(names: Sequence[str]) -> str:
     """Counts the built-in invariants, of which most campaigns leave some idle, and names the user's."""
-    builtin = {one.name for one in kcontroller_invariants()}
+    builtin = {invariant.name for invariant in kcontroller_invariants()}
     own = [name for name in names if name not in builtin]
     count = len(names) - len(own)
     others = f"{pluralize(count, 'built-in invariant')} (-v lists them)" if count else ""

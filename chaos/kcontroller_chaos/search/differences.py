@@ -55,7 +55,8 @@ def simulation_difference(original: Path, replay: Path, decision: str) -> list[s
         cause = f"the runs may differ, because of a change in {', '.join(changes)}"
     else:
         # Only here must all events be equal. Another release may record other events for the same behaviour.
-        text, cause = text or _event_difference(old, new) or _operation_difference(old, new), _unexplained(new_run)
+        text = text or _event_difference(old, new) or _operation_difference(old, new)
+        cause = _unexplained(new_run)
     return [text, cause] if text else []
 
 
@@ -105,7 +106,7 @@ def _event_difference(old: History, new: History) -> str:
         if original != event:
             if _event(original) != _event(event):
                 return f"the first event that differs: {_event(event)}; in the original: {_event(original)}"
-            key = next(one for one in (*event, *original) if event.get(one, ...) != original.get(one, ...))
+            key = next(key for key in (*event, *original) if event.get(key, ...) != original.get(key, ...))
             value = short_repr(event.get(key))
             old_value = short_repr(original.get(key))
             return f"the first event that differs: {_event(event)} has {key} {value}; in the original: {old_value}"

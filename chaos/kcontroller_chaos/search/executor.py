@@ -199,7 +199,8 @@ class _Worker:
         finally:
             os.close(progress)
         assert self.process.stdin is not None and self.process.stdout is not None
-        self._requests, self.responses = self.process.stdin, self.process.stdout
+        self._requests = self.process.stdin
+        self.responses = self.process.stdout
 
     def submit(self, spec: RunSpec) -> None:
         self._spec = spec

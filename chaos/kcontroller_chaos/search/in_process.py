@@ -162,7 +162,9 @@ class _InMemoryRunner(_Runner):
             error="" if work else "the simulation failed or timed out",
             simulated_us=work.end_us if work else max((event["t_us"] for event in events), default=0),
             callbacks=work.callbacks if work else 0,
-            mutant_calls=next((one["counts"] for one in reversed(events) if one["kind"] == MutantCounts.kind), {}),
+            mutant_calls=next(
+                (event["counts"] for event in reversed(events) if event["kind"] == MutantCounts.kind), {}
+            ),
             run_json=metadata | ending,
             coverage=run_coverage(campaign, history, steps),
         )

@@ -28,7 +28,7 @@ _OPTIONS = (
     "program_directory",
     "env",
 )
-_ACTION_DEFAULTS = {each.name: each.default for each in fields(Action)}
+_ACTION_DEFAULTS = {field.name: field.default for field in fields(Action)}
 
 _TEMPLATE = '''\
 """A regression test from pytest-kcontroller: a shrunk schedule that violated an invariant. Run it with `pytest`."""
@@ -112,7 +112,9 @@ def _identifier(text: str) -> str:
 
 def _escaped(text: str) -> str:
     """Escapes everything but quotes for a Python string."""
-    return "".join(each if each.isprintable() and each != "\\" else repr(each)[1:-1] for each in text)
+    return "".join(
+        character if character.isprintable() and character != "\\" else repr(character)[1:-1] for character in text
+    )
 
 
 def _literal(value: object) -> str:

@@ -78,7 +78,7 @@ class StoredRun:
     def load(cls, path: str | Path, *, out: str | Path = "runs") -> Self:
         """Reads a run directory. New runs go under `out`. Raises UsageError if it lacks anything that a replay needs."""
         directory = RunDirectory.open(Path(path))
-        warnings = list[str]()
+        warnings: list[str] = []
         metadata = directory.read_run()
         file = Path(path) / "run.json"
         if not probe_path(directory.campaign):
@@ -121,7 +121,7 @@ class StoredRun:
                 concurrent_topics=recorded.get("concurrent_topics") is True,
             ),
             assignment=_recorded_assignment(metadata["assignment"], campaign, verdicts),
-            invariants=tuple(one.name for one in select_recorded(directory, campaign.invariants)),
+            invariants=tuple(invariant.name for invariant in select_recorded(directory, campaign.invariants)),
             thresholds=_recorded_thresholds(asdict(campaign.thresholds), metadata.get("thresholds"), file),
         )
         return cls(Path(path), spec, verdicts, (*warnings, *_history_warnings(directory)))
@@ -179,14 +179,14 @@ class StoredRun:
             count = sum(map(self.reproduced_by, replays))
             original = " ".join([self.verdict, *map(plain_name, self.violated)])
             yield f"the verdict reproduced {count} of {len(replays)} times: {original}"
-            if self.violated and replays and all(one.verdict == Outcome.HELD for one in replays):
+            if self.violated and replays and all(replayed.verdict == Outcome.HELD for replayed in replays):
                 yield "    every replay held: the bug is fixed, or the replays did not trigger it"
-            further = sorted({name for one in replays for name in one.violated}.difference(self.violated))
+            further = sorted({name for replayed in replays for name in replayed.violated}.difference(self.violated))
             if self.violated and further:
                 yield f"    violated only in a replay: {', '.join(map(plain_name, further))}"
-        for one in replays:
-            if lines := self._difference(one):
-                yield f"    {one.directory}: {lines[0]}"
+        for replayed in replays:
+            if lines := self._difference(replayed):
+                yield f"    {replayed.directory}: {lines[0]}"
                 yield from (f"      -> {cause}" for cause in lines[1:])
 
 
@@ -212,7 +212,7 @@ def _recorded_env(metadata: Mapping[str, Any], file: Path) -> dict[str, str]:
     """Returns the variables that select the run's Kafka release or image. Raises UsageError if another image is set."""
     backend = backends.backend(metadata["backend"])
     versions = metadata.get("versions")
-    env = dict[str, str]()
+    env: dict[str, str] = {}
     for name, variable in backend.version_variables.items():
         where = f"{file}: `versions.{name}`"
         recorded = versions.get(name) if isinstance(versions, dict) else None
@@ -326,7 +326,8 @@ def _read_verdicts(file: Path) -> Mapping[str, Any] | None:
         verdicts = read_document(file)
         _check_schema(verdicts.get("schema"), file)
         _decisions(verdicts)
-        overall, violated = Outcome(verdicts["overall"]), invariants_with(Outcome.VIOLATED, verdicts)
+        overall = Outcome(verdicts["overall"])
+        violated = invariants_with(Outcome.VIOLATED, verdicts)
         Outcome(verdicts.get("unexpected", overall))
         if overall == Outcome.NEVER_EXERCISED or (overall == Outcome.VIOLATED and not violated):
             raise ValueError
@@ -342,7 +343,9 @@ def _read_verdicts(file: Path) -> Mapping[str, Any] | None:
 def _decisions(verdicts: Mapping[str, Any]) -> list[str]:
     """Describes each controller election and each fault's target, in time order."""
     elections = enumerate(verdicts.get("elections", ()), start=1)
-    timed = [(one["elected_us"], f"node {one['node']} is controller {number}") for number, one in elections]
+    timed = [
+        (election["elected_us"], f"node {election['node']} is controller {number}") for number, election in elections
+    ]
     for fault in verdicts.get("faults", ()):
         if fault["asked_us"] is not None:
             target = "no node" if fault["node"] is None else f"node {fault['node']}"

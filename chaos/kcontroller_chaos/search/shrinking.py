@@ -28,8 +28,11 @@ from pytest_kcontroller.model.wording import pluralize
 
 T = TypeVar("T")
 
-REAL_TRIES, REAL_MAX_SECONDS = 3, 1800.0
-"""Shrinking defaults for real nodes, where a run takes about ten seconds and is not deterministic."""
+
+# Shrinking defaults for real nodes, where a run takes about ten seconds and is not deterministic.
+REAL_TRIES = 3
+REAL_MAX_SECONDS = 1800.0
+
 EXPORT_SEEDS = 20
 
 
@@ -99,7 +102,7 @@ class Shrink:
 
         def violates(actions: Sequence[Any]) -> bool:
             candidate = replace(self.spec, schedule=replace(original, actions=tuple(actions)))
-            verdicts = list[Outcome]()
+            verdicts: list[Outcome] = []
             violated = False
             while not violated and len(verdicts) < self.tries:
                 self.stopped = self.stopped or self._limit_reached()
@@ -131,7 +134,7 @@ class Shrink:
         comment = f"{self.spec.name}, minimised by `kcontroller shrink`. It violates {self._shown}."
         template = replace(standalone, file=file, schedule=None, thresholds=None)
         others = [seed for seed in range(1, EXPORT_SEEDS + 1) if seed != self.spec.seed and self.spec.simulated]
-        tried = list[int]()
+        tried: list[int] = []
         cut_short = ""
         try:
             for seed in (seed for seed in (self.spec.seed, *others) for _ in range(self.tries)):
@@ -177,7 +180,7 @@ class Shrink:
         campaign = replace(campaign, concurrent_topics=schedule_of(self.spec, campaign).concurrent_topics)
         program = campaign.program
         settings = cluster_settings(campaign, self.spec)
-        if any(one.timed and one.name == self.invariant for one in campaign.invariants):
+        if any(invariant.timed and invariant.name == self.invariant for invariant in campaign.invariants):
             settings = replace(settings, timed_invariants=True)  # otherwise each backend keeps its own default
         return replace(
             self.spec,
@@ -239,7 +242,7 @@ def _target_invariant(stored: StoredRun) -> str:
         raise UsageError(
             "this run has no verdicts.json, so its violation is unknown", where=str(stored.path), hint=hint
         )
-    safety = {one.name for one in stored.spec.load_campaign().invariants if one.kind == SAFETY}
+    safety = {invariant.name for invariant in stored.spec.load_campaign().invariants if invariant.kind == SAFETY}
     known = _known(stored.verdicts or {})
     consequences = [entry["name"] for entry in (stored.verdicts or {})["invariants"] if "follows_from" in entry]
     for name in sorted(stored.violated, key=lambda name: (name in known, name in consequences, name not in safety)):
@@ -267,5 +270,6 @@ def ddmin(items: Sequence[T], violates: Callable[[Sequence[T]], bool]) -> list[T
             remaining = candidate
             needed = 0
         else:
-            index, needed = index + 1, needed + 1
+            index += 1
+            needed += 1
     return remaining

@@ -152,7 +152,7 @@ class RunSpec(Options):
         campaign = campaign.for_seed(self.seed)
         if self.invariants is not None:
             names = {matching_name(name, catalogue.plugin_of) for name in self.invariants}
-            selected = tuple(one for one in catalogue.invariants if one.name in names)
+            selected = tuple(invariant for invariant in catalogue.invariants if invariant.name in names)
             campaign = replace(campaign, catalogue=replace(catalogue, invariants=selected))
         return campaign if self.thresholds is None else replace(campaign, thresholds=Thresholds(**self.thresholds))
 
@@ -216,7 +216,8 @@ class RunSummary:
     def from_json(cls, text: str) -> Self:
         """Parses a summary that `to_json` serialised."""
         values = json.loads(text)
-        values["spec"], values["verdict"] = RunSpec.from_json(values["spec"]), Outcome(values["verdict"])
+        values["spec"] = RunSpec.from_json(values["spec"])
+        values["verdict"] = Outcome(values["verdict"])
         return cls(**values | {"directory": values["directory"] and Path(values["directory"])})
 
     def to_json(self) -> str:
@@ -276,7 +277,7 @@ def invariants_with(verdict: Outcome, verdicts: Mapping[str, Any]) -> tuple[str,
 
 
 def _values(value: RunSpec | RunSummary) -> dict[str, Any]:
-    return {each.name: getattr(value, each.name) for each in fields(value)}
+    return {declared.name: getattr(value, declared.name) for declared in fields(value)}
 
 
 @lru_cache(maxsize=32)

@@ -26,7 +26,8 @@ class _Turns:
             self._changed.wait_for(lambda: not self._blocks or variables == self._variables)
             if not self._blocks:
                 self._restore.enter_context(set_variables(variables))
-            self._variables, self._blocks = variables, self._blocks + 1
+            self._variables = variables
+            self._blocks += 1
         try:
             yield
         finally:
