@@ -31,8 +31,10 @@ from pytest_kcontroller.wire.messages import (
     MetadataResponse,
 )
 
-TOPIC, BROKER = 2, 4
-"""The types of config resources."""
+# The types of config resources.
+TOPIC = 2
+BROKER = 4
+
 SET = 0
 TOPIC_CONFIG = "max.message.bytes"
 NO_SUCH_BROKER = 2**31 - 1

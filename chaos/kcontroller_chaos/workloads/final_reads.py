@@ -58,7 +58,7 @@ class FinalRead:
     async def _read_leader(self, client: Client, at_end: dict[str, Any]) -> AsyncIterator[Fetched]:
         """If the log has offsets without a record, such as transaction markers, adds `uncommitted` to `at_end`."""
         timeout_s = scaled(READ_S)
-        offsets = set[int]()
+        offsets: set[int] = set()
         async for chunk in read_log(client, self.partition, timeout_s=timeout_s):
             offsets.update(record.offset for record in chunk.records)
             if chunk.last and len(offsets) < chunk.next_offset:

@@ -58,7 +58,7 @@ class Workload(ABC):
 
 def field_names(declared: type[Workload]) -> dict[str, str]:
     """Maps each key of a workload to its field."""
-    return {one.metadata.get(KEY, one.name): one.name for one in fields(declared)}
+    return {parameter.metadata.get(KEY, parameter.name): parameter.name for parameter in fields(declared)}
 
 
 def recorded_keys(workload: Workload) -> dict[str, Any]:

@@ -70,7 +70,9 @@ class Pairing:
             sending.append(self._invoke(step, step.earliest_us))
             return
         if sending:
-            opened = sending.pop(next((n for n, one in enumerate(sending) if one.step.process == step.process), 0))
+            opened = sending.pop(
+                next((n for n, pending in enumerate(sending) if pending.step.process == step.process), 0)
+            )
         else:
             opened = self._invoke(step, self._started_us if step.start_us is None else step.start_us)
         if not sending:

@@ -89,7 +89,8 @@ class StepParser:
             raise _invalid(printed, "f", 'the name of the operation, such as "write"')
         record: dict[str, Any] = {}
         if f in _STORED_AS and self.consumes is not None:
-            f, record = _STORED_AS[f], record_fields(printed, self.consumes, partial(_invalid, printed))
+            f = _STORED_AS[f]
+            record = record_fields(printed, self.consumes, partial(_invalid, printed))
         elif f == "expect" and self.declares is not None:
             f = EXPECT
             record = expect_fields(printed, self.declares, partial(_invalid, printed))

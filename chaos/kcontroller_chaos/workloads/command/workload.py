@@ -165,7 +165,9 @@ class Command(Workload):
         try:
             async with within(timeout_s):
                 while problem := await self._attempt(on, launch):
-                    reported, outcome, attempt = launch, f"attempt {attempt} {problem}", attempt + 1
+                    reported = launch
+                    outcome = f"attempt {attempt} {problem}"
+                    attempt += 1
                     await on.clock.sleep_us(RETRY_US)
                     launch = self._final_launch(on, attempt)
         except TimeoutError:
@@ -175,7 +177,7 @@ class Command(Workload):
     async def _attempt(self, on: Process, launch: Launch) -> str | None:
         """Runs `final_command` once. Returns why it should be retried, or records its operations."""
         parser = _parser(on)
-        steps = list[Step]()
+        steps: list[Step] = []
         async with running(launch, on.clock, parser) as client:
             status = await client.follow(steps.append)
         if status:

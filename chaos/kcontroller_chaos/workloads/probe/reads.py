@@ -50,7 +50,10 @@ def fetch(view: View, tps: Sequence[TopicPartition], draw: Random, max_wait_ms: 
         max_bytes=draw.choice(SIZES),
         isolation_level=draw.randrange(2),
         session_epoch=draw.choice((*[-1] * 20, 0, 0, 1)),
-        topics=[FetchTopic(topic=name, partitions=each) for name, each in by_topic((tp, entry(tp)) for tp in tps)],
+        topics=[
+            FetchTopic(topic=name, partitions=partitions)
+            for name, partitions in by_topic((tp, entry(tp)) for tp in tps)
+        ],
     )
 
 
@@ -68,7 +71,7 @@ def watch(view: View, tps: Sequence[TopicPartition], max_wait_ms: int) -> FetchR
         )
         for tp in tps
     )
-    topics = [FetchTopic(topic=name, partitions=each) for name, each in by_topic(entries)]
+    topics = [FetchTopic(topic=name, partitions=partitions) for name, partitions in by_topic(entries)]
     return FetchRequest(max_wait_ms=max_wait_ms, min_bytes=MAX_BYTES, max_bytes=1, topics=topics)
 
 
@@ -87,13 +90,13 @@ def list_offsets(view: View, tps: Sequence[TopicPartition], draw: Random) -> Lis
     return ListOffsetsRequest(
         replica_id=draw.choice(_READERS),
         isolation_level=draw.randrange(2),
-        topics=[ListOffsetsTopic(name=name, partitions=each) for name, each in entries],
+        topics=[ListOffsetsTopic(name=name, partitions=partitions) for name, partitions in entries],
     )
 
 
 def latest_offsets(tps: Sequence[TopicPartition]) -> ListOffsetsRequest:
     entries = by_topic((tp, ListOffsetsPartition(partition_index=tp.partition, timestamp=LATEST)) for tp in tps)
-    topics = [ListOffsetsTopic(name=name, partitions=each) for name, each in entries]
+    topics = [ListOffsetsTopic(name=name, partitions=partitions) for name, partitions in entries]
     return ListOffsetsRequest(replica_id=CONSUMER_ID, topics=topics)
 
 
@@ -107,7 +110,8 @@ def epoch_ends(view: View, tps: Sequence[TopicPartition], draw: Random) -> Offse
         )
 
     topics = [
-        OffsetForLeaderTopic(topic=name, partitions=each) for name, each in by_topic((tp, entry(tp)) for tp in tps)
+        OffsetForLeaderTopic(topic=name, partitions=partitions)
+        for name, partitions in by_topic((tp, entry(tp)) for tp in tps)
     ]
     return OffsetForLeaderEpochRequest(replica_id=CONSUMER_ID, topics=topics)
 

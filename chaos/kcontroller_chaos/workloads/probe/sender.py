@@ -99,7 +99,7 @@ class Sender:
             for tp in tps
         }
         entries = by_topic((tp, PartitionProduceData(index=tp.partition, records=batches[tp].data)) for tp in tps)
-        topics = [TopicProduceData(name=name, partition_data=each) for name, each in entries]
+        topics = [TopicProduceData(name=name, partition_data=partitions) for name, partitions in entries]
         request = ProduceRequest(acks=acks, timeout_ms=timeout_ms, topic_data=topics)
         operations = {
             tp: invoke_batch(self._on, tp, batch.values, acks=acks, idempotent=batch.sequence is not None, probe=True)

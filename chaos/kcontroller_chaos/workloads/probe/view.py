@@ -33,7 +33,7 @@ class View:
 
     def __init__(self, own: Iterable[TopicPartition]) -> None:
         self.own = list(own)
-        self.others = list[TopicPartition]()
+        self.others: list[TopicPartition] = []
         self.partitions = defaultdict[TopicPartition, Known](Known)
         self.is_stale = True
 
@@ -50,7 +50,8 @@ class View:
                     continue
                 if known.leader not in (NO_LEADER, entry.leader_id):
                     known.former_leaders.append(known.leader)
-                known.leader, known.leader_epoch = entry.leader_id, entry.leader_epoch
+                known.leader = entry.leader_id
+                known.leader_epoch = entry.leader_epoch
                 known.replicas = tuple(entry.replica_nodes)
 
 

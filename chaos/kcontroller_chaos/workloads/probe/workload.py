@@ -31,10 +31,18 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 MAX_PARTITIONS = 4
 """The limit for one request."""
-TO_LEADER, OF_OTHER_TOPIC, WRITE, REFRESH = 0.8, 0.4, 0.45, 0.1
-"""The shares of the requests. With `REFRESH`, a request follows a Metadata request although no error required one."""
-WATCH_MS, REST_MS = 8000, 800
-"""How long a long poll waits for a new leader epoch, and for how long it leaves out a partition after an error."""
+TO_LEADER = 0.8
+"""The share of requests that go to the leader."""
+OF_OTHER_TOPIC = 0.4
+"""The share of requests for a topic other than the workload's own."""
+WRITE = 0.45
+"""The share of requests that write."""
+REFRESH = 0.1
+"""The share of requests that follow a Metadata request although no error required one."""
+WATCH_MS = 8000
+"""How long a long poll waits for a new leader epoch."""
+REST_MS = 800
+"""How long a long poll leaves out a partition after an error."""
 LAST_WRITE_S = 10.0
 
 
@@ -93,7 +101,7 @@ async def _probe(on: Process, view: View, sender: Sender, client: Client) -> Non
     if (node := known.leader) not in running or draw.random() >= TO_LEADER:
         view.is_stale |= node not in running
         candidates = (*known.former_leaders, *known.replicas, draw.choice(running))
-        node = draw.choice([one for one in candidates if one in running])
+        node = draw.choice([node for node in candidates if node in running])
     is_write = draw.random() < WRITE
     rest = [
         tp
@@ -130,7 +138,9 @@ async def _after_election(on: Process, view: View, sender: Sender, to: Connectio
     """Some leader epochs stay without records."""
     response = await sender.request(to, reads.latest_offsets(tps))
     leads = any(
-        one.error_code != ErrorCode.NOT_LEADER_OR_FOLLOWER for topic in response.topics for one in topic.partitions
+        partition.error_code != ErrorCode.NOT_LEADER_OR_FOLLOWER
+        for topic in response.topics
+        for partition in topic.partitions
     )
     if on.rng.random() < (0.6 if leads else 0.1):
         await sender.write(to, tps)

@@ -18,10 +18,20 @@ SEQUENCES = 2**31
 MAX_PRODUCER_EPOCH = 2**15 - 1
 RETRIED = 7
 """How many batches are kept for retries. A leader recognises the last five."""
-RETRY, RETRY_IF_UNKNOWN, NEW_EPOCH, SEQUENCE_GAP = 0.3, 0.7, 0.06, 0.04
-"""The shares of idempotent batches."""
-CORRUPT, WITH_APPEND_TIME, WITHOUT_MAX_TIMESTAMP, KEYLESS, LARGE = 0.03, 0.02, 0.1, 0.15, 0.15
-"""The shares of all batches."""
+
+# The shares of idempotent batches.
+RETRY = 0.3
+RETRY_IF_UNKNOWN = 0.7
+NEW_EPOCH = 0.06
+SEQUENCE_GAP = 0.04
+
+# The shares of all batches.
+CORRUPT = 0.03
+WITH_APPEND_TIME = 0.02
+WITHOUT_MAX_TIMESTAMP = 0.1
+KEYLESS = 0.15
+LARGE = 0.15
+
 LARGE_SIZES = (299, 300, 301, 301, 1000, 5000, 5001)
 """Batch sizes around the values of `max.message.bytes` that `set_config` generates."""
 HEADERS = (*[()] * 4, ((b"trace", b"1"), (b"empty", b"")), ((b"null", None),))
@@ -52,7 +62,8 @@ class _Producer:
 
     def begin_epoch(self) -> None:
         if self.epoch < MAX_PRODUCER_EPOCH:
-            self.epoch, self.next = self.epoch + 1, 0
+            self.epoch += 1
+            self.next = 0
 
 
 class Batches:
@@ -89,7 +100,8 @@ class Batches:
 
     def complete(self, batch: Batch, outcome: str, error: str | None) -> None:
         """Notes the outcome of an attempt."""
-        is_first, batch.outcome = batch.outcome is None, OK if batch.outcome == OK else outcome
+        is_first = batch.outcome is None
+        batch.outcome = OK if batch.outcome == OK else outcome
         if batch.sequence is None or not is_first:
             return
         producer = self._producers[batch.partition]
