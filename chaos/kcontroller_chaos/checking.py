@@ -232,7 +232,7 @@ def _writes(history: History) -> Iterator[Write]:
 def terms(history: History) -> Iterator[tuple[Event, int, int | None]]:
     """Yields each transaction, the latest controller epoch after it, and the epoch of its session's last election."""
     epoch = 0
-    elected = dict[str, int]()
+    elected: dict[str, int] = {}
     for txn in history.txns:
         session = str(txn["session"])
         for op in accepted(txn):

@@ -131,7 +131,8 @@ class Feed:
         self._awaited.set()
         try:
             while True:
-                changed, count = self._changed, len(self.events)
+                changed = self._changed
+                count = len(self.events)
                 if (event := self.find(matches, since=since)) is not None:
                     return event
                 since = max(since, count)

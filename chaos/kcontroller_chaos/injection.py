@@ -277,10 +277,14 @@ def session_problem(session: NodeSession | None, feed: Feed, node: int) -> str |
     return None
 
 
-TASKS, SESSION, PROCESS, NETWORK = "tasks", "session", "process", "network"
-"""Resources of the target node that a fault can claim exclusively. NETWORK covers the whole cluster, as links have two
-ends.
-"""
+TASKS = "tasks"
+"""An exclusive claim on the target node's tasks."""
+SESSION = "session"
+"""An exclusive claim on the target node's session."""
+PROCESS = "process"
+"""An exclusive claim on the target node's process."""
+NETWORK = "network"
+"""An exclusive claim on the network. It covers the whole cluster, as links have two ends."""
 EVERYTHING = "everything"
 """A claim that excludes all other faults, because hardly any can be observed without ZooKeeper."""
 CLAIMS = (TASKS, SESSION, PROCESS, NETWORK, EVERYTHING)
