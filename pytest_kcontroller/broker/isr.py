@@ -97,7 +97,7 @@ class IsrSender:
             for partition in topic.partitions
         }
         done = True
-        changed = list[Replica]()
+        changed: list[Replica] = []
         for item in pending:
             partition = results.get((item.topic_id, item.tp.partition))
             if partition is None:
@@ -152,6 +152,7 @@ class IsrSender:
         return self._client
 
     def _drop_client(self) -> None:
-        client, self._client, self._client_key = self._client, None, None
+        client, self._client = self._client, None
+        self._client_key = None
         if client is not None:
             client.close()

@@ -182,7 +182,7 @@ class LogDirs:
 
     @property
     def live(self) -> list[LogDir]:
-        return [each for each in self._all if not each.failed]
+        return [log_dir for log_dir in self._all if not log_dir.failed]
 
     @property
     def halted(self) -> bool:
@@ -202,9 +202,9 @@ class LogDirs:
 
         A failure here needs no notification: the controller sends a newly registered broker all its replicas anyway.
         """
-        for each in self._all:
-            each.load(idle_too=self.several)
-            self._logs.update(each.logs)
+        for log_dir in self._all:
+            log_dir.load(idle_too=self.several)
+            self._logs.update(log_dir.logs)
         self._unreported = False
 
     def find_log(self, tp: TopicPartition, topic_id: str | None) -> Log | None:
@@ -214,20 +214,20 @@ class LogDirs:
         """
         if (log := self._logs.get(tp)) is None or (log.topic_id == topic_id and not self.several):
             return log
-        found = [(each, each.logs[tp]) for each in self._all if tp in each.logs]
-        matching = [(each, log) for each, log in found if topic_id is None or log.topic_id in (None, topic_id)]
+        found = [(log_dir, log_dir.logs[tp]) for log_dir in self._all if tp in log_dir.logs]
+        matching = [(log_dir, log) for log_dir, log in found if topic_id is None or log.topic_id in (None, topic_id)]
         home, kept = max(matching, key=lambda pair: _recency(pair[1]), default=(found[0][0], None))
         if kept is None:
             del self._logs[tp]
         else:
             self._logs[tp] = kept
-        for each in self._all:
-            if tp in each.partitions and (each is not home or kept is None):
-                if tp in each.logs:
-                    each.delete_log(tp)
-                if each is not home:
-                    each.partitions.pop(tp, None)
-                each.save()
+        for log_dir in self._all:
+            if tp in log_dir.partitions and (log_dir is not home or kept is None):
+                if tp in log_dir.logs:
+                    log_dir.delete_log(tp)
+                if log_dir is not home:
+                    log_dir.partitions.pop(tp, None)
+                log_dir.save()
         if kept is not None and kept.topic_id is None and topic_id is not None:
             kept.topic_id = topic_id
             home.write(f"{tp}/{METADATA}", encode_metadata(topic_id))
@@ -244,13 +244,13 @@ class LogDirs:
 
     def close(self) -> None:
         """Flushes the logs and checkpoints their high watermarks, at a clean shutdown."""
-        for each in self.live:
+        for log_dir in self.live:
             with contextlib.suppress(LogError, LogDirFailedError):  # the failure is in the history
-                for log in each.logs.values():
+                for log in log_dir.logs.values():
                     log.flush()
                     log.close()
-                if each.logs:
-                    each.save()
+                if log_dir.logs:
+                    log_dir.save()
 
     def create(self, requested: Mapping[TopicPartition, bool]) -> list[TopicPartition]:
         """Creates missing logs in the least loaded live directory. `requested` maps each partition to its isNew flag.
@@ -261,7 +261,7 @@ class LogDirs:
         self._raise_if_halted()
         while missing := self._missing(requested):
             for tp in missing:
-                min(self.live, key=lambda each: len(each.partitions)).add(tp)
+                min(self.live, key=lambda log_dir: len(log_dir.partitions)).add(tp)
             self._save_dirs_of(missing)
         return [tp for tp in requested if self._dir_of(tp) is None]
 
@@ -276,34 +276,34 @@ class LogDirs:
         had_logs = False
         for tp in tps:
             if self._logs.pop(tp, None) is not None:
-                for each in self._all:
-                    if tp in each.logs:
-                        each.delete_log(tp)
-                        each.partitions.pop(tp, None)
-                        changed[each.name] = each
+                for log_dir in self._all:
+                    if tp in log_dir.logs:
+                        log_dir.delete_log(tp)
+                        log_dir.partitions.pop(tp, None)
+                        changed[log_dir.name] = log_dir
                         had_logs = True
             if (found := self._dir_of(tp)) is not None:
                 del found.partitions[tp]
                 changed[found.name] = found
         if had_logs or self.several:
-            for each in changed.values():
-                each.save()
+            for log_dir in changed.values():
+                log_dir.save()
 
     def _dir_of(self, tp: TopicPartition) -> LogDir | None:
-        return next((each for each in self._all if tp in each.partitions), None)
+        return next((log_dir for log_dir in self._all if tp in log_dir.partitions), None)
 
     def _save_dirs_of(self, tps: Iterable[TopicPartition]) -> None:
         found = (self._dir_of(tp) for tp in tps)
         if self.several:
-            for each in {each.name: each for each in found if each is not None}.values():
-                each.save()
+            for log_dir in {log_dir.name: log_dir for log_dir in found if log_dir is not None}.values():
+                log_dir.save()
 
     async def checkpoint_periodically(self, clock: Clock, every_us: int) -> NoReturn:
         """Writes checkpoints until cancelled or all directories fail. Kafka starts at the first LeaderAndIsr."""
         while True:
             await clock.sleep_us(every_us)
-            for each in self.live:
-                each.save()
+            for log_dir in self.live:
+                log_dir.save()
 
     async def until_all_failed(self) -> NoReturn:
         """Raises LogDirFailedError when the last directory has failed.

@@ -106,7 +106,8 @@ class MetadataCache:
     def _begin(self, controller_epoch: int, broker_epoch: int) -> None:
         epochs = controller_epoch, max(broker_epoch, self._epochs[1])
         if epochs != self._epochs:
-            self._epochs, self._stale_topics = epochs, dict.fromkeys(self._topics)
+            self._epochs = epochs
+            self._stale_topics = dict.fromkeys(self._topics)
 
     def _forget(self, name: str) -> None:
         self._stale_topics.pop(name, None)
@@ -161,7 +162,10 @@ def _live_brokers(entries: list[UpdateMetadataBroker]) -> dict[int, Broker]:
     if (found := _shared.get(id(entries))) is None:
         if len(_shared) >= _MAX_SHARED:
             _shared.clear()
-        found = _shared[id(entries)] = entries, {one.id: one for one in map(_live_broker, entries) if one is not None}
+        found = _shared[id(entries)] = (
+            entries,
+            {broker.id: broker for broker in map(_live_broker, entries) if broker is not None},
+        )
     return found[1].copy()
 
 

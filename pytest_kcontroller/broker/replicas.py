@@ -200,8 +200,7 @@ class Replicas:
 
     def _host(self, replica: Replica) -> None:
         """Stores a replica and updates the indices. All changes except removal go through here."""
-        tp = replica.tp
-        leads = replica.leader == self._broker and not replica.stopped
+        tp, leads = replica.tp, replica.leader == self._broker and not replica.stopped
         self._hosted[tp] = replica
         for index, belongs in ((self._led, leads), (self._under_replicated, leads and _is_under_replicated(replica))):
             if belongs:

@@ -28,10 +28,7 @@ class BrokerState:
         self, broker: int, record: Record, link: Callable[[int], Address | None], log_dirs: LogDirs | None = None
     ) -> None:
         """`link` returns a node's proxy address, if it has one. Without `log_dirs`, nothing is persisted."""
-        self.broker = broker
-        self.record = record
-        self._link = link
-        self.log_dirs = log_dirs
+        self.broker, self.record, self._link, self.log_dirs = broker, record, link, log_dirs
         if log_dirs is not None:
             log_dirs.on_offline = self._go_offline
         self.replicas = Replicas(broker)

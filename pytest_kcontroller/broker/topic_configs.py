@@ -148,7 +148,7 @@ def _record_rules(of_topic: Mapping[str, str], own: Mapping[str, str], common: M
     def value(name: str) -> str:
         key = TOPIC_KEYS[name]
         layers = of_topic.get(name), own.get(key.synonym), common.get(key.synonym), key.default
-        return next(each for each in layers if each is not None and key.accepts(each)).strip()
+        return next(layer for layer in layers if layer is not None and key.accepts(layer)).strip()
 
     def limit_ms(name: str) -> int:
         return ms if (ms := int(value(name))) != MAX_LONG else int(value("message.timestamp.difference.max.ms"))

@@ -88,7 +88,7 @@ def broker_entries(config: Mapping[str, Any], own: Values, common: Values) -> li
     layers = {
         Source.BROKER: own,
         Source.ALL_BROKERS: common,
-        Source.NODE: {each.name: format_config(each.of(config)) for each in KAFKA_CONFIG if each.name in config},
+        Source.NODE: {key.name: format_config(key.of(config)) for key in KAFKA_CONFIG if key.name in config},
         Source.DEFAULT: {
             name: key.default for name, key in BROKER_KEYS.items() if key.default is not None and name not in THROTTLES
         },

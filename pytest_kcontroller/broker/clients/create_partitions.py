@@ -83,7 +83,9 @@ async def _add(context: ClientContext, requested: CreatePartitionsTopic, load: L
         raise RejectedError(
             ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(requested.name)} is not a valid topic name"
         )
-    store, path, added = context.session_store(), topic_path(requested.name), Replicas()
+    store = context.session_store()
+    path = topic_path(requested.name)
+    added = Replicas()
     if await store.exists(delete_topic_path(requested.name)) is not None:
         raise RejectedError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is queued for deletion.")
 
@@ -111,7 +113,7 @@ def _read(name: str, znode: Node | None) -> TopicState:
         topic = decode_topic(name, znode.data)
     except CorruptZnodeError as error:
         raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
-    if any(each.adding or each.removing for each in topic.partitions.values()):
+    if any(assignment.adding or assignment.removing for assignment in topic.partitions.values()):
         raise RejectedError(
             ErrorCode.REASSIGNMENT_IN_PROGRESS, f"A partition reassignment is in progress for the topic '{name}'."
         )
@@ -120,7 +122,7 @@ def _read(name: str, znode: Node | None) -> TopicState:
 
 def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: TopicState, load: Load) -> Replicas:
     """Returns the replicas of the new partitions. Raises RejectedError and AssignmentError."""
-    existing = {number: each.replicas for number, each in topic.partitions.items()}
+    existing = {number: assignment.replicas for number, assignment in topic.partitions.items()}
     extra = requested.count - len(existing)
     if extra < 0:
         raise RejectedError(
@@ -136,7 +138,7 @@ def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: Top
         request = add_partitions_request(existing, requested.count, brokers, requested.name)
         return dict(context.assign(requested.name, request))
     ids = [broker.id for broker in brokers]
-    chosen = [tuple(each.broker_ids) for each in requested.assignments]
+    chosen = [tuple(assignment.broker_ids) for assignment in requested.assignments]
     if unknown := sorted({broker for replicas in chosen for broker in replicas if broker not in ids}):
         raise RejectedError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,

@@ -65,7 +65,7 @@ async def handle(context: ClientContext, request: CreateTopicsRequest) -> Create
             if not request.validate_only:
                 await _write(context.session_store(), plan)
                 created[name] = plan
-            load.add((each.replicas, None) for each in plan.topic.partitions.values())
+            load.add((assignment.replicas, None) for assignment in plan.topic.partitions.values())
             results[name] = _success(context, plan, with_id=not request.validate_only)
         except AssignmentError as error:
             results[name] = _failure(name, RejectedError.of(error))
@@ -90,7 +90,7 @@ async def create_with_defaults(context: ClientContext, name: str, load: Load) ->
     except AssignmentError as error:
         raise RejectedError.of(error) from None
     await _write(context.session_store(), plan)
-    load.add((each.replicas, None) for each in plan.topic.partitions.values())
+    load.add((assignment.replicas, None) for assignment in plan.topic.partitions.values())
 
 
 async def _plan(context: ClientContext, requested: CreatableTopic, load: Load) -> _Plan:
@@ -108,7 +108,7 @@ async def _plan(context: ClientContext, requested: CreatableTopic, load: Load) -
     marked = await store.children(DELETE_TOPICS)
     check_new_topic(name, existing.names if existing else (), marked.names if marked else ())
     check_replicas(assignment)
-    config = {each.name: str(each.value) for each in requested.configs}
+    config = {config.name: str(config.value) for config in requested.configs}
     check_topic_config(config)
     partitions = {number: Assignment(tuple(replicas)) for number, replicas in sorted(assignment.items())}
     return _Plan(TopicState(name=name, topic_id=_new_id(context), partitions=partitions), config)
@@ -137,14 +137,16 @@ def _assign(context: ClientContext, requested: CreatableTopic, load: Load) -> di
 
 def _explicit_assignment(requested: CreatableTopic) -> dict[int, tuple[int, ...]]:
     """Validates an explicit assignment. As in Kafka, its brokers need not be registered."""
-    numbers = [each.partition_index for each in requested.assignments]
+    numbers = [assignment.partition_index for assignment in requested.assignments]
     if len(dict.fromkeys(numbers)) != len(numbers):
         raise RejectedError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "a partition is assigned twice")
     if invalid := [
-        each.partition_index for each in requested.assignments if any(broker < 0 for broker in each.broker_ids)
+        assignment.partition_index
+        for assignment in requested.assignments
+        if any(broker < 0 for broker in assignment.broker_ids)
     ]:
         raise RejectedError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"partition {invalid[0]} has a negative broker id")
-    return {each.partition_index: tuple(each.broker_ids) for each in requested.assignments}
+    return {assignment.partition_index: tuple(assignment.broker_ids) for assignment in requested.assignments}
 
 
 def _new_id(context: ClientContext) -> str:

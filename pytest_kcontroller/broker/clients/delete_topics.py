@@ -89,4 +89,5 @@ async def _mark(context: ClientContext, name: str) -> None:
 
 
 def _set_error(result: DeletableTopicResult, error: RejectedError) -> None:
-    result.error_code, result.error_message = int(error.error), error.message
+    result.error_code = int(error.error)
+    result.error_message = error.message

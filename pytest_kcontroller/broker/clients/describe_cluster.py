@@ -10,8 +10,10 @@ from pytest_kcontroller.broker.clients.operations import CLUSTER_OPERATIONS, NOT
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse
 
-BROKERS, KRAFT_CONTROLLERS = 1, 2
-"""The endpoint types."""
+BROKERS = 1
+"""The endpoint type of brokers."""
+KRAFT_CONTROLLERS = 2
+"""The endpoint type of KRaft controllers."""
 
 
 async def handle(context: ClientContext, request: DescribeClusterRequest) -> DescribeClusterResponse:

@@ -51,10 +51,13 @@ async def handle(context: ClientContext, request: DescribeConfigsRequest) -> Des
         try:
             entries = await _entries(context, resource)
         except RejectedError as error:
-            result.error_code, result.error_message = int(error.error), error.message
+            result.error_code = int(error.error)
+            result.error_message = error.message
         else:
             selected = [
-                each for each in entries if not resource.configuration_keys or each.name in resource.configuration_keys
+                entry
+                for entry in entries
+                if not resource.configuration_keys or entry.name in resource.configuration_keys
             ]
             result.configs = [_describe(entry, request) for entry in selected]
         results.append(result)

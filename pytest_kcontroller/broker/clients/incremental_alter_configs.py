@@ -50,7 +50,7 @@ class Operation(IntEnum):
 
 
 async def handle(context: ClientContext, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse:
-    counts = Counter((each.resource_type, each.resource_name) for each in request.resources)
+    counts = Counter((resource.resource_type, resource.resource_name) for resource in request.resources)
     responses: list[AlterConfigsResourceResponse] = []
     for resource in request.resources:
         response = AlterConfigsResourceResponse(
@@ -64,7 +64,8 @@ async def handle(context: ClientContext, request: IncrementalAlterConfigsRequest
                 raise RejectedError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once")
             await _alter(context, resource, write=not request.validate_only)
         except RejectedError as error:
-            response.error_code, response.error_message = int(error.error), error.message
+            response.error_code = int(error.error)
+            response.error_message = error.message
         responses.append(response)
     return IncrementalAlterConfigsResponse(throttle_time_ms=0, responses=responses)
 
@@ -82,12 +83,12 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
             values = {} if znode is None else decode_config(znode.data, path)
         except CorruptZnodeError as error:
             raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
-        for each in resource.configs:
-            if each.config_operation == Operation.DELETE:
-                values.pop(each.name, None)
+        for config in resource.configs:
+            if config.config_operation == Operation.DELETE:
+                values.pop(config.name, None)
             else:
-                values[each.name] = _new_value(key_of(each.name), each, values.get(each.name))
-            expected[each.name] = values.get(each.name)
+                values[config.name] = _new_value(key_of(config.name), config, values.get(config.name))
+            expected[config.name] = values.get(config.name)
         if kind == TOPIC_CONFIGS:
             check_conflicts(values)
         return encode_config(values)
@@ -120,18 +121,18 @@ def _new_value(key: ConfigKey, config: AlterableConfig, current: str | None) -> 
 
 
 def _check_operations(configs: Sequence[AlterableConfig]) -> None:
-    names = [each.name for each in configs]
+    names = [config.name for config in configs]
     if len(dict.fromkeys(names)) != len(names):
         raise RejectedError(ErrorCode.INVALID_REQUEST, "Error due to duplicate config keys")
-    for each in configs:
-        if each.config_operation not in list(Operation):
+    for config in configs:
+        if config.config_operation not in list(Operation):
             raise RejectedError(
                 ErrorCode.INVALID_REQUEST,
-                f"unsupported operation {each.config_operation} on {safe_repr(each.name, str)}: use 0 to 3",
+                f"unsupported operation {config.config_operation} on {safe_repr(config.name, str)}: use 0 to 3",
             )
-        if each.config_operation != Operation.DELETE and each.value is None:
+        if config.config_operation != Operation.DELETE and config.value is None:
             raise RejectedError(
-                ErrorCode.INVALID_REQUEST, f"Null value not supported for : {safe_repr(each.name, str)}"
+                ErrorCode.INVALID_REQUEST, f"Null value not supported for : {safe_repr(config.name, str)}"
             )
 
 

@@ -59,17 +59,17 @@ async def _requested(
     """Returns each topic once. As in Kafka, a request with topic ids gets only those topics."""
     cache = context.state.metadata
     version = request.version
-    ids = dict.fromkeys(each.topic_id for each in topics if each.topic_id != ZERO_TOPIC_ID)
-    if version < FIRST_VERSION_WITH_IDS and (ids or any(each.name is None for each in topics)):
-        return [_unknown(each.name or "", ErrorCode.INVALID_REQUEST, each.topic_id) for each in topics]
+    ids = dict.fromkeys(topic.topic_id for topic in topics if topic.topic_id != ZERO_TOPIC_ID)
+    if version < FIRST_VERSION_WITH_IDS and (ids or any(topic.name is None for topic in topics)):
+        return [_unknown(topic.name or "", ErrorCode.INVALID_REQUEST, topic.topic_id) for topic in topics]
     if ids:
         return [
-            _unknown(None, ErrorCode.UNKNOWN_TOPIC_ID, each)
-            if (name := cache.topic_of_id(each)) is None
+            _unknown(None, ErrorCode.UNKNOWN_TOPIC_ID, topic_id)
+            if (name := cache.topic_of_id(topic_id)) is None
             else _known(cache, name, version)
-            for each in ids
+            for topic_id in ids
         ]
-    names = dict.fromkeys(each.name or "" for each in topics)
+    names = dict.fromkeys(topic.name or "" for topic in topics)
     missing = [name for name in names if name not in cache.topics and is_topic_name(name)]
     errors = await handle_missing(context, missing) if missing and request.allow_auto_topic_creation else {}
 
@@ -105,12 +105,11 @@ def _partitions(
 ) -> list[MetadataResponsePartition]:
     found: list[MetadataResponsePartition] = []
     for number, entry in sorted(entries.items()):
-        error = ErrorCode.NONE
-        leader = entry.leader
+        error, leader = ErrorCode.NONE, entry.leader
         replicas = tuple(entry.replicas)
         isr = tuple(entry.isr)
         if version == 0:  # these clients do not expect replicas that are missing from the broker list
-            replicas, isr = (tuple(broker for broker in each if cache.live(broker)) for each in (replicas, isr))
+            replicas, isr = (tuple(broker for broker in brokers if cache.live(broker)) for brokers in (replicas, isr))
         if not cache.live(leader):
             error = ErrorCode.LEADER_NOT_AVAILABLE
             leader = NO_LEADER

@@ -20,8 +20,10 @@ from pytest_kcontroller.zookeeper.znodes import topic_path
 
 INTERNAL = ("__consumer_offsets", "__transaction_state")
 """Kafka's internal topics (org.apache.kafka.common.internals.Topic), which clients hide."""
-CREATE_S, LOOK_UP_S = 10.0, 1.0
-"""How long a request waits for ZooKeeper to create its topics, and to confirm that they are missing."""
+CREATE_S = 10.0
+"""How long a request waits for ZooKeeper to create its topics."""
+LOOK_UP_S = 1.0
+"""How long a request waits for ZooKeeper to confirm that its topics are missing."""
 _NO_ZOOKEEPER = (NoSessionError, SessionExpiredError, TimeoutError)
 
 

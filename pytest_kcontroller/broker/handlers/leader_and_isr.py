@@ -56,7 +56,7 @@ def _apply(
 ) -> list[LeaderAndIsrPartitionError]:
     """Applies one topic of the request and returns its error codes. Appends replicas with a new role to `changed`."""
     topic_id = topic_id_text(topic.topic_id)
-    errors = list[LeaderAndIsrPartitionError]()
+    errors: list[LeaderAndIsrPartitionError] = []
     for entry in topic.partition_states:
         tp = TopicPartition(topic.topic_name, entry.partition_index)
         error, replica = state.replicas.lead_or_follow(tp, topic_id, entry, state.metadata.live)

@@ -31,8 +31,10 @@ class Segment:
         self._path = path
         self._fail = fail
         self.batches: list[BatchHeader] = []
-        self._offsets, self._positions = [0], [0]
-        """The first offset and the file position of each batch, and then those of the end."""
+        self._offsets = [0]
+        """The first offset of each batch, and then the end offset."""
+        self._positions = [0]
+        """The file position of each batch, and then that of the end."""
         self.closed = False
 
     @property
@@ -46,8 +48,7 @@ class Segment:
     @seam("broker.recover-log")
     def recover(self) -> None:
         """Indexes the file, and cuts it before the first batch that is incomplete, corrupt or out of sequence."""
-        data = b""
-        at = 0
+        data, at = b"", 0
 
         def peek(count: int) -> bytes:
             nonlocal data, at

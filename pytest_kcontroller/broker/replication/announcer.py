@@ -60,5 +60,8 @@ def _request(replicas: Sequence[Replica]) -> BeginQuorumEpochRequest:
         for r in replicas
     )
     return BeginQuorumEpochRequest(
-        topics=[BeginQuorumEpochTopic(topic_name=name, partitions=each) for name, each in group_by_topic(entries)]
+        topics=[
+            BeginQuorumEpochTopic(topic_name=name, partitions=partitions)
+            for name, partitions in group_by_topic(entries)
+        ]
     )

@@ -99,10 +99,12 @@ class Fetcher:
             while True:
                 self._wake.clear()
                 now_us = self._clock.now_us()
-                if due := {tp: each for tp, each in self._partitions.items() if each.retry_us <= now_us}:
+                if due := {tp: partition for tp, partition in self._partitions.items() if partition.retry_us <= now_us}:
                     await self._replicate(due)
                 elif self._partitions:
-                    await sleep_until_set(self._wake, min(each.retry_us for each in self._partitions.values()) - now_us)
+                    await sleep_until_set(
+                        self._wake, min(partition.retry_us for partition in self._partitions.values()) - now_us
+                    )
                 else:
                     self._leader.close()
                     await self._wake.wait()
@@ -114,7 +116,7 @@ class Fetcher:
         for followed in due.values():
             followed.truncating = followed.truncating and followed.log.latest_epoch is not None
         try:
-            if truncating := {tp: each for tp, each in due.items() if each.truncating}:
+            if truncating := {tp: partition for tp, partition in due.items() if partition.truncating}:
                 await self._truncate(truncating)
             else:
                 await self._fetch(due)
@@ -142,7 +144,9 @@ class Fetcher:
             for tp, f in partitions.items()
             if (last := f.log.latest_epoch) is not None
         )
-        topics = [OffsetForLeaderTopic(topic=name, partitions=each) for name, each in group_by_topic(entries)]
+        topics = [
+            OffsetForLeaderTopic(topic=name, partitions=partitions) for name, partitions in group_by_topic(entries)
+        ]
         request = OffsetForLeaderEpochRequest(replica_id=self._state.broker, topics=topics)
         for topic in (await self._leader.request(request, REQUEST_TIMEOUT_US)).topics:
             for result in topic.partitions:
@@ -215,7 +219,7 @@ class Fetcher:
             max_wait_ms=self._settings.fetch_wait_us // 1000,
             min_bytes=1,
             max_bytes=RESPONSE_MAX_BYTES,
-            topics=[FetchTopic(topic=name, partitions=each) for name, each in group_by_topic(entries)],
+            topics=[FetchTopic(topic=name, partitions=partitions) for name, partitions in group_by_topic(entries)],
         )
 
     def _append(self, followed: Followed, result: FetchedPartition) -> int:
@@ -230,7 +234,8 @@ class Fetcher:
                 log.append_as_follower(result.records)
             except LogError as error:
                 return error.code
-        before, log.high_watermark = log.high_watermark, min(result.high_watermark, log.end_offset)
+        before = log.high_watermark
+        log.high_watermark = min(result.high_watermark, log.end_offset)
         if log.high_watermark != before:
             self.on_committed(log.tp)
         return ErrorCode.NONE

@@ -28,8 +28,10 @@ from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.topic_ids import topic_id_text
 
-CONSUMER_ID, DEBUGGING_ID = -1, -2
-"""The replica ids of requests that no follower sends. The debugging id reads any replica, up to its log end."""
+CONSUMER_ID = -1
+"""The replica id in a consumer's requests."""
+DEBUGGING_ID = -2
+"""The replica id that reads any replica, up to its log end. No follower sends it."""
 
 SILENCE_US = 1_000_000
 """A follower counts as not fetching when its next fetch is overdue by this duration."""

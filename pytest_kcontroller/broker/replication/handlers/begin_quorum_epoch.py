@@ -33,7 +33,9 @@ def _begin(manager: ReplicaManager, topic: str, entry: BeginQuorumEpochPartition
     try:
         manager.start_fetching(TopicPartition(topic, number), leader, epoch)
     except PartitionError as error:
-        leader, epoch, code = -1, -1, error.code
+        leader = -1
+        epoch = -1
+        code = error.code
     return BeginQuorumEpochPartitionResult(
         partition_index=number, error_code=code, leader_id=leader, leader_epoch=epoch
     )

@@ -174,11 +174,11 @@ async def _wait_for_replication(manager: ReplicaManager, written: list[_Written]
     waiting = list(written)
 
     def settle() -> bool:
-        for each in waiting:
-            outcome = each.outcome()
-            each.response.error_code = ErrorCode.REQUEST_TIMED_OUT if outcome is None else outcome
-        waiting[:] = [each for each in waiting if each.response.error_code == ErrorCode.REQUEST_TIMED_OUT]
+        for write in waiting:
+            outcome = write.outcome()
+            write.response.error_code = ErrorCode.REQUEST_TIMED_OUT if outcome is None else outcome
+        waiting[:] = [write for write in waiting if write.response.error_code == ErrorCode.REQUEST_TIMED_OUT]
         return not waiting
 
-    await manager.purgatory.wait_until(settle, [each.leader.replica.tp for each in written], timeout_ms)
+    await manager.purgatory.wait_until(settle, [write.leader.replica.tp for write in written], timeout_ms)
     settle()
