@@ -108,7 +108,8 @@ class Context:
 
     def register(self, broker: Broker) -> None:
         """Adds or replaces a broker's registration."""
-        self._brokers[broker.id], self.racks[broker.id] = broker, broker.rack
+        self._brokers[broker.id] = broker
+        self.racks[broker.id] = broker.rack
         self._offline.clear()
 
     def unregister(self, broker: int) -> None:

@@ -27,7 +27,9 @@ class Timer:
     max_us: int = 0
 
     def add(self, us: int) -> None:
-        self.count, self.total_us, self.max_us = self.count + 1, self.total_us + us, max(self.max_us, us)
+        self.count += 1
+        self.total_us += us
+        self.max_us = max(self.max_us, us)
 
     def to_json(self) -> dict[str, object]:
         return {"count": self.count, "total_ms": self.total_us / 1000, "longest_ms": self.max_us / 1000}

@@ -159,7 +159,7 @@ class Elections:
     ) -> list[tuple[TopicPartition, int]]:
         """Returns the replicas, as (partition, broker), whose log ends the selector needs for these elections."""
         table = context.table({})
-        replicas = list[tuple[TopicPartition, int]]()
+        replicas: list[tuple[TopicPartition, int]] = []
         for tp, state in states:
             view = partition_view(
                 tp,
@@ -190,7 +190,7 @@ class Elections:
         """
         counts = context.leader_counts() if counts is None else counts
         batch = _ElectionBatch(context, states, reason, unclean, counts, log_ends)
-        selections = list[_Selection]()
+        selections: list[_Selection] = []
         selector = self._chosen[reason]
         if type(selector) in self._trusted:
             self._select_remaining(batch, selector, selections)
@@ -215,7 +215,7 @@ class Elections:
         if type(selector) is type(default):
             return
         table = context.table({})
-        missed = list[tuple[TopicPartition, int]]()
+        missed: list[tuple[TopicPartition, int]] = []
         for tp, state in states.items():
             brokers = context.table_of(tp, table)
             view = partition_view(tp, context.assignments[tp], state, brokers, reason, controller_epoch=context.epoch)

@@ -67,8 +67,7 @@ def stray_replicas(context: Context, tp: TopicPartition) -> tuple[int, ...]:
 
     They exist when a controller died while removing replicas.
     """
-    state = context.leadership.get(tp)
-    replicas = context.assignments[tp].replicas
+    state, replicas = context.leadership.get(tp), context.assignments[tp].replicas
     if state is None:
         return ()
     members = dict.fromkeys((*context.strays.get(tp, ()), *state.isr, state.leader))

@@ -47,8 +47,7 @@ class PartitionMachine:
         self._requests = requests
         self._state_change_log = state_change_log
         self._record = record
-        self._skipped = skipped
-        self._log_ends = log_ends
+        self._skipped, self._log_ends = skipped, log_ends
         self._elected: dict[TopicPartition, None] = {}
 
     def take_elected(self) -> list[TopicPartition]:
@@ -213,7 +212,8 @@ class PartitionMachine:
                         unelected[tp] = FailureReason.NOT_NEEDED
                         unwritten[tp] = states[tp]
                     elif tp not in unreadable:
-                        elected[tp], recipients[tp] = election.state, election.recipients
+                        elected[tp] = election.state
+                        recipients[tp] = election.recipients
                 if is_preferred:
                     self._record_preferred(elections if self._elections.defines_preferred_leader else kept.items())
             unelected |= dict.fromkeys(unreadable, FailureReason.NO_CONFIG)

@@ -29,7 +29,9 @@ from pytest_kcontroller.wire.messages import (
 async def handle(submit: Callable[..., Awaitable[Any]], request: ElectLeadersRequest) -> ElectLeadersResponse:
     requested = None
     if request.topic_partitions is not None:
-        requested = tuple(TopicPartition(each.topic, n) for each in request.topic_partitions for n in each.partitions)
+        requested = tuple(
+            TopicPartition(topic.topic, n) for topic in request.topic_partitions for n in topic.partitions
+        )
     if request.election_type not in list(ElectionType):
         return _response(ElectLeadersResult(ErrorCode.INVALID_REQUEST), requested)
     election = ElectLeaders(type=ElectionType(request.election_type), partitions=requested)
@@ -56,6 +58,6 @@ def _response(outcome: ElectLeadersResult, requested: tuple[TopicPartition, ...]
         throttle_time_ms=0,
         error_code=int(outcome.error),
         replica_election_results=[
-            ReplicaElectionResult(topic=topic, partition_result=each) for topic, each in topics.items()
+            ReplicaElectionResult(topic=topic, partition_result=results) for topic, results in topics.items()
         ],
     )
