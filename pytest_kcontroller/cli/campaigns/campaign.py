@@ -146,7 +146,7 @@ def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
         print(warning, file=sys.stderr)
     batch = [(spec, seeds or spec.load_campaign().seeds) for spec in campaigns]
     plans = batch_plans(batch, index, count, max_seconds=args.max_seconds, fail_fast=args.fail_fast)
-    planned = Chain(_with_seeds(replace(spec, plan=one), its) for (spec, its), one in zip(batch, plans, strict=True))
+    planned = Chain(_with_seeds(replace(spec, plan=plan), its) for (spec, its), plan in zip(batch, plans, strict=True))
     if index > len(planned):
         runs = "is only 1 run" if len(planned) == 1 else f"are only {len(planned)} runs"
         print(f"--shard {args.shard}: there {runs}, none for this shard", file=sys.stderr)

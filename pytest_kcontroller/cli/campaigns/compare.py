@@ -68,7 +68,8 @@ def run(args: argparse.Namespace) -> int:
     except ValueError as error:
         raise UsageError(str(error), where="--seeds") from None
     options: dict[str, Any] = arguments.overrides(args) | {"out": args.out or Path("runs")}
-    chosen, simulated = arguments.chosen_backend(args), backends.simulated()
+    chosen = arguments.chosen_backend(args)
+    simulated = backends.simulated()
     spec = RunSpec.from_file(args.file, backend=chosen or simulated.name, kafka_release=args.kafka_release, **options)
     campaign = spec.load_campaign()
     if chosen is None and campaign.program is not None:

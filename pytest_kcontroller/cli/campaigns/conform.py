@@ -178,9 +178,9 @@ class _Command:
         return exit_status(self._results)
 
     def _reached(self) -> dict[str, list[str]]:
-        transitions = sorted({one.transition for one in self._coverage.combinations})
+        transitions = sorted({combination.transition for combination in self._coverage.combinations})
         return {
-            "events": sorted({one.event for one in self._coverage.combinations}),
+            "events": sorted({combination.event for combination in self._coverage.combinations}),
             "partition_transitions": [name for name in transitions if "Partition" in name],
             "replica_transitions": [name for name in transitions if "Replica" in name],
         }
@@ -210,12 +210,17 @@ class _Command:
             "steps": len(result.recording.scenario.steps),
             "compared": comparison.steps,
             "differences": [
-                {"step": one.step, "what": one.what, "recorded": one.recorded, "actual": one.actual}
-                for one in comparison.differences
+                {
+                    "step": difference.step,
+                    "what": difference.what,
+                    "recorded": difference.recorded,
+                    "actual": difference.actual,
+                }
+                for difference in comparison.differences
             ],
             "deliberate": [
-                {"step": one.step, "situation": one.cause.situation, "scope": scope}
-                for scope, one in comparison.excused.items()
+                {"step": excuse.step, "situation": excuse.cause.situation, "scope": scope}
+                for scope, excuse in comparison.excused.items()
             ],
             "directory": result.directory and str(result.directory),
             "saved": saved and str(saved),

@@ -69,7 +69,7 @@ def run(args: argparse.Namespace) -> int:
         raise NotOnThisBackend(error.what, where=error.where, hint=hint) from None
     executors.check(args, spec.backend)
     hunt = Hunt(replace(spec, seed=args.from_seed))
-    findings = list[Finding]()
+    findings: list[Finding] = []
     screen = Screen(sys.stdout)
     return run_documented(
         "hunt", args.json, lambda: _hunt(hunt, findings, args, screen), lambda: _document(hunt, findings, args)

@@ -58,8 +58,13 @@ def run(args: argparse.Namespace) -> int:
         head = {"campaign": campaign.name, "file": campaign.file, "seed": spec.seed, "duration_s": campaign.duration_s}
         head |= {"choices": dict(campaign.choices)} if campaign.choices else {}
         workloads = [
-            {"id": one.id, "kind": one.workload.kind, "processes": one.processes, "parameters": one.parameters}
-            for one in schedule.workloads
+            {
+                "id": workload.id,
+                "kind": workload.workload.kind,
+                "processes": workload.processes,
+                "parameters": workload.parameters,
+            }
+            for workload in schedule.workloads
         ]
         actions = [action.entry for action in schedule.actions]
         print_json({**head, "actions": actions, "remarks": remarks} | ({"workloads": workloads} if workloads else {}))
@@ -68,11 +73,13 @@ def run(args: argparse.Namespace) -> int:
     if campaign.choices:
         print(f"  this seed's options: {format_choices(campaign.choices)}")
     for topic in campaign.topics:
-        counts = " or ".join(map(str, sorted({len(one) for one in topic.replicas} or [topic.replication_factor])))
+        counts = " or ".join(
+            map(str, sorted({len(replicas) for replicas in topic.replicas} or [topic.replication_factor]))
+        )
         print(f"  initial topic {topic.name}: {topic.partitions} partitions, {counts} replicas each")
-    for one in schedule.workloads:
-        keys = "".join(f" {key}={format_literal(value)}" for key, value in one.parameters.items())
-        print(f"  workload {one.id}: {pluralize(one.processes, 'client')}{keys and ','}{keys}")
+    for workload in schedule.workloads:
+        keys = "".join(f" {key}={format_literal(value)}" for key, value in workload.parameters.items())
+        print(f"  workload {workload.id}: {pluralize(workload.processes, 'client')}{keys and ','}{keys}")
     print()
     if schedule.actions:
         print("\n".join(table(schedule.actions)))

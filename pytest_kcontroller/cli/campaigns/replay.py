@@ -90,7 +90,7 @@ def run(args: argparse.Namespace) -> int:
             **batch.document(),
             "original": {"verdict": stored.verdict, "violated": stored.violated},
             "came_back": sum(map(stored.reproduced_by, batch.runs)),
-            "differences": [one for one in differences if one["text"]],
+            "differences": [difference for difference in differences if difference["text"]],
         }
 
     return run_documented("replay", args.json, work, document)

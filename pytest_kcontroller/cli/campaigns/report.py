@@ -212,7 +212,8 @@ def _print_overview(out: Location, report: Report, comparisons: Sequence[Compari
         print(f"{purpose}: {out / name}")
     print(f"report: {out / PAGE}")
     files = {"page": PAGE, "markdown": MARKDOWN, "junit": JUNIT, "summary": SUMMARY, "tables": TABLES}
-    document["runs"], document["verdicts"] = report.summary.total, dict(sorted(report.summary.verdicts.items()))
+    document["runs"] = report.summary.total
+    document["verdicts"] = dict(sorted(report.summary.verdicts.items()))
     document["files"] = {name: str(out / file) for name, file in files.items()}
 
 

@@ -42,7 +42,7 @@ def _entry(kind: Kind) -> Entry:
         (f"mode {mode}", text + (" (the default)" if mode == kind.modes[0] else ""))
         for mode, text in kind.mode_help.items()
     ]
-    former = {mode: f"alias of the fault {one.kind}" for mode, one in kind.former_modes.items()}
+    former = {mode: f"alias of the fault {fault.kind}" for mode, fault in kind.former_modes.items()}
     plugin = (("plugin", kind.plugin),)
     in_list, in_full = ((), plugin) if is_builtin(kind.plugin) else (plugin, ())
     return Entry(

@@ -41,7 +41,9 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.catalogue import load_catalogue
 
     catalogue = load_catalogue(args.plugin)
-    entries = [_entry(one, catalogue.plugin_of[one.name], args.plugin) for one in catalogue.invariants]
+    entries = [
+        _entry(invariant, catalogue.plugin_of[invariant.name], args.plugin) for invariant in catalogue.invariants
+    ]
     entries = [*sorted(entries, key=lambda entry: entry.name if args.json else entry.title), *_kinds()]
     if args.name is not None:
         names = [entry.name for entry in entries]
@@ -53,7 +55,7 @@ def _kind_of(name: str) -> str:
     """Maps a name in a verdict, such as `one-claimed-leader(/my/leader)`, to its `[[invariants]]` kind, `one_owner`."""
     from kcontroller_chaos.znode_invariants import KINDS
 
-    kinds = {one.rule: kind for kind, classes in KINDS.items() for one in classes}
+    kinds = {invariant_class.rule: kind for kind, classes in KINDS.items() for invariant_class in classes}
     return kinds.get(matching_name(name.partition("(")[0], kinds), name)
 
 
@@ -66,10 +68,10 @@ def _kinds() -> Iterator[Entry]:
 
     for kind, classes in KINDS.items():
         keys = ", ".join(f"{key.name} (required)" if key.default is REQUIRED else key.name for key in keys_of(kind))
-        holds = "; ".join(one.expected for one in classes)
+        holds = "; ".join(invariant_class.expected for invariant_class in classes)
         yield Entry(
             name=kind,
-            description=" ".join(docstring_summary(one) for one in classes),
+            description=" ".join(docstring_summary(invariant_class) for invariant_class in classes),
             facts=(("kind", classes[0].kind), ("must hold", holds), ("source", classes[0].source), ("keys", keys)),
             example=EXAMPLES[kind],
             data={
@@ -82,14 +84,25 @@ def _kinds() -> Iterator[Entry]:
         )
 
 
-def _entry(one: Invariant, plugin: str, requested: Sequence[str]) -> Entry:
-    name = plain_name(one.name)
+def _entry(invariant: Invariant, plugin: str, requested: Sequence[str]) -> Entry:
+    name = plain_name(invariant.name)
     return Entry(
-        name=one.name,
+        name=invariant.name,
         plain_name=name,
-        details=(("stored as", one.name),) if name != one.name else (),
-        description=one.summary,
-        facts=(("kind", one.kind), ("must hold", one.expected), ("source", one.source), ("plugin", plugin)),
+        details=(("stored as", invariant.name),) if name != invariant.name else (),
+        description=invariant.summary,
+        facts=(
+            ("kind", invariant.kind),
+            ("must hold", invariant.expected),
+            ("source", invariant.source),
+            ("plugin", plugin),
+        ),
         example=EXAMPLE.format(name=name, plugins=repr([plugin]) if plugin in requested else ""),
-        data={"plain_name": name, "kind": one.kind, "expected": one.expected, "source": one.source, "plugin": plugin},
+        data={
+            "plain_name": name,
+            "kind": invariant.kind,
+            "expected": invariant.expected,
+            "source": invariant.source,
+            "plugin": plugin,
+        },
     )

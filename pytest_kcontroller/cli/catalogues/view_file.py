@@ -106,7 +106,7 @@ def parse_view(text: str, path: Path, reason: ElectionReason) -> PartitionView:
         previous_leader=file.previous_leader,
         existing=MappingProxyType(existing) if existing else None,
     )
-    return with_log_ends(view, {one.id: end for one in file.brokers if (end := _log_end(one)) is not None})
+    return with_log_ends(view, {broker.id: end for broker in file.brokers if (end := _log_end(broker)) is not None})
 
 
 def _conflicts(file: _ViewFile) -> Iterator[tuple[str, str, str]]:
@@ -128,13 +128,16 @@ def _conflicts(file: _ViewFile) -> Iterator[tuple[str, str, str]]:
 
 
 def _broker_table(brokers: Sequence[_Broker]) -> BrokerTable:
-    live = [one for one in brokers if not one.dead]
+    live = [broker for broker in brokers if not broker.dead]
     return BrokerTable(
         MappingProxyType(
-            {one.id: BrokerView(id=one.id, shutting_down=one.shutting_down, rack=one.rack) for one in live}
+            {
+                broker.id: BrokerView(id=broker.id, shutting_down=broker.shutting_down, rack=broker.rack)
+                for broker in live
+            }
         ),
-        MappingProxyType({one.id: one.leaders for one in brokers}),
-        MappingProxyType({one.id: one.rack for one in brokers}),
+        MappingProxyType({broker.id: broker.leaders for broker in brokers}),
+        MappingProxyType({broker.id: broker.rack for broker in brokers}),
     )
 
 

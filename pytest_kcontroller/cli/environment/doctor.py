@@ -36,7 +36,7 @@ class Feature:
 CLUSTER_NEEDS = backend(DEFAULT).needs
 HOST_NEEDS = tuple(need for need in CLUSTER_NEEDS if need not in ("java", "zookeeper"))
 FEATURES = (
-    *(Feature(f"backend {each.name}", each.needs, required=each.name == DEFAULT) for each in BACKENDS),
+    *(Feature(f"backend {backend.name}", backend.needs, required=backend.name == DEFAULT) for backend in BACKENDS),
     Feature("fixtures kcluster, zookeeper, zk", CLUSTER_NEEDS, required=True),
     Feature("fixture toxiproxy", ("proxies", "toxiproxy client")),
     Feature("campaigns", CLUSTER_NEEDS, required=True),

@@ -40,19 +40,21 @@ def run(args: argparse.Namespace) -> int:
         raise UsageError(f"{args.session!r} is not a session id", where="--session", hint=hint)
     found = survey()
     if args.session is not None:
-        found = [replace(each, items=tuple(i for i in each.items if i.session == args.session)) for each in found]
+        found = [
+            replace(listing, items=tuple(i for i in listing.items if i.session == args.session)) for listing in found
+        ]
     failed = {}
-    for item in (item for each in found for item in each.items if not item.kept):
+    for item in (item for listing in found for item in listing.items if not item.kept):
         if not args.dry_run and (problem := item.remove()):
             failed[item] = problem
     if args.json:
-        items = [_record(item, failed.get(item, ""), args.dry_run) for each in found for item in each.items]
-        unchecked = {each.kind: each.problem for each in found if each.problem}
+        items = [_record(item, failed.get(item, ""), args.dry_run) for listing in found for item in listing.items]
+        unchecked = {listing.kind: listing.problem for listing in found if listing.problem}
         print_json({"leftovers": items, "not_looked_at": unchecked})
     else:
         print("\n".join(_text(found, failed, args.dry_run)))
     configured = {kind for kind, names in LOCATION_VARIABLES.items() if not os.environ.keys().isdisjoint(names)}
-    unreachable = any(each.problem and each.kind in configured for each in found)
+    unreachable = any(listing.problem and listing.kind in configured for listing in found)
     return ExitCode.ENVIRONMENT if failed or unreachable else ExitCode.OK
 
 
@@ -65,7 +67,7 @@ def _record(item: Item, failed: str, dry_run: bool) -> dict[str, object]:
 def _text(found: list[Found], failed: dict[Item, str], dry_run: bool) -> list[str]:
     lines = []
     orphans = 0
-    for item in (item for each in found for item in each.items):
+    for item in (item for listing in found for item in listing.items):
         line = f"{item.kind} {item.name}  {_shortened(item.detail)}".rstrip()
         if item.kept:
             lines.append(f"kept     {line} ({item.kept})")
@@ -74,7 +76,7 @@ def _text(found: list[Found], failed: dict[Item, str], dry_run: bool) -> list[st
         else:
             lines.append(f"{'found' if dry_run else 'removed':<8} {line} (session {item.session} has exited)")
         orphans += not item.kept
-    lines += [f"not checked: {each.kind}: {each.problem}" for each in found if each.problem]
+    lines += [f"not checked: {listing.kind}: {listing.problem}" for listing in found if listing.problem]
     count = pluralize(orphans, "leftover")
     if orphans and dry_run:
         count += "; kcontroller gc removes them"

@@ -19,8 +19,11 @@ from pytest_kcontroller.model.wording import inflect
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
 
-OK, MISSING, NOTE = "ok", "missing", "note"
-"""The statuses of a probe. `note` means not ideal, but nothing is known to fail."""
+# The statuses of a probe.
+OK = "ok"
+MISSING = "missing"
+NOTE = "note"
+"""Not ideal, but nothing is known to fail."""
 
 MIN_DESCRIPTORS = 512
 """The descriptors needed: nine nodes have 180 proxies in one process, each with a listener and two per connection."""

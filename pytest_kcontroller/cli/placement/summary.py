@@ -99,10 +99,12 @@ def summary_lines(strategy: str, figures: Mapping[str, Any]) -> list[str]:
     rows = [["broker", "rack", *(_MEASURES[measure] for measure in measures), ""]]
     for broker, old in before.items():
         new = after.get(broker, {"bytes": old["fixed_bytes"]})
-        cells = [f"{_amount(one, old[one])} -> {_amount(one, new.get(one, 0))}" for one in measures]
+        cells = [f"{_amount(measure, old[measure])} -> {_amount(measure, new.get(measure, 0))}" for measure in measures]
         state = next((state for state in ("drained", "added") if broker in figures[state]), "")
         rows.append([str(broker), old["rack"] or "-", *cells, state])
-    rows.append(["max - min", "", *(f"{_spread(one, before)} -> {_spread(one, after)}" for one in measures), ""])
+    rows.append(
+        ["max - min", "", *(f"{_spread(measure, before)} -> {_spread(measure, after)}" for measure in measures), ""]
+    )
     if sharing[0] is None:
         return [*lines, *columns([[row[0], *row[2:]] for row in rows], indent="  ")]
     return [
