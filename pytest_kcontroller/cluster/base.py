@@ -252,7 +252,7 @@ class BaseCluster(Cluster):
     def capability(self, wanted: Capability[T]) -> T:
         if not self.has(wanted):
             raise NotOnThisBackend(f"this backend does not support {wanted}")
-        provider: T = next(each for each in self._providers if wanted.protocol in type(each).__mro__)
+        provider: T = next(provider for provider in self._providers if wanted.protocol in type(provider).__mro__)
         return provider
 
     # --- nodes
@@ -539,7 +539,9 @@ class BaseCluster(Cluster):
             return "which is not running"
         current = self.session(broker)
         former = [
-            each.session_id for each in self.sessions(broker) if not current or each.session_id != current.session_id
+            session.session_id
+            for session in self.sessions(broker)
+            if not current or session.session_id != current.session_id
         ]
         return f"whose session {owner:#x} is not its current one" if owner in former else None
 
@@ -645,7 +647,7 @@ class BaseCluster(Cluster):
 
 async def gather_all(work: Sequence[Awaitable[Any]]) -> list[Any]:
     """Runs all awaitables concurrently. When all have finished, raises the first exception in argument order."""
-    tasks = [asyncio.ensure_future(each) for each in work]
+    tasks = [asyncio.ensure_future(awaitable) for awaitable in work]
     try:
         results = await asyncio.gather(*tasks, return_exceptions=True)
     except asyncio.CancelledError:

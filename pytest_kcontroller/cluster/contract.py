@@ -43,8 +43,12 @@ __all__ = [
     "peer_planes",
 ]
 
-CONTROL_PLANE, DATA_PLANE, CLIENT_PLANE = "control", "data", "client"
-"""The kinds of traffic to a node: to and from the controller, replication, and from clients."""
+CONTROL_PLANE = "control"
+"""A node's traffic to and from the controller."""
+DATA_PLANE = "data"
+"""A node's replication traffic."""
+CLIENT_PLANE = "client"
+"""A node's traffic from clients."""
 ZOOKEEPER = "zookeeper"
 """The name of ZooKeeper as the end of a link. A node's name is its id in decimal."""
 

@@ -22,8 +22,10 @@ KAZOO_LEASE = re.compile(r"[0-9a-f]{32}")
 """The name of a lease of kazoo's Semaphore. It is random, so it can end in ten digits."""
 KAZOO_GUARD = "-__lock__"
 """kazoo's Semaphore creates a lease in PATH while it holds the lock PATH-__lock__."""
-CURATOR_LEASES, CURATOR_GUARD = "/leases", "/locks"
-"""Curator's InterProcessSemaphoreV2 creates a lease in PATH/leases while it holds the lock PATH/locks."""
+CURATOR_LEASES = "/leases"
+"""Curator's InterProcessSemaphoreV2 creates its leases in PATH/leases."""
+CURATOR_GUARD = "/locks"
+"""The semaphore holds the lock PATH/locks while it creates a lease."""
 
 MAX_LISTED = 6
 """Maximum number of children that an error message lists."""
@@ -40,7 +42,8 @@ async def read_owner(session: ZkSession, path: str) -> int:
     try:
         if owner := await ephemeral_owner(session, path):
             return owner
-        directory, names = path.rstrip("/"), await _children(session, path)
+        directory = path.rstrip("/")
+        names = await _children(session, path)
         if CURATOR_LEASES[1:] in names and lowest_sequential(names) is None:
             directory += CURATOR_LEASES
             names = await _children(session, directory)

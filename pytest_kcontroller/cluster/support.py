@@ -31,7 +31,7 @@ def of_kafka_release(release: str) -> Capabilities:
     from pytest_kcontroller.infra.kafka.sources import selected_source
 
     separate = has_control_plane(selected_source(release))
-    return tuple(each for each in KAFKA_LOCAL if each is not c.DATA_LINKS or separate)
+    return tuple(capability for capability in KAFKA_LOCAL if capability is not c.DATA_LINKS or separate)
 
 
 def check_kafka_release_has(needed: Collection[c.Capability[object]], where: str, release: str | None) -> None:

@@ -40,7 +40,9 @@ def session_to_close(
     node: int, newest: NodeSession | None, known: Sequence[NodeSession], session_id: int | None
 ) -> NodeSession:
     """Returns the session with this id, or `newest` if the id is None. Raises EnvironmentFailure if there is none."""
-    found = newest if session_id is None else next((one for one in known if one.session_id == session_id), None)
+    found = (
+        newest if session_id is None else next((session for session in known if session.session_id == session_id), None)
+    )
     if found is None:
         raise EnvironmentFailure(f"node {node} has no session to close")
     return found

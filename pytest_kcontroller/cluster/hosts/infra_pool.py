@@ -48,8 +48,11 @@ POLL_S = 0.01
 CHUNK_OPS = 500
 ZOOKEEPER_LOG = "zookeeper.log"
 LOGS = (ZOOKEEPER_LOG, "session-relay.log", "toxiproxy.log")
-SYSTEM, QUOTA = "/zookeeper", "/zookeeper/quota"
-"""ZooKeeper's system znodes."""
+
+# ZooKeeper's system znodes.
+SYSTEM = "/zookeeper"
+QUOTA = "/zookeeper/quota"
+
 PROBE = "/kcontroller-probe"
 
 _log = logging.getLogger(__name__)
@@ -179,7 +182,8 @@ class Infra:
                 raise NotReusableError(f"session {min(foreign):#x} is open and belongs to no node")
             for session_id in sorted(sessions):
                 try:
-                    address, password = self._server.address, known[session_id].password
+                    address = self._server.address
+                    password = known[session_id].password
                     await close_session(address, session_id, password, timeout_s=scaled(CLOSE_S))
                 except EnvironmentFailure:
                     await asyncio.tasks.sleep(POLL_S)  # the session has just closed, as the next poll shows
@@ -241,7 +245,7 @@ async def _read(session: ZkSession, reads: Sequence[ReadOp]) -> list[Any]:
 def _raise_errors(responses: Any) -> Sequence[Any]:
     errors = [response for response in responses if isinstance(response, ZkError)]
     if errors:
-        raise next((each for each in errors if not isinstance(each, RolledBackError)), errors[0])
+        raise next((error for error in errors if not isinstance(error, RolledBackError)), errors[0])
     return cast("Sequence[Any]", responses)
 
 
@@ -250,7 +254,7 @@ class InfraPool:
 
     def __init__(self, size: int = 1) -> None:
         self._size = size
-        self._free = list[Infra]()
+        self._free: list[Infra] = []
 
     async def take(self, settings: ClusterSettings) -> Infra | None:
         """Returns a healthy infrastructure that fits the settings, or None."""

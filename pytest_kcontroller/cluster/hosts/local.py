@@ -42,7 +42,7 @@ def short_temp_dir() -> Path:
 def traversable_directory() -> Path:
     """Creates a temporary directory that every user can traverse but not list, in /tmp if TMPDIR is closed to them."""
     parent = short_temp_dir().resolve()
-    closed = not all(each.stat().st_mode & stat.S_IXOTH for each in (parent, *parent.parents))
+    closed = not all(folder.stat().st_mode & stat.S_IXOTH for folder in (parent, *parent.parents))
     directory = new_directory(Path("/tmp") if closed and os.access("/tmp", os.W_OK) else short_temp_dir())
     directory.chmod(TRAVERSABLE)
     return directory
@@ -79,7 +79,7 @@ class LocalMachine(Machine):
             forkable=spec.builtin,
             stay=spec.program is not None or spec.cwd is not None,
         )
-        self._children = [*(each for each in self._children if each.root_pid is not None), child]
+        self._children = [*(child for child in self._children if child.root_pid is not None), child]
         return child
 
     def _working_directory(self, spec: ProcessSpec) -> Path | None:
@@ -124,13 +124,17 @@ class LocalHost(Host):
         """Holds each `{dir}`. It is apart from `work`, which stays closed, because a program may change its user."""
 
     async def start(self, config: HostConfig) -> None:
-        self._config, settings = config, config.settings
+        self._config = config
+        settings = config.settings
         prestart_fork_server()
         if self._pool is None or (infra := await self._pool.take(settings)) is None:
             await self._start_new(config)
             return
-        self._infra, self._work = infra, infra.work
-        self._zookeeper, self._relays, self._links = infra.zookeeper, infra.relays, infra.links
+        self._infra = infra
+        self._work = infra.work
+        self._zookeeper = infra.zookeeper
+        self._relays = infra.relays
+        self._links = infra.links
         await infra.links.reseed(settings.seed)
         await infra.links.use({node: infra.relays.addresses[node] for node in settings.ids})
 

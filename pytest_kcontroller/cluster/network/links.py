@@ -299,7 +299,10 @@ class Links:
     async def _on_all_connections(self, sublink: Link) -> list[Toxic]:
         """A cut has no settings. Its attribute counts the delayed connections, and so differs between proxies."""
         toxics = [toxic for toxic in await self.toxics(*sublink) if toxic["toxicity"] == 1]
-        return [Toxic(one["type"], one["stream"], {} if one["type"] == CUT else one["attributes"]) for one in toxics]
+        return [
+            Toxic(toxic["type"], toxic["stream"], {} if toxic["type"] == CUT else toxic["attributes"])
+            for toxic in toxics
+        ]
 
     def _name(self, link: Link) -> str:
         return self._prefix + "-".join(link)

@@ -63,15 +63,15 @@ async def serve(zookeeper: list[Address], nodes: list[int], file: Path, host: st
         def emit(**fields: Any) -> None:
             lines.write(json.dumps(fields) + "\n")
 
-        def relay(node: int, server: Address) -> Relay:
+        def new_relay(node: int, server: Address) -> Relay:
             emit_for_server = partial(emit, server=zookeeper.index(server) + 1)
             return Relay(server, lambda: SessionObserver(emit_for_server, node, next(connections)), host=host)
 
-        relays = [[relay(node, server) for server in zookeeper] for node in nodes]
-        emit(listening=[[str(await each.start()) for each in node_relays] for node_relays in relays])
+        relays = [[new_relay(node, server) for server in zookeeper] for node in nodes]
+        emit(listening=[[str(await relay.start()) for relay in node_relays] for node_relays in relays])
         await stop.wait()
-        for each in itertools.chain(*relays):
-            await each.stop()
+        for relay in itertools.chain(*relays):
+            await relay.stop()
 
 
 def main(zookeeper: str, nodes: str, file: str, host: str = LOOPBACK) -> int:

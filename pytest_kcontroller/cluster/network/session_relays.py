@@ -36,7 +36,8 @@ class LinkSessions:
 
     def begin(self) -> None:
         """Marks the start of a new process. Existing sessions and connections belong to the previous one."""
-        self._newest, self._previous = None, self._last
+        self._newest = None
+        self._previous = self._last
 
     def take(self, event: dict[str, Any]) -> None:
         connection = event["connection"]

@@ -39,7 +39,8 @@ class LinkWatch:
 
     async def close(self) -> None:
         """Checks the links a last time. Call it before they are healed. Idempotent."""
-        finish, self.finish, self.closed = self.finish, None, True
+        finish, self.finish = self.finish, None
+        self.closed = True
         if finish is not None:
             await finish()
 

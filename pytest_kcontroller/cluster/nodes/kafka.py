@@ -57,8 +57,11 @@ STOP_S = 30.0
 PROBE_S = 2.0
 STARTUP_FAILED = 1
 """The exit status of a broker that cannot start, for example because another session owns its registration."""
-INTER_BROKER, CONTROL, CLIENT = "PLAINTEXT", "CONTROL", "CLIENT"
-"""The names of the listeners."""
+
+# The names of the listeners.
+INTER_BROKER = "PLAINTEXT"
+CONTROL = "CONTROL"
+CLIENT = "CLIENT"
 
 
 class KafkaNodes(NodeKind[KafkaNode]):
@@ -117,8 +120,8 @@ class KafkaNodes(NodeKind[KafkaNode]):
         if (ignored := find_ignored(self._settings.config, log, str(self._source))) is not None:
             raise EnvironmentFailure(f"config: {ignored.what}", hint=ignored.hint)
         if self._relays is not None and not await self._has_separate_planes(self._relays):
-            self.capabilities = tuple(each for each in self.capabilities if each is not DATA_LINKS)
-        following = create_on_demand(self._cluster, self._overrides, lambda: [one.log for one in self.nodes.values()])
+            self.capabilities = tuple(capability for capability in self.capabilities if capability is not DATA_LINKS)
+        following = create_on_demand(self._cluster, self._overrides, lambda: [node.log for node in self.nodes.values()])
         self._internal_topics = asyncio.create_task(following, name="create internal topics")
 
     async def _has_separate_planes(self, relays: ListenerRelays) -> bool:

@@ -22,8 +22,10 @@ from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.infra.kafka.broker import internal_topic_settings
 
 POLL_S = 0.2
-PARTITIONS, SEGMENT_BYTES = "50", "104857600"
-"""Kafka's defaults for both topics."""
+
+# Kafka's defaults for both topics.
+PARTITIONS = "50"
+SEGMENT_BYTES = "104857600"
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,7 +41,7 @@ class KafkaNode(SupervisedNode):
 
     def listeners(self, port: int | None = None) -> list[int]:
         """Returns the node's processes that listen on this or any port, and those that this user may not inspect."""
-        inodes = {one.inode for one in ip_sockets("tcp") if one.state == LISTEN and port in (None, one.local[1])}
+        inodes = {sock.inode for sock in ip_sockets("tcp") if sock.state == LISTEN and port in (None, sock.local[1])}
 
         def may_listen(pid: int) -> bool:
             try:

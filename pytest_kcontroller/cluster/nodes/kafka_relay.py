@@ -20,8 +20,10 @@ from functools import partial
 from pytest_kcontroller.cluster.nodes.program.advertise_relay import AdvertiseRelay, main
 from pytest_kcontroller.cluster.nodes.program.tunnel import Connection, splice
 
-CONTROL_PORT, DATA_PORT = 0, 1
-"""The indexes in `NodeAddresses.advertised`."""
+# The indexes in `NodeAddresses.advertised`.
+CONTROL_PORT = 0
+DATA_PORT = 1
+
 SEPARATE = "the controller uses the control listener"
 SHARED = "the controller uses the inter-broker listener"
 

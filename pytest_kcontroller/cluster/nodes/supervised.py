@@ -41,8 +41,10 @@ class SupervisedNode(ABC):
     def __init__(self, machine: Machine, run: Path, on_exit: Callable[[int, int], None], *, start_s: float) -> None:
         self.node = machine.node
         self.machine = machine
-        self.data, self.log_dirs = machine.work, log_dir_names(1)
-        """The node's disk, and the names of the log directories in it."""
+        self.data = machine.work
+        """The node's disk."""
+        self.log_dirs = log_dir_names(1)
+        """The names of the log directories on the disk."""
         self._run = run
         self._on_exit = on_exit
         self._start_s = start_s

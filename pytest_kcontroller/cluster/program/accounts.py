@@ -38,11 +38,13 @@ class Account:
 
     def check_executable(self, key: str, file: Path) -> None:
         """Raises InvalidProgramError if the user cannot execute `file`, or the interpreter in its #! line."""
-        for each in (file, *_interpreter(file)):
-            if not self._can_execute(each):
-                target = "" if each.resolve() == each else f" (a link to {each.resolve()})"
-                role = "" if each == file else f", the interpreter of {file}"
-                raise InvalidProgramError(key, f"user {self.name} cannot execute {each}{target}{role}", _ACCESS_HINT)
+        for executable in (file, *_interpreter(file)):
+            if not self._can_execute(executable):
+                target = "" if executable.resolve() == executable else f" (a link to {executable.resolve()})"
+                role = "" if executable == file else f", the interpreter of {file}"
+                raise InvalidProgramError(
+                    key, f"user {self.name} cannot execute {executable}{target}{role}", _ACCESS_HINT
+                )
 
     def _can_execute(self, path: Path) -> bool:
         """Lets the kernel decide, because permission bits do not show ACLs."""
@@ -71,7 +73,7 @@ def account_of(user: str) -> Account:
     try:
         entry = pwd.getpwuid(int(user)) if user.isdecimal() else pwd.getpwnam(user)
     except (KeyError, OverflowError):
-        suggestion = nearest(user, (each.pw_name for each in pwd.getpwall()))
+        suggestion = nearest(user, (account.pw_name for account in pwd.getpwall()))
         raise InvalidProgramError("user", f"there is no user {user!r}", f"create it; {suggestion}") from None
     groups = tuple(os.getgrouplist(entry.pw_name, entry.pw_gid))
     return Account(entry.pw_name, entry.pw_uid, entry.pw_gid, groups, entry.pw_dir)

@@ -66,7 +66,8 @@ class RealCluster(BaseCluster):
         context = NodeContext(self, host, self.monitor, run_start, exited, on_respawn, self._client_ports.update)
         self._kind: NodeKind[SupervisedNode] = kind(context)
         self._nodes = self._kind.nodes
-        self.capabilities, self._traits = self._kind.capabilities, self._kind.traits
+        self.capabilities = self._kind.capabilities
+        self._traits = self._kind.traits
         self._joining = asyncio.Lock()
 
     @classmethod

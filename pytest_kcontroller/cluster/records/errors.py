@@ -11,8 +11,10 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 T = TypeVar("T")
 
-FIRST_BACKOFF_S, MAX_BACKOFF_S = 0.02, 0.25
-"""The pause between attempts doubles from the first value to the second."""
+FIRST_BACKOFF_S = 0.02
+"""The first pause between attempts."""
+MAX_BACKOFF_S = 0.25
+"""The pause doubles up to this value."""
 
 _NAMES = {code.value: code.name for code in ErrorCode}
 _RETRIABLE = frozenset(

@@ -27,10 +27,14 @@ from pytest_kcontroller.wire.messages import (
 )
 from pytest_kcontroller.wire.records import BatchHeader, Headers, InvalidBatchError, decode_with_headers, split_batches
 
-CONSUMER_ID, DEBUGGING_ID = -1, -2
-"""Replica ids. Only a leader serves a consumer, but every replica serves the debugging id."""
-LATEST, EARLIEST = -1, -2
-"""The timestamps that request the end and the start of a log."""
+CONSUMER_ID = -1
+"""The replica id of a consumer, which only a leader serves."""
+DEBUGGING_ID = -2
+"""The replica id that every replica serves."""
+LATEST = -1
+"""The timestamp that requests the end of a log."""
+EARLIEST = -2
+"""The timestamp that requests the start of a log."""
 MAX_BYTES = 2**20
 
 
@@ -157,7 +161,7 @@ class Source:
         self, data: bytes, offset: int, aborted: Sequence[AbortedTransaction]
     ) -> tuple[tuple[ConsumedRecord, ...], int]:
         """Returns the records from `offset` on, and the offset after them. The first batch can start earlier."""
-        records = list[ConsumedRecord]()
+        records: list[ConsumedRecord] = []
         next_offset = offset
         try:
             for header, batch, is_aborted in _mark_aborted(data, aborted):
@@ -190,8 +194,8 @@ def _marker_offsets(data: bytes) -> tuple[int, ...]:
 
 def _mark_aborted(data: bytes, aborted: Sequence[AbortedTransaction]) -> Iterator[tuple[BatchHeader, bytes, bool]]:
     """Yields each batch, and whether it is in an aborted transaction, which lasts until its producer's next marker."""
-    ahead = sorted(aborted, key=lambda each: -each.first_offset)
-    aborting = set[int]()
+    ahead = sorted(aborted, key=lambda transaction: -transaction.first_offset)
+    aborting: set[int] = set()
     for header, batch in split_batches(data):
         while ahead and ahead[-1].first_offset < header.next_offset:
             aborting.add(ahead.pop().producer_id)

@@ -54,7 +54,8 @@ class SimCluster(BaseCluster):
         self._on_exit = on_exit
         self._nodes = NodeTable()  # BaseCluster only reads it
         self._connector = SimConnector(world.zookeeper, loop, timeout_ms=TIMEOUT_MS)
-        self.control, self.disks = SimControl(self._nodes), SimDisks(self._nodes, settings.log_dirs)
+        self.control = SimControl(self._nodes)
+        self.disks = SimDisks(self._nodes, settings.log_dirs)
         self.crash_points = SimCrashPoints(world, self._nodes)
         self._providers = (self.control, self.disks, self.crash_points, SimFaults(world, self._nodes))
         self._routes: dict[str, Transport] = {}

@@ -62,5 +62,6 @@ class Phases:
             for op in () if txn.rejected else txn.ops:
                 if op.type.startswith("create") and op.path and op.path.startswith(_REGISTRATION):
                     phases.append((t_us, f"node-{op.path.removeprefix(_REGISTRATION)}", CATCH_UP, CATCH_UP_US))
-        self._events_read, self._txns_read = len(events), len(txns)
+        self._events_read = len(events)
+        self._txns_read = len(txns)
         return phases

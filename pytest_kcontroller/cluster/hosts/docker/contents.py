@@ -139,9 +139,9 @@ def _with_dependencies(wanted: Iterable[str]) -> Iterator[Distribution]:
     from packaging.requirements import InvalidRequirement, Requirement
 
     root = "the node image"
-    seen = set[tuple[str, tuple[str, ...]]]()
+    seen: set[tuple[str, tuple[str, ...]]] = set()
     try:
-        pending = [(Requirement(each), root) for each in wanted]
+        pending = [(Requirement(requirement), root) for requirement in wanted]
     except InvalidRequirement as error:
         hint = "name an installed distribution, or the path of a package"
         raise UsageError(f"invalid distribution name: {error}", where="kc_node_requirements", hint=hint) from None

@@ -47,7 +47,7 @@ class DockerHost(Host):
         logs = config.logs
         self._work = work = new_directory(short_temp_dir())
         # Only built-in nodes need a conftest's hooks, and the image rejects those.
-        plugins = tuple(one for one in settings.plugins if settings.program is None or not is_conftest(one))
+        plugins = tuple(plugin for plugin in settings.plugins if settings.program is None or not is_conftest(plugin))
         building = asyncio.create_task(run_in_thread(partial(node_image, plugins), grace_s=0), name="build the image")
         try:
             self._bridge = await Network.start(log=logs / "network.log")

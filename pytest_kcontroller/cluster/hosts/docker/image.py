@@ -27,10 +27,10 @@ REPOSITORY = "kcontroller-node"
 LABEL = "kcontroller.node"
 INSTALL_DIR = "/opt/kcontroller"
 BUILD_S = 600
-KEPT, KEPT_FOR = 8, timedelta(hours=2)
-"""An old image is removed only if it is not among the KEPT newest and was unused for KEPT_FOR. Another process may
-still start nodes from it.
-"""
+KEPT = 8
+"""This many of the newest images are never removed."""
+KEPT_FOR = timedelta(hours=2)
+"""An older image is removed only if it was unused for this long. Another process may still start nodes from it."""
 
 _NEVER = "0001-01-01T00:00:00Z"
 

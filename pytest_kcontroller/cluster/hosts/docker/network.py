@@ -32,10 +32,19 @@ from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
 from pytest_kcontroller.model.cluster import Address
 
-PROXIES, RELAYS, PEER_RELAYS, ZOOKEEPERS, NODES = 2, 3, 4, 10, 20
-"""The host numbers in the network's subnet. ZooKeeper servers and nodes count up from theirs."""
-API_PORT, NODE_PORT, CLIENT_PORTS, RELAY_PORTS = 8474, 9092, 9100, 9100
-"""CLIENT_PORTS and RELAY_PORTS are the ports for the first node. The other nodes follow."""
+# The host numbers in the network's subnet. ZooKeeper servers and nodes count up from theirs.
+PROXIES = 2
+RELAYS = 3
+PEER_RELAYS = 4
+ZOOKEEPERS = 10
+NODES = 20
+
+API_PORT = 8474
+NODE_PORT = 9092
+CLIENT_PORTS = 9100
+"""The client port of the first node. The other nodes follow."""
+RELAY_PORTS = 9100
+"""The relay port of the first node. The other nodes follow."""
 ALL_INTERFACES = "0.0.0.0"
 PYTHON = "python3"
 TOXIPROXY = "pytest_kcontroller.infra.toxiproxy"

@@ -71,7 +71,7 @@ class BypassDetector:
         self._taken_at = float("-inf")
         self._cost_s = 0.0
         linked = PEERS in program.capabilities and not self._host.containers
-        self._earlier = {each.key for each in local_traffic({}).connections} if linked else set[Key]()
+        self._earlier = {connection.key for connection in local_traffic({}).connections} if linked else set[Key]()
         """The connections that an earlier cluster may have left at the same proxies."""
 
     def check_link(self, source: str, target: str) -> None:
@@ -93,8 +93,8 @@ class BypassDetector:
 
     def _begin(self, watch: LinkWatch) -> _Watched:
         connections = self._traffic.connections
-        watched = self._watches[watch] = _Watched({each.key for each in connections if not each.open})
-        watched.identified = {each.key for each in connections if each.open}
+        watched = self._watches[watch] = _Watched({connection.key for connection in connections if not connection.open})
+        watched.identified = {connection.key for connection in connections if connection.open}
         watch.finish = partial(self._finish, watch)
         if self._polling is None:
             self._polling = asyncio.create_task(self._poll(), name="watch for bypasses")
@@ -125,7 +125,7 @@ class BypassDetector:
         """Returns a thread-safe function that returns a snapshot, the time at which it began, and its CPU time."""
         at = asyncio.get_running_loop().time()
         began_s = time.thread_time()
-        pids = {node: [each.pid for each in process.processes()] for node, process in self._nodes.items()}
+        pids = {node: [member.pid for member in process.processes()] for node, process in self._nodes.items()}
         hosts = {Address.parse(self._host.links.listen(node)).host: node for node in pids}
         listing_s = time.thread_time() - began_s
 
@@ -151,40 +151,44 @@ class BypassDetector:
                 if pair in watched.pairs and (connection.open or connection.key not in watched.closed_before):
                     watch.report(str(error))
             watched.hidden |= self._hidden
-            for each in traffic.connections:
-                if each.outgoing and each.peer is not None and (key := each.key) not in watched.closed_before:
-                    if each.held or each.node is not None or self._host.containers:
+            for connection in traffic.connections:
+                if (
+                    connection.outgoing
+                    and connection.peer is not None
+                    and (key := connection.key) not in watched.closed_before
+                ):
+                    if connection.held or connection.node is not None or self._host.containers:
                         watched.identified.add(key)
                     else:
-                        watched.anonymous[key] = each.peer, each.remote[1]
+                        watched.anonymous[key] = connection.peer, connection.remote[1]
         self._cost_s = cost_s + time.thread_time() - began_s
 
     def _classify(self, traffic: Traffic) -> Iterator[tuple[Pair, Connection, BypassError]]:
         """Yields the connections that bypass a link, and records the links that are in use."""
         proxies = self._proxies()
         zookeepers = self._zookeepers()
-        for each in sorted(traffic.connections, key=lambda each: not each.outgoing):
-            source, target = proxies.get(each.remote, ("", ""))
-            if source and each.local[0] != PROBE_HOST and each.key not in self._earlier:
+        for connection in sorted(traffic.connections, key=lambda connection: not connection.outgoing):
+            source, target = proxies.get(connection.remote, ("", ""))
+            if source and connection.local[0] != PROBE_HOST and connection.key not in self._earlier:
                 self._used.add(frozenset((source, target)))
-            if each.node is None:
+            if connection.node is None:
                 continue
-            node = str(each.node)
-            if each.peer not in (None, each.node):
-                target = str(each.peer)
-                how = _describe(each)
-            elif each.protocol == "tcp" and each.remote in zookeepers:
+            node = str(connection.node)
+            if connection.peer not in (None, connection.node):
+                target = str(connection.peer)
+                how = _describe(connection)
+            elif connection.protocol == "tcp" and connection.remote in zookeepers:
                 target = ZOOKEEPER
-                how = _describe(each)
+                how = _describe(connection)
             elif source and node not in (source, target):
-                how = f"at {_format(each.remote)}, the proxy for {'clients' if source == CLIENT else f'node {source}'}"
+                how = f"at {_format(connection.remote)}, the proxy for {'clients' if source == CLIENT else f'node {source}'}"
             else:
                 continue
             name = "ZooKeeper" if target == ZOOKEEPER else f"node {target}"
-            verb = ("is connected" if each.open else "has connected") + ("" if source else " directly")
+            verb = ("is connected" if connection.open else "has connected") + ("" if source else " directly")
             what = f"node {node} {verb} to {name} {how}, bypassing the proxy between them"
             hint = ZOOKEEPER_HINT if target == ZOOKEEPER else PEER_HINT
-            yield frozenset((node, target)), each, BypassError(what, hint=hint)
+            yield frozenset((node, target)), connection, BypassError(what, hint=hint)
 
     def _proxies(self) -> dict[End, tuple[str, str]]:
         """Maps the address of each proxy to the source and target of its link."""

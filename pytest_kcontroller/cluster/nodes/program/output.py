@@ -79,7 +79,8 @@ class Output:
         if (stream := self._streams.get(name)) is None:
             return
         loop = asyncio.get_running_loop()
-        stream.ended, deadline = True, loop.time() + scaled(SETTLE_S)
+        stream.ended = True
+        deadline = loop.time() + scaled(SETTLE_S)
         # Polls, because the reader thread does not notify the loop.
         while not stream.closed and (loop.time() < deadline or (self._thread.is_alive() and not stream.size_final)):
             await asyncio.tasks.sleep(POLL_S)
@@ -89,7 +90,9 @@ class Output:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + limit_s
         printed = [(stream, stream.size) for stream in list(self._streams.values())]
-        while not self.failure and (behind := [one for one in printed if not one[0].has_read(one[1])]):
+        while not self.failure and (
+            behind := [position for position in printed if not position[0].has_read(position[1])]
+        ):
             if loop.time() > deadline:
                 raise behind[0][0].backlog_error(behind[0][1], limit_s)
             await asyncio.tasks.sleep(POLL_S)

@@ -77,10 +77,10 @@ class MultiProcessNode(SupervisedNode):
     def zookeeper_clients(self) -> list[int]:
         """Returns the processes that are connected to ZooKeeper."""
         servers = self._zookeeper.split(",")
-        found = list[int]()
+        found: list[int] = []
         for process in self.processes():
             with contextlib.suppress(psutil.Error):
-                remotes = (each.raddr for each in process.net_connections("tcp") if each.raddr)
+                remotes = (connection.raddr for connection in process.net_connections("tcp") if connection.raddr)
                 if any(f"{remote[0].removeprefix('::ffff:')}:{remote[1]}" in servers for remote in remotes):
                     found.append(process.pid)
         return found
@@ -103,7 +103,8 @@ class MultiProcessNode(SupervisedNode):
         if not isinstance(process, Supervised):  # a container ends with its main process
             return await process.wait()
         status = await process.wait_child()
-        self._main_exited, killed = True, self._killed
+        self._main_exited = True
+        killed = self._killed
         if self._keep_others:
             return status
         if status == 0 and not self.exit_requested and self._has_daemonized():

@@ -64,7 +64,11 @@ class Readiness:
             owner = await self._cluster.read(lambda session: ephemeral_owner(session, path))
         except NoNodeError:
             return f"znode {path} does not exist; {await self._cluster.describe_znodes(path)}"
-        if must_own and owner and owner not in [each.session_id for each in self._host.relays.link(node).open]:
+        if (
+            must_own
+            and owner
+            and owner not in [connection.session_id for connection in self._host.relays.link(node).open]
+        ):
             return f"{path} belongs to another session ({owner:#x})"
         return None
 

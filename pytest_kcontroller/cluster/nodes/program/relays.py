@@ -102,7 +102,9 @@ class Relays(RelayProcess):
             return
         if toxics := await self._host.links.toxics(str(source), str(target), CONTROL_PLANE):
             slow = (toxic for toxic in toxics if toxic["type"] == "slow_close")
-            self._table.impaired[source, target] = {one["stream"]: one["attributes"]["delay"] / 1000 for one in slow}
+            self._table.impaired[source, target] = {
+                toxic["stream"]: toxic["attributes"]["delay"] / 1000 for toxic in slow
+            }
         else:
             self._table.impaired.pop((source, target), None)
         self._publish()

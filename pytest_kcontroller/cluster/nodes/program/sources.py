@@ -75,7 +75,7 @@ class SourceFinder:
         if (inode := socket_inode(local, remote)) is None:
             return "closed"
         name = f"socket:[{inode}]"
-        denied = dict[int, int]()
+        denied: dict[int, int] = {}
         for pid in self._candidates(lambda: socket_inode(local, remote) == inode):
             try:
                 if not _holds(pid, name):

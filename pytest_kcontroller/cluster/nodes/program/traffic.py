@@ -73,7 +73,7 @@ def local_traffic(pids: Mapping[int, Sequence[int]]) -> Traffic:
                 hidden.add((node, pid))
     owners = _unique(held)  # a socket in several nodes was inherited from the harness
     tcp = _without_closed_inodes(tcp, owners)
-    bound = [(each.local[0], owners.get(each.inode)) for each in tcp if each.state == LISTEN]
+    bound = [(sock.local[0], owners.get(sock.inode)) for sock in tcp if sock.state == LISTEN]
     # A socket gets a loopback address other than the default only by binding to it.
     hosts = _unique((host, node) for host, node in bound if host.startswith("127.") and host not in LOOPBACK)
     connections = attribute("tcp", tcp, owners, hosts) + attribute("udp", udp, owners, {})
@@ -90,23 +90,23 @@ def _without_closed_inodes(tcp: list[Socket], owners: Mapping[int, int]) -> list
 
     No process has it then, so it would pass for a socket of a process outside the nodes.
     """
-    listening = [each.local for each in tcp if each.state == LISTEN and each.inode in owners]
+    listening = [sock.local for sock in tcp if sock.state == LISTEN and sock.inode in owners]
     ports = {port for _, port in listening}
     hosts = {host for host, _ in listening}.difference(LOOPBACK)
     unowned = {
-        each.inode
-        for each in tcp
-        if each.inode and each.inode not in owners and (each.local[1] in ports or each.local[0] in hosts)
+        sock.inode
+        for sock in tcp
+        if sock.inode and sock.inode not in owners and (sock.local[1] in ports or sock.local[0] in hosts)
     }
-    closed = unowned and unowned - {each.inode for each in ip_sockets("tcp")}
-    return [each._replace(inode=0) if each.inode in closed else each for each in tcp] if closed else tcp
+    closed = unowned and unowned - {sock.inode for sock in ip_sockets("tcp")}
+    return [sock._replace(inode=0) if sock.inode in closed else sock for sock in tcp] if closed else tcp
 
 
 def container_traffic(pids: Mapping[int, Sequence[int]], hosts: Mapping[str, int]) -> Traffic:
     """Returns the connections in the nodes' containers. `hosts` maps each container's IP address to its node."""
     connections: list[Connection] = []
     for protocol in ("tcp", "udp"):
-        sockets = [each for processes in pids.values() for pid in processes[:1] for each in ip_sockets(protocol, pid)]
+        sockets = [sock for processes in pids.values() for pid in processes[:1] for sock in ip_sockets(protocol, pid)]
         connections += attribute(protocol, sockets, {}, hosts)
     return Traffic(connections)
 
@@ -115,8 +115,8 @@ def attribute(
     protocol: str, sockets: Sequence[Socket], owners: Mapping[int, int], hosts: Mapping[str, int]
 ) -> list[Connection]:
     """Returns the connections of `sockets`. `owners` maps inodes to nodes, and `hosts` the addresses that one node uses."""
-    listeners = _Listeners([each for each in sockets if not each.remote[1]], owners)
-    ends = {(each.local, each.remote): each for each in sockets if each.remote[1]}
+    listeners = _Listeners([sock for sock in sockets if not sock.remote[1]], owners)
+    ends = {(sock.local, sock.remote): sock for sock in sockets if sock.remote[1]}
 
     def node_at(local: End, remote: End) -> int | None:
         if (socket := ends.get((local, remote))) is not None and socket.inode in owners:
@@ -144,9 +144,9 @@ class _Listeners:
     """Finds the node that listens on an address, by the kernel's rules: a specific address wins over a wildcard."""
 
     def __init__(self, sockets: Sequence[Socket], owners: Mapping[int, int]) -> None:
-        self._ports = {each.local[1] for each in sockets}
-        self._bound = {each.local for each in sockets}
-        self._nodes = _unique((each.local, owners.get(each.inode)) for each in sockets)
+        self._ports = {sock.local[1] for sock in sockets}
+        self._bound = {sock.local for sock in sockets}
+        self._nodes = _unique((sock.local, owners.get(sock.inode)) for sock in sockets)
 
     def accepts(self, end: End) -> bool:
         """The port alone does not tell: a client on one address may have the port of a server on another."""
@@ -158,7 +158,9 @@ class _Listeners:
             return None
         on_this_machine = host == client[0] or host.startswith("127.") or host in LOOPBACK
         wildcards = () if not on_this_machine else (ANY_IPV6,) if ":" in host else (ANY_IPV4, ANY_IPV6)
-        bound = next(((each, port) for each in (host, *wildcards) if (each, port) in self._bound), None)
+        bound = next(
+            ((bound_host, port) for bound_host in (host, *wildcards) if (bound_host, port) in self._bound), None
+        )
         return None if bound is None else self._nodes.get(bound)
 
 
