@@ -33,7 +33,9 @@ def add_missing_hooks(plugin: object, hookimpl: Callable[[Callable[[], object]],
     names = vars(plugin)
     if any(name.startswith("kcontroller_") and callable(value) for name, value in names.items()):
         return
-    if faults := [one for one in names.values() if is_former_fault(one) and one.__module__ == plugin.__name__]:
+    if faults := [
+        member for member in names.values() if is_former_fault(member) and member.__module__ == plugin.__name__
+    ]:
         names["kcontroller_faults"] = hookimpl(lambda: faults)
     if is_former_invariant(plugin):
         names["kcontroller_invariants"] = hookimpl(lambda: [plugin])
