@@ -21,7 +21,7 @@ async def stop_all(*stages: Sequence[Stop]) -> None:
         for result in await asyncio.gather(*(stop() for stop in stage), return_exceptions=True):
             if isinstance(result, BaseException):
                 failures.append(result)
-    if bugs := [each for each in failures if not isinstance(each, KControllerError)]:
+    if bugs := [failure for failure in failures if not isinstance(failure, KControllerError)]:
         raise bugs[0]
     if len(failures) > 1:
         raise EnvironmentFailure("\n".join(map(str, failures)))

@@ -203,8 +203,10 @@ class Container:
             if "error" in report:
                 self.error = report["error"], report["hint"]
             if "pid" in report:
-                self.pid, self.address = report["pid"], Address("127.0.0.1", report["port"])
-                self.published, self.pid_is_local = dict(report["published"]), report["local"]
+                self.pid = report["pid"]
+                self.address = Address("127.0.0.1", report["port"])
+                self.published = dict(report["published"])
+                self.pid_is_local = report["local"]
             self.returncode = report.get("status", self.returncode)
             self._changed.set()
         await self._process.wait()

@@ -65,7 +65,8 @@ class Network:
             if "subnet" in report:
                 self.subnet = report["subnet"]
                 return
-            phase, hint = report["error"], report["hint"]
+            phase = report["error"]
+            hint = report["hint"]
         seconds = asyncio.get_running_loop().time() - began
         command = "docker network create NAME"
         raise StartError("the cluster's network", phase=phase, seconds=seconds, log=log, command=command, hint=hint)

@@ -18,8 +18,10 @@ from pytest_kcontroller.infra.supervision.supervisor import ready
 
 TRIES = 20
 """Attempts to get a subnet. All xdist workers may compete for one at the same time."""
-REMOVE_S, POLL_S = 60.0, 0.1
-"""How long to retry removing the network, and how often. Its containers each have STOP_S to exit meanwhile."""
+REMOVE_S = 60.0
+"""How long to retry removing the network. Its containers each have STOP_S to exit meanwhile."""
+POLL_S = 0.1
+"""The pause between attempts to remove the network."""
 
 
 def main() -> int:

@@ -15,7 +15,8 @@ from pytest_kcontroller.errors import EnvironmentFailure
 
 CA_VARIABLE = "SSL_CERT_FILE"
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
-_STORE, _STORE_PASSWORD = "trust.jks", "changeit"  # the store holds only public certificates
+_STORE = "trust.jks"
+_STORE_PASSWORD = "changeit"  # the store holds only public certificates
 
 # OpenSSL's X509_V_ERR codes
 _OUTSIDE_VALIDITY = (9, 10)

@@ -89,8 +89,8 @@ def internal_topic_settings(brokers: int, config: Mapping[str, str]) -> dict[str
 def defaults_table() -> str:
     """Returns the Markdown table of docs/kafka.md."""
     fitted = [
-        (name, f"{one} with one broker, {two} with two", str(more), "Fits a small cluster")
-        for name, (one, two, more) in _FITTED
+        (name, f"{with_one} with one broker, {with_two} with two", str(with_more), "Fits a small cluster")
+        for name, (with_one, with_two, with_more) in _FITTED
     ]
     session = ("zookeeper.session.timeout.ms", "`session_timeout_ms`", "18000", "A failure is detected sooner")
     rows = [f"| `{name}` | {' | '.join(cells)} |" for name, *cells in (*fitted, *_CHANGED, session)]

@@ -56,8 +56,8 @@ def broker_jars_in(folder: Path) -> list[Path]:
 
 def _broker_jars(folder: Path) -> Iterator[Path]:
     """Yields the broker jars in a directory and its subdirectories, skipping partial downloads."""
-    for each in (folder, *sorted(folder.glob("[!.]*/"))):
-        yield from broker_jars_in(each)
+    for candidate in (folder, *sorted(folder.glob("[!.]*/"))):
+        yield from broker_jars_in(candidate)
 
 
 def check_jars_available(version: str) -> None:

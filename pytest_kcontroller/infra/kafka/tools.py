@@ -61,7 +61,8 @@ class Tool:
                 status = await process.wait()
             outcome = f"exited with status {status}"
         except TimeoutError:
-            status, outcome = None, f"did not finish within {scaled(timeout_s):g} s"
+            status = None
+            outcome = f"did not finish within {scaled(timeout_s):g} s"
         finally:
             await process.stop(STOP_S)
         output = OPTIONS_NOTICE.sub("", output_file.read_text(errors="replace"))

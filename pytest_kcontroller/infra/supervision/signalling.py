@@ -54,7 +54,7 @@ async def freeze(list_pids: Callable[[], list[int]], timeout_s: float) -> None:
     """
     loop = asyncio.get_running_loop()
     start_s = loop.time()
-    stopped = set[int]()
+    stopped: set[int] = set()
     while not stopped.issuperset(pids := list_pids()) and (elapsed_s := loop.time() - start_s) < timeout_s:
         running = [pid for pid in pids if state_of_threads(pid) == "S"]
         stopped = set(pids).difference(running)

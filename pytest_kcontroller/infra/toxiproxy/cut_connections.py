@@ -20,7 +20,9 @@ MIN_WAIT_S = 0.25
 
 async def read_until_healed(client: socket.socket, healed: asyncio.Event) -> bytes | None:
     """Returns the first data of a client once `healed` is set, or None as soon as the client abandons the connection."""
-    loop, data, sent_at = asyncio.get_running_loop(), bytearray(), float("-inf")
+    loop = asyncio.get_running_loop()
+    data = bytearray()
+    sent_at = float("-inf")
     abandoned = loop.create_future()
 
     def read() -> None:

@@ -27,8 +27,10 @@ from pytest_kcontroller.model.cluster import Address
 Connections = Mapping[int, tuple[Address, ClientConnection]]
 """The server and the connection of each session, by session id."""
 
-MAX_CHECKS, RECHECK_S = 20, 0.05
+MAX_CHECKS = 20
 """ZooKeeper may list a connection briefly after it closed, so a suspected bypass is checked this many times."""
+RECHECK_S = 0.05
+"""The pause between those checks."""
 HINT = "give the program only zk_proxy.connect_string; see 'zk_proxy' in docs/zookeeper.md"
 
 
@@ -109,8 +111,8 @@ class BypassDetector:
         servers = {address: member for member in self.view.members for address in await _resolve(member)}
         proxies = {(proxy.host, proxy.port) for proxy in self.proxies}
         remotes: dict[int, set[tuple[str, int]]] = {}
-        for one in _connections():
-            remotes.setdefault(one.pid, set()).add((one.raddr[0], one.raddr[1]))
+        for connection in _connections():
+            remotes.setdefault(connection.pid, set()).add((connection.raddr[0], connection.raddr[1]))
         return [
             f"process {pid}, which uses the proxy, is also connected directly to {servers[address]}"
             for pid, addresses in sorted(remotes.items())
@@ -158,17 +160,21 @@ async def _resolve(member: Address) -> list[tuple[str, int]]:
 def _connections() -> list[Any]:
     """Returns the TCP connections of all visible processes."""
     try:
-        return [one for one in psutil.net_connections("tcp") if one.laddr and one.raddr and one.pid]
+        return [
+            connection
+            for connection in psutil.net_connections("tcp")
+            if connection.laddr and connection.raddr and connection.pid
+        ]
     except psutil.Error:
         return []
 
 
 def _process(port: int) -> str:
     """Returns ` (process 123, name)` for the owner of a local port, or an empty string if it is unknown."""
-    for one in _connections():
-        if one.laddr[1] == port:
+    for connection in _connections():
+        if connection.laddr[1] == port:
             try:
-                return f" (process {one.pid}, {psutil.Process(one.pid).name()})"
+                return f" (process {connection.pid}, {psutil.Process(connection.pid).name()})"
             except psutil.Error:
-                return f" (process {one.pid})"
+                return f" (process {connection.pid})"
     return ""

@@ -101,7 +101,9 @@ class Traffic:
         session = self._sessions.setdefault(
             granted.session_id, RelayedSession(granted.session_id, granted.password, granted.timeout_ms, member)
         )
-        session.password, session.timeout_ms, session.member = granted.password, granted.timeout_ms, member
+        session.password = granted.password
+        session.timeout_ms = granted.timeout_ms
+        session.member = member
         session.connections += 1
         return session
 

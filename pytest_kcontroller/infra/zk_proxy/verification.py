@@ -32,8 +32,10 @@ RESPONSE_TIMEOUT_S = 10.0
 SILENCE_S = 0.2
 """A probe counts as blocked if it gets no response for this long while direct probes succeed."""
 DIRECT_PROBES = 3
-FEW_SAMPLES, MANY_SAMPLES = 5, 20
-"""Round trips needed to prove a delay. A busy machine delays some by milliseconds, and jitter shortens half of them."""
+FEW_SAMPLES = 5
+"""Round trips needed to prove a delay. A busy machine delays some by milliseconds."""
+MANY_SAMPLES = 20
+"""Round trips needed for a short delay, or with jitter, which shortens half of them."""
 SHORT_DELAY_S = 0.02
 """A delay shorter than this needs MANY_SAMPLES round trips to be proved."""
 NOISE_S = 0.25

@@ -97,7 +97,8 @@ async def _exchange(server: Address, access: Access, request: bytes) -> bytes | 
 
 async def _speaks_tls(server: Address) -> bool:
     context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     try:
         async with within(scaled(TLS_TIMEOUT_S)):
             _, writer = await asyncio.open_connection(server.host, server.port, ssl=context)
@@ -115,4 +116,8 @@ def _count_connections(server: Address) -> int:
         connections = psutil.Process(os.getpid()).net_connections("tcp")
     except psutil.Error:
         return 0
-    return sum(1 for one in connections if one.raddr and one.raddr[1] == server.port and one.status == "ESTABLISHED")
+    return sum(
+        1
+        for connection in connections
+        if connection.raddr and connection.raddr[1] == server.port and connection.status == "ESTABLISHED"
+    )

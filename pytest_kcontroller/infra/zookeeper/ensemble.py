@@ -210,7 +210,8 @@ class Ensemble:
             raise UsageError("cannot wipe ZooKeeper during another fault on its servers", hint="wait for its healing")
         for number in self.servers:
             await self.kill(number)
-        self.wipes, time_ms = self.wipes + 1, RunStart.now().wall_ns // 1_000_000
+        self.wipes += 1
+        time_ms = RunStart.now().wall_ns // 1_000_000
         for server in self.servers.values():
             server.wipe(self.wipes, time_ms)
 
@@ -335,5 +336,5 @@ def settled(modes: Mapping[int, str | None]) -> bool:
 async def _run_concurrently(work: Sequence[Callable[[], Coroutine[Any, Any, None]]]) -> None:
     """Runs the callables concurrently. The first failure cancels the rest."""
     async with Nursery() as tasks:
-        for task in [tasks.start(each(), name="start a ZooKeeper server") for each in work]:
+        for task in [tasks.start(action(), name="start a ZooKeeper server") for action in work]:
             await task

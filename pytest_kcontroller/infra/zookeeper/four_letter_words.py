@@ -83,7 +83,7 @@ def read_watches(wchc: str) -> dict[int, tuple[str, ...]]:
 def _paths(text: str) -> Iterator[tuple[int, tuple[str, ...]]]:
     """Parses blocks that consist of a session id followed by tab-indented paths."""
     session = None
-    paths = list[str]()
+    paths: list[str] = []
     for line in [*text.splitlines(), ""]:
         if session is not None and line.startswith("\t"):
             paths.append(line[1:])

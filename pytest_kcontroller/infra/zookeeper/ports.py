@@ -12,10 +12,10 @@ from typing import Self
 
 from pytest_kcontroller.infra.zookeeper.server import TICK_MS
 
-INIT_TICKS, SYNC_TICKS = 50, 10
-"""ZooKeeper's initLimit and syncLimit: the ticks that a follower may take to connect, and may lag. A paused leader is
-replaced after SYNC_TICKS.
-"""
+INIT_TICKS = 50
+"""ZooKeeper's initLimit: the ticks that a follower may take to connect."""
+SYNC_TICKS = 10
+"""ZooKeeper's syncLimit: the ticks that a follower may lag. A paused leader is replaced after this many."""
 SYNC_LIMIT_MS = SYNC_TICKS * TICK_MS
 EPHEMERAL_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")
 LAST_PORT = 65535
