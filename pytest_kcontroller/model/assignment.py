@@ -78,8 +78,8 @@ class Load:
     """Counts the replicas and leaders of each broker."""
 
     def __init__(self) -> None:
-        self._replicas = Counter[int]()
-        self._leaders = Counter[int]()
+        self._replicas: Counter[int] = Counter()
+        self._leaders: Counter[int] = Counter()
 
     def add(self, partitions: Iterable[tuple[Sequence[int], int | None]]) -> None:
         """Counts partitions, given as (replicas, leader). The leader is None for a partition without a state."""

@@ -77,9 +77,9 @@ def format_value(value: Any) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
     if isinstance(value, Mapping):
-        return ", ".join(f"{name} {format_item(each)}" for name, each in value.items()) or "nothing"
+        return ", ".join(f"{name} {format_item(part)}" for name, part in value.items()) or "nothing"
     if isinstance(value, (list, tuple)):
-        return ", ".join(format_item(each) for each in value) or "nothing"
+        return ", ".join(format_item(part) for part in value) or "nothing"
     return str(value)
 
 

@@ -45,7 +45,9 @@ class Rank(IntEnum):
     """Rejections that are normal in a healthy cluster."""
     HIDDEN = 6
     """Shown only as a witness, because these events are too numerous or meant for programs."""
-    ANSWER, UNTOLD = RESPONSE, HIDDEN  # former names
+    # Former names.
+    ANSWER = RESPONSE
+    UNTOLD = HIDDEN
 
 
 @dataclass(frozen=True, slots=True)
