@@ -254,7 +254,8 @@ class Node:
         while True:
             try:
                 self._phase = "registering"
-                rng, node = self._runtime.rng, self._settings.node_id
+                rng = self._runtime.rng
+                node = self._settings.node_id
                 self._clients.cluster_id = await prepare_cluster(store, self._log_dirs.live, rng, node)
                 epoch = await self._register(store, previous)
                 self._clients.store = store

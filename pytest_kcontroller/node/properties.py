@@ -30,7 +30,7 @@ def read_properties(path: Path) -> tuple[dict[str, Any], list[str]]:
     if (timeout := values.pop("zookeeper.session.timeout.ms", None)) is not None:
         settings["session_timeout_ms"] = _integer(timeout)
     settings["rack"] = values.pop("broker.rack", None) or None
-    settings["config"] = {one.name: values.pop(one.name) for one in KAFKA_CONFIG if one.name in values}
+    settings["config"] = {key.name: values.pop(key.name) for key in KAFKA_CONFIG if key.name in values}
     return settings, sorted(values)
 
 
@@ -90,7 +90,7 @@ def _by_name(text: str, separator: str) -> dict[str, str]:
 
 def _directories(values: dict[str, str]) -> dict[str, Any]:
     text = values.pop("log.dirs", "") or values.pop("log.dir", "")
-    if not (paths := [Path(each.strip()) for each in text.split(",") if each.strip()]):
+    if not (paths := [Path(directory.strip()) for directory in text.split(",") if directory.strip()]):
         return {}
     root = paths[0].parent if len(paths) > 1 else paths[0]
     if paths != [root / name for name in log_dir_names(len(paths))]:

@@ -101,7 +101,7 @@ class NodeSettings:
 
     def __post_init__(self) -> None:
         """Validates the settings. Raises a UsageError that names the invalid key."""
-        if problem := _SHAPE.problem({one.name: getattr(self, one.name) for one in fields(self)}):
+        if problem := _SHAPE.problem({setting.name: getattr(self, setting.name) for setting in fields(self)}):
             raise UsageError(problem.what, where=f"setting `{problem.path.removeprefix('.')}`", hint=problem.hint)
         if (wrong := find_invalid(self.config)) is not None:
             raise UsageError(wrong.what, where=f"setting `config`, {wrong.name}", hint=wrong.hint)
