@@ -73,7 +73,7 @@ class Assigner:
         """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request."""
         check_request(request)
         strategy = self._strategy
-        replicas = dict[int, tuple[int, ...]]()
+        replicas: dict[int, tuple[int, ...]] = {}
         problem = None
         traceback = ""
         try:
@@ -88,7 +88,8 @@ class Assigner:
             rejection.by = strategy.name
             raise
         except CallTimeoutError as timeout:
-            problem, self._strategy = f"{timeout}; the strategy is disabled", self._fallback
+            problem = f"{timeout}; the strategy is disabled"
+            self._strategy = self._fallback
             traceback = timeout.stack
         except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
             problem = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"

@@ -178,7 +178,7 @@ class Plugins:
     def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[HistoryEvent]:
         """Returns the events for each selector, and for the strategy, that is not the built-in default."""
         events: list[HistoryEvent] = []
-        for reason in sorted(one.value for one in ElectionReason):
+        for reason in sorted(reason.value for reason in ElectionReason):
             name = split_choice(selectors.get(reason, _default_selector(reason)))[0]
             if name != _default_selector(reason) or name in self.selectors.replaced:
                 events.append(PluginChosen(plugin=name, reason=reason))
@@ -219,7 +219,10 @@ class Plugins:
         """Calls a hook one plugin at a time, so that an error can name the plugin. Returns (plugin, object) pairs."""
         found: list[tuple[str, Any]] = []
         # A conftest.py may import the hook of a plugin that is loaded too.
-        distinct = {one.function: one for one in reversed(getattr(self._manager.hook, hook).get_hookimpls())}
+        distinct = {
+            implementation.function: implementation
+            for implementation in reversed(getattr(self._manager.hook, hook).get_hookimpls())
+        }
         for implementation in sorted(distinct.values(), key=lambda h: h.plugin_name):
             module = getattr(implementation.plugin, "__name__", "")
             try:

@@ -41,9 +41,9 @@ class BrokerLoads:
     """The replicas, preferred leaders and bytes of each broker. The bytes include its `fixed_bytes`."""
 
     def __init__(self, topics: Topics, sizes: Sizes, fixed_bytes: Mapping[int, int] | None = None) -> None:
-        self.replicas = Counter[int]()
-        self.leaders = Counter[int]()
-        self.bytes = Counter[int](fixed_bytes)
+        self.replicas: Counter[int] = Counter()
+        self.leaders: Counter[int] = Counter()
+        self.bytes: Counter[int] = Counter(fixed_bytes)
         for topic, partitions in topics.items():
             self.add(dict(enumerate(partitions)), sizes.get(topic, {}))
 
