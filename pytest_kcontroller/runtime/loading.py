@@ -44,7 +44,7 @@ def load_with_timeout(module: str, call: Callable[[], T]) -> T:
     limit_s = try_scale_timeout(LOAD_S)
     thread = threading.get_ident()
     finished = threading.Event()
-    locations = list[str]()
+    locations: list[str] = []
     proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:

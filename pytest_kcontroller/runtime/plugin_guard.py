@@ -33,8 +33,10 @@ LIMIT_S = 1.0
 """The default timeout of a batch of calls. It is wall-clock time, even in simulation."""
 SLICES = 20
 """A timeout is split into this many waits, so that a SIGSTOP of the process consumes only one of them."""
-STOP_WAIT_S, STOP_ATTEMPTS = 0.2, 3
-"""How long `ThreadedCall.stop` waits for a voluntary exit before each abort, and how often it aborts."""
+STOP_WAIT_S = 0.2
+"""How long `ThreadedCall.stop` waits for a voluntary exit before each abort."""
+STOP_ATTEMPTS = 3
+"""How many times `ThreadedCall.stop` aborts."""
 CANCEL_GRACE_S = 5.0
 """How long cancelled plugin code may take to finish, before KC_TIMEOUT_SCALE."""
 ABORT_WAIT_S = 0.2
@@ -186,7 +188,7 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
 def run_uninterrupted(call: Callable[[], T]) -> T:
     """The synchronous form of `run_in_thread`. Defers exceptions from signal handlers (Ctrl-C, timeouts) to the end."""
     running = ThreadedCall(call)
-    raised = list[BaseException]()
+    raised: list[BaseException] = []
     running.start()
     while True:
         try:

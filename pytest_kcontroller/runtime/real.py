@@ -19,8 +19,12 @@ from pytest_kcontroller.runtime.ports import ConnectionClosedError, ServerSocket
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.zookeeper.session import ZkConnector
 
-MAX_SAMPLES, GOOD_SPREAD_NS, MAX_SPREAD_NS = 10, 20_000, 1_000_000
-"""The clocks are sampled until one sample takes at most GOOD_SPREAD_NS. A sample over MAX_SPREAD_NS is unusable."""
+MAX_SAMPLES = 10
+"""The clocks are sampled at most this many times."""
+GOOD_SPREAD_NS = 20_000
+"""Sampling ends once a sample takes at most this long."""
+MAX_SPREAD_NS = 1_000_000
+"""A sample that takes longer is unusable."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -376,8 +376,8 @@ class Scheduler:
             {
                 due_us
                 for due_us, timers in self._timers.items()
-                for one in timers
-                if one.callback is not None and one.loop.alive
+                for timer in timers
+                if timer.callback is not None and timer.loop.alive
             }
         )
         self._timers = {due_us: self._timers[due_us] for due_us in self._times}
@@ -403,7 +403,8 @@ class Scheduler:
                         return
                     ran_before = ran
                 handle = ready.popleft()
-                loop, callback = handle.loop, handle.callback
+                loop = handle.loop
+                callback = handle.callback
                 if callback is None or not loop.alive:
                     continue
                 if loop.paused:
@@ -411,7 +412,8 @@ class Scheduler:
                     continue
                 if loop is not running:
                     set_running_loop(loop)
-                    running, self.running = loop, loop.name
+                    running = loop
+                    self.running = loop.name
                 self.ran = ran = ran + 1
                 if not ran % SAMPLE_INTERVAL and self.sampler is not None:
                     self.sampler(handle)
