@@ -89,7 +89,7 @@ class LinkDirection:
         elif kind == RESET_PEER:
             self.resets = toxic is not None
         elif kind in (TIMEOUT, CUT):
-            if any(each.is_cut for each in self.toxics.values()):
+            if any(active.is_cut for active in self.toxics.values()):
                 self.is_cut = True
             elif self.is_cut:
                 self.end_cut()
@@ -111,7 +111,8 @@ class LinkDirection:
         return released
 
     def end_cut(self) -> None:
-        self.is_cut, postponed, self._postponed = False, self._postponed, []
+        self.is_cut = False
+        postponed, self._postponed = self._postponed, []
         for channel in postponed:
             channel.schedule_arrival()
 
@@ -122,12 +123,10 @@ class LinkDirection:
 
 
 def releases_data(toxic: Toxic) -> bool:
-    """Whether removing the toxic forwards the data that it delays.
-
-    Data in flight keeps a latency of up to 2 s, which covers every generated fault. Stored schedules and regression tests
-    depend on that order of events, and the timed invariants allow for it.
-    """
+    """Whether removing the toxic forwards the data that it delays."""
     if toxic.type == LATENCY:
+        # Data in flight keeps a latency of up to 2 s, which covers every generated fault. This special case stays
+        # because stored schedules and regression tests depend on that order of events. The timed invariants allow for it.
         return toxic.attributes.get("latency", 0) + toxic.attributes.get("jitter", 0) > 2000
     return toxic.type in (BANDWIDTH, SLICER, SLOW_CLOSE)
 
@@ -147,8 +146,12 @@ class Channel:
         self._closing: Callable[[], None] | None = None
         """The close that `slow_close` delays."""
         self._dropped = False
-        self._passed, self._free_us, self._last_send_us = 0, 0, 0
-        """For Shaping: bytes passed so far, when the throttled link is free again, and the time of the last send."""
+        self._passed = 0
+        """For Shaping: the bytes passed so far."""
+        self._free_us = 0
+        """For Shaping: when the throttled link is free again."""
+        self._last_send_us = 0
+        """For Shaping: the time of the last send."""
         # One handle serves all arrivals: each delivers the oldest packet in flight.
         self._arrival = SimHandle(self._arrive, (), side.loop, side.context)
 
@@ -212,7 +215,7 @@ class Channel:
         side = self._direction
         shaping = self._direction.shaping
         at_us = side.scheduler.now_us
-        due_us = deque[int]()
+        due_us: deque[int] = deque()
         scheduled = islice(self._in_flight, len(self._in_flight) - len(self._due_us), None)
         for packet, old_us in zip(scheduled, self._due_us, strict=True):
             if shaping is not None and isinstance(packet, bytes):
@@ -222,9 +225,10 @@ class Channel:
         if due_us != self._due_us:
             self._arrival.cancel()
             self._arrival = SimHandle(self._arrive, (), side.loop, side.context)
-            self._due_us, self._last_due_us = due_us, due_us[-1]
-            for each_us in due_us:
-                side.scheduler.schedule(each_us, self._arrival)
+            self._due_us = due_us
+            self._last_due_us = due_us[-1]
+            for arrival_us in due_us:
+                side.scheduler.schedule(arrival_us, self._arrival)
         if shaping is None or not shaping.close_delay_us:
             self._send_delayed_close()
 
@@ -324,7 +328,7 @@ class Link:
             channel.restart_silence_timer()
 
     def _channels(self, side: LinkDirection) -> list[Channel]:
-        return [each.upstream if side is self.upstream else each.downstream for each in self.open]
+        return [connection.upstream if side is self.upstream else connection.downstream for connection in self.open]
 
     def restore(self, toxic: Toxic) -> None:
         """Removes a toxic. Like toxiproxy, forwards what it delayed, and closes the connections whose bytes it dropped."""

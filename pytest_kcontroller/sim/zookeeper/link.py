@@ -241,8 +241,10 @@ class ZkLink:
     """All connections between one process and ZooKeeper, and the faults on them."""
 
     def __init__(self, server: SimZooKeeper, name: str, delay_us: int, rng: NamedRng) -> None:
-        self.server, self.name, self.delay_us = server, name, delay_us
-        """`delay_us` is the link's one-way delay without toxics."""
+        self.server = server
+        self.name = name
+        self.delay_us = delay_us
+        """The link's one-way delay without toxics."""
         self.random = rng.stream(f"zookeeper/{name}")
         self.is_cut = False
         self._held: tuple[Stream, ...] = ()
@@ -283,7 +285,9 @@ class ZkLink:
     def undelivered_events(self) -> int:
         """The number of watch events in flight, plus the transactions that a lagging follower has not applied."""
         lag_txns = 0 if self.follower is None else self.follower.behind
-        clients = [each.client for each in self._connections if each.attached and each.client.alive]
+        clients = [
+            connection.client for connection in self._connections if connection.attached and connection.client.alive
+        ]
         return lag_txns + sum(client.inbox.count(client.on_watch) for client in clients)
 
     def cut(self, arriving: int | None = None, delivered: int | None = None) -> None:

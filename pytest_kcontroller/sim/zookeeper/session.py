@@ -77,8 +77,10 @@ class SimSession:
         self._ready = False
         """The handshake is done: requests can be sent."""
         self._xid = 0
-        self._last_response_us, self._unanswered_us = 0, -1
-        """When the server last responded, and when the last overdue ping was sent (-1: never)."""
+        self._last_response_us = 0
+        """When the server last responded."""
+        self._unanswered_us = -1
+        """When the last overdue ping was sent (-1: never)."""
         self._requests: deque[tuple[Request, asyncio.Future[object]]] = deque()
         """The unanswered requests, oldest first: in flight, or queued while there is no connection."""
         self._ping_timer: SimTimer | None = None
@@ -214,7 +216,8 @@ class SimSession:
         self.session_id = session_id
         self.password = password
         self.timeout_ms = timeout_ms
-        self._ready, self._last_response_us = True, self._scheduler.now_us
+        self._ready = True
+        self._last_response_us = self._scheduler.now_us
         self._xid = 0
         for request, _ in self._requests:
             self._send(request)
@@ -259,7 +262,8 @@ class SimSession:
         self._change(SessionState.SUSPENDED)
 
     def _disconnect(self) -> None:
-        connection, self.connection, self._ready = self.connection, None, False
+        connection, self.connection = self.connection, None
+        self._ready = False
         if self._ping_timer is not None:
             self._ping_timer.cancel()
         if connection is not None:
