@@ -314,7 +314,7 @@ class StubBroker:
         return response
 
     def _update_isr(self, tp: TopicPartition, response: AlterPartitionResponse) -> None:
-        for result in (each for topic in response.topics for each in topic.partitions):
+        for result in (partition for topic in response.topics for partition in topic.partitions):
             if result.error_code == ErrorCode.NONE:
                 epoch = result.partition_epoch
                 self.replicas[tp] = replace(self.replicas[tp], isr=result.isr, partition_epoch=epoch)
