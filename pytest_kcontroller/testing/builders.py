@@ -47,7 +47,9 @@ def partition_view(
     replica to its `(last_epoch, end_offset)`; the view keeps those of live replicas. `existing` maps the topic's other
     partitions to their replicas.
     """
-    isr, racks, leaders = tuple(replicas if isr is None else isr), dict(racks or {}), dict(leaders or {})
+    isr = tuple(replicas if isr is None else isr)
+    racks = dict(racks or {})
+    leaders = dict(leaders or {})
     leader = next(iter(isr), NO_LEADER) if leader is None else leader
     brokers = sorted({*replicas, *other_brokers})
     _check_known(replicas, "`replicas`", adding=adding, removing=removing, log_ends=log_ends or ())
@@ -114,7 +116,10 @@ def assignment_request(
     map a broker to its load without the requested partitions. `existing` and `sizes` map the topic's partitions to their
     replicas and bytes. A replica that is not in `brokers` is on a dead broker, or on one to drain.
     """
-    racks, replicas, leaders, stored = racks or {}, replicas or {}, leaders or {}, broker_bytes or {}
+    racks = racks or {}
+    replicas = replicas or {}
+    leaders = leaders or {}
+    stored = broker_bytes or {}
     _check_known(brokers, "`brokers`", racks=racks, replicas=replicas, leaders=leaders, broker_bytes=stored)
     racks = racks if partial_racks or all(racks.get(broker) is not None for broker in brokers) else {}
     request = AssignmentRequest(

@@ -42,7 +42,8 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
         raise MissingExtraError("a plugin contract", "testing")
     if not isinstance(limit_s, int | float) or not limit_s > 0:
         raise UsageError(f"{limit_s!r} is not a positive number of seconds", where="limit_s")
-    limit_s, first = scale_timeout(limit_s), Findings()
+    limit_s = scale_timeout(limit_s)
+    first = Findings()
     try:
         first = _run(Job(recipe, rules, 1, names=names), limit_s)
         second = _run(Job(recipe, rules, 2, first.results), limit_s)
@@ -51,7 +52,8 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
         unchecked = tuple(rule for rule in rules.descriptions if rule not in violations)
         evaluated = first.evaluated
     else:
-        violations, evaluated = {**first.violations, **second.violations}, first.evaluated + second.evaluated
+        violations = {**first.violations, **second.violations}
+        evaluated = first.evaluated + second.evaluated
         unchecked = (SAME_INSTANCES,) if SAME_CALLS in violations and SAME_INSTANCES not in violations else ()
     found = first.names.by_kind()
     used = {kind: [name for name in found[kind] if (kind, name) in first.exercised] for kind in found}

@@ -66,7 +66,8 @@ class _Contract(ABC):
     def _report(cls) -> Report | UsageError:
         if cls not in _reports:
             try:
-                recipe, rules = Recipe.of(cls._plugin(), cls.options), cls._rules()
+                recipe = Recipe.of(cls._plugin(), cls.options)
+                rules = cls._rules()
                 names = Names.given(cls.broker_ids, cls.rack_names, cls.layout_file, f"{cls.__name__}.{{}}".format)
                 _reports[cls] = check(recipe, rules, cls.limit_s, names)
             except UsageError as error:

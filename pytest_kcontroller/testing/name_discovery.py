@@ -131,7 +131,8 @@ def _classify(key: str, values: Iterable[object], *, quantities: bool = False, n
             if not (is_quantity and text.isdecimal()):
                 ids += [broker for match in ranges for broker in _expand(int(match[1]), int(match[2] or match[1]))]
             strings += [token for token in (*map(str.strip, text.split(",")), *tokens) if re.search(r"[^\W\d]", token)]
-    ids, strings = [broker for broker in ids if 0 <= broker <= MAX_ID], [one for one in strings if len(one) < 250]
+    ids = [broker for broker in ids if 0 <= broker <= MAX_ID]
+    strings = [text for text in strings if len(text) < 250]
     racks = [*strings, *(map(str, ids) if names_racks and numeric_racks and not strings else ())]
     topics = [name for name in strings if topic_name_error(name) is None]
     return Names(

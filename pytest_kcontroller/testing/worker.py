@@ -151,7 +151,8 @@ class _Checker:
             yield SAME_INSTANCES, "" if text == outcome.text else f"another instance gave: {text}"
 
     def _call(self, case: Case, given: Any = None, plugin: Any = None) -> Outcome:
-        rules, plugin = self._rules, self._plugin if plugin is None else plugin
+        rules = self._rules
+        plugin = self._plugin if plugin is None else plugin
         given = rules.build(case) if given is None else given
         try:
             return self._progress.timed(case, rules.batch, lambda: rules.call(plugin, case, given))
