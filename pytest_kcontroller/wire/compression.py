@@ -13,8 +13,10 @@ from pytest_kcontroller.errors import install_hint
 MAX_BYTES = 128 * 2**20
 """The limit on a batch's decompressed size. A batch of 1 MB can expand to many gigabytes."""
 
-_XERIAL_MAGIC, _XERIAL_HEADER_SIZE = b"\x82SNAPPY\0", 16
+_XERIAL_MAGIC = b"\x82SNAPPY\0"
 """Java's snappy stream: this magic, two version numbers, and raw blocks that each follow their 4-byte length."""
+_XERIAL_HEADER_SIZE = 16
+"""The size of the magic and the version numbers."""
 _BUFFER_FULL = "failed to write whole buffer"
 """cramjam has one exception for all errors, so only this message identifies a full output buffer."""
 
@@ -60,7 +62,7 @@ def _too_large() -> CannotDecompressError:
 
 def _gunzip(data: bytes) -> bytes:
     """Reads every gzip member, as Java's GZIPInputStream does."""
-    parts = list[bytes]()
+    parts: list[bytes] = []
     room = MAX_BYTES
     while data:
         member = zlib.decompressobj(wbits=31)

@@ -22,8 +22,10 @@ E = TypeVar("E", bound=Entry)
 Read = Callable[[bytes, int], tuple[T, int]]
 
 NULL = b"\0"
-NULL_STRING, NULL_LENGTH = b"\xff\xff", b"\xff\xff\xff\xff"
-"""The encodings of null in non-flexible versions: for a string, and for bytes and arrays."""
+NULL_STRING = b"\xff\xff"
+"""The encoding of a null string in non-flexible versions."""
+NULL_LENGTH = b"\xff\xff\xff\xff"
+"""The encoding of null bytes and arrays in non-flexible versions."""
 NO_TAGS = b"\0"
 _VARINT_BITS = 35
 """The most bits in a varint: a 32-bit number takes at most five bytes of seven bits."""
@@ -49,7 +51,8 @@ def read_varint(data: bytes, at: int) -> tuple[int, int]:
     value = shift = 0
     while (octet := data[at]) & 0x80:
         value |= (octet & 0x7F) << shift
-        at, shift = at + 1, shift + 7
+        at += 1
+        shift += 7
         if shift >= _VARINT_BITS:
             raise MalformedMessageError(f"varint longer than 5 bytes at offset {at - 5}")
     return value | octet << shift, at + 1

@@ -316,7 +316,8 @@ def _read_zigzag(data: bytes, at: int) -> tuple[int, int]:
     value = shift = 0
     while (octet := data[at]) & 0x80:
         value |= (octet & 0x7F) << shift
-        at, shift = at + 1, shift + 7
+        at += 1
+        shift += 7
         if shift >= _VARLONG_BITS:
             raise IndexError("a varint is longer than 10 bytes")
     value |= octet << shift

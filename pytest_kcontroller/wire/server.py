@@ -102,7 +102,8 @@ async def _respond(payload: bytes, service: Service) -> bytes | None:
         if service.on_unsupported is not None:
             supported = f"versions {service.min_version_of(api)} to {api.max_version}"
             service.on_unsupported(f"{_describe(payload, key, version)}, but only {supported} are supported")
-        response, version = error_response(api.response, ErrorCode.UNSUPPORTED_VERSION), nearest_version(api, version)
+        response = error_response(api.response, ErrorCode.UNSUPPORTED_VERSION)
+        version = nearest_version(api, version)
     else:
         request = _request(api, payload, version)
         service.on_request(request, version)
@@ -139,8 +140,8 @@ def _api_versions(api: Api, payload: bytes, version: int, service: Service) -> t
         error = ErrorCode.UNSUPPORTED_VERSION
         version = 0
     served = [
-        ApiVersion(api_key=key, min_version=service.min_version_of(each), max_version=each.max_version)
-        for key, each in sorted(APIS.items())
-        if key in service.handlers or each is api
+        ApiVersion(api_key=key, min_version=service.min_version_of(offered), max_version=offered.max_version)
+        for key, offered in sorted(APIS.items())
+        if key in service.handlers or offered is api
     ]
     return ApiVersionsResponse(error_code=error, api_keys=served), version

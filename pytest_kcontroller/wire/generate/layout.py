@@ -92,7 +92,7 @@ def groups(schema: MessageSchema) -> list[Group]:
     result: list[Group] = []
     for _, versions in found:
         newest = versions[-1] == schema.versions.last
-        first = dict[str, int]()
+        first: dict[str, int] = {}
         for struct in schema.structs:
             key = (struct.name, _form(schema, struct, versions[0]), newest and _has_structs(struct))
             first[struct.name] = next((version for known, version in seen if known == key), versions[0])
@@ -142,8 +142,11 @@ def encoder(group: Group, struct: StructSchema, names: Names) -> list[str]:
             lines += _write(group, run, names)
     if tagged:
         lines += ["    tagged: dict[int, bytes] = {}"]
-        for each in tagged:
-            lines += [f"    if {_differs(each)}:", f"        tagged[{each.tag}] = {_bytes(group, each, names)}"]
+        for tagged_field in tagged:
+            lines += [
+                f"    if {_differs(tagged_field)}:",
+                f"        tagged[{tagged_field.tag}] = {_bytes(group, tagged_field, names)}",
+            ]
         lines += [f"    write({names.primitive('tagged_fields')}(tagged))"]
     return lines if len(lines) > bare else [*lines, "    return"]
 
@@ -161,8 +164,8 @@ def decoder(group: Group, struct: StructSchema, names: Names) -> list[str]:
         lines += _unpack(run, names) if isinstance(run, list) else _read(group, run, names)
     if tagged:
         lines += [f"    tagged, at = {names.primitive('read_tagged_fields')}(data, at)"]
-        for each in tagged:
-            lines += [f"    if {each.tag} in tagged:", f"        {_read_tagged(group, each, names)}"]
+        for tagged_field in tagged:
+            lines += [f"    if {tagged_field.tag} in tagged:", f"        {_read_tagged(group, tagged_field, names)}"]
     return [*lines, "    return m, at"]
 
 
@@ -179,14 +182,14 @@ Run = list[tuple[str, str]]
 
 def _runs(group: Group, struct: StructSchema, *, bare_tags: bool) -> Iterator[Run | Field]:
     run: Run = []
-    for each in (f for f in struct.fields if f.in_body(group.version)):
-        if (code := _code(each, group)) is not None:
-            run.append((code, f"m.{each.name}"))
+    for body_field in (f for f in struct.fields if f.in_body(group.version)):
+        if (code := _code(body_field, group)) is not None:
+            run.append((code, f"m.{body_field.name}"))
             continue
         if run:
             yield run
         run = []
-        yield each
+        yield body_field
     if bare_tags:
         run.append((_TAG_COUNT, ""))
     if run:

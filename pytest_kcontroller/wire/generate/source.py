@@ -62,4 +62,4 @@ def define(name: str, parameters: str, result: str) -> list[str]:
     """Renders a function signature."""
     if len(line := f"def {name}({parameters}) -> {result}:") <= WIDTH:
         return [line]
-    return [f"def {name}(", *(f"    {each}," for each in parameters.split(", ")), f") -> {result}:"]
+    return [f"def {name}(", *(f"    {parameter}," for parameter in parameters.split(", ")), f") -> {result}:"]
