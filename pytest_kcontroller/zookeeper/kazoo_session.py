@@ -381,7 +381,9 @@ class _Connection(ConnectionHandler):
         response = super()._invoke(timeout, request, xid)
         if isinstance(request, jute.Connect) and response[0].time_out > 0:
             handshake = response[0]
-            self.session_id, self.password, self.timeout_ms = handshake.session_id, handshake.passwd, handshake.time_out
+            self.session_id = handshake.session_id
+            self.password = handshake.passwd
+            self.timeout_ms = handshake.time_out
         return response
 
     def zk_loop(self) -> None:

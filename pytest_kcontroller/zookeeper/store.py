@@ -233,7 +233,7 @@ class Store:
     async def _read_many(self, read: Callable[[str], ReadOp], paths: Sequence[str]) -> list[object]:
         step = self._chunk_ops
         chunks = [MultiRead(tuple(map(read, paths[at : at + step]))) for at in range(0, len(paths), step)]
-        return [one for response in await self._pipelined(chunks) for one in cast("tuple[object, ...]", response)]
+        return [result for response in await self._pipelined(chunks) for result in cast("tuple[object, ...]", response)]
 
     async def get_watched(self, paths: Sequence[str]) -> list[Node | None]:
         """Reads and watches znodes with pipelined requests, in the order of `paths`. Missing znodes are watched too."""
