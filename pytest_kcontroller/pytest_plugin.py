@@ -181,8 +181,8 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     marker.check(item)
     campaign_marker.check(item)
     # a test with `request` may ask for any cluster dynamically
-    for name, each in _clusters(item, also_by="request"):
-        _begin_test(item, name, each)
+    for name, opened in _clusters(item, also_by="request"):
+        _begin_test(item, name, opened)
     findings_of(item.config).begin_test(item, _unused_runs(item))
     for name, restore in item.session.stash.get(restorers_key, {}).items():
         if name in fixtures_of(item):
@@ -197,11 +197,11 @@ def pytest_runtest_setup_checks_session_cluster(item: pytest.Item) -> Generator[
     """The settings of `kcluster_session` come from a fixture, so they are known only after setup."""
     __tracebackhide__ = True
     yield
-    for position, (_, each) in enumerate(_clusters(item)):
-        if each.of_session is not None:
-            each.of_session.check_fixture(item)
+    for position, (_, opened) in enumerate(_clusters(item)):
+        if opened.of_session is not None:
+            opened.of_session.check_fixture(item)
             if position == 0:  # otherwise the markers configure a narrower cluster
-                each.of_session.check_markers(item)
+                opened.of_session.check_markers(item)
 
 
 @pytest.hookimpl(wrapper=True, trylast=True, specname="pytest_runtest_setup")
@@ -261,7 +261,8 @@ def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
         with exit_forked_child(lambda: _uses_our_fixtures(item)):
             yield
     finally:
-        snapshot, found = item.stash.get(snapshot_key, None), _take_leaks(item)
+        snapshot = item.stash.get(snapshot_key, None)
+        found = _take_leaks(item)
         item.stash[snapshot_key] = None  # the test may be rerun
     if (snapshot is not None or found) and (mode := read_settings(item.config).leaks) != "off":
         from pytest_kcontroller.fixtures.leaks import report_leaks
@@ -285,8 +286,12 @@ def _take_leaks(item: pytest.Item) -> dict[str, list[str]]:
 def _clusters(item: pytest.Item, also_by: str = "") -> list[tuple[str, OpenCluster]]:
     """Returns the open clusters that the test uses, narrowest scope first, or all if it has the fixture `also_by`."""
     names = fixtures_of(item)
-    known = [each for node in reversed(item.listchain()) for each in node.stash.get(clusters_key, {}).items()]
-    return [(name, each) for name, each in known if also_by in names or not names.isdisjoint(each.fixtures)]
+    known = [
+        named_cluster
+        for node in reversed(item.listchain())
+        for named_cluster in node.stash.get(clusters_key, {}).items()
+    ]
+    return [(name, opened) for name, opened in known if also_by in names or not names.isdisjoint(opened.fixtures)]
 
 
 def _unused_runs(item: pytest.Item) -> list[Run]:
@@ -303,21 +308,23 @@ def _unused_runs(item: pytest.Item) -> list[Run]:
 def _nearest(item: pytest.Item) -> list[tuple[str, OpenCluster]]:
     """Returns the clusters of the narrowest-scoped fixture. `kc_system` can have several."""
     found = _clusters(item)
-    return [each for each in found if each[0].partition(" ")[0] == found[0][0].partition(" ")[0]]
+    return [
+        named_cluster for named_cluster in found if named_cluster[0].partition(" ")[0] == found[0][0].partition(" ")[0]
+    ]
 
 
-def _begin_test(item: pytest.Item, name: str, each: OpenCluster) -> None:
+def _begin_test(item: pytest.Item, name: str, opened: OpenCluster) -> None:
     """Restores a shared cluster from whatever the previous test left.
 
     Many tests have `request` but never use the session's cluster. Its failure is left to the next test that does.
     """
-    if not each.unreported:
+    if not opened.unreported:
         try:
-            each.cluster.begin_test()
+            opened.cluster.begin_test()
         except KControllerError as failed:
-            each.unreported = f"{name}: {failed}"
-    if each.unreported and (each.of_session is None or not fixtures_of(item).isdisjoint(each.fixtures)):
-        failure, each.unreported = each.unreported, ""
+            opened.unreported = f"{name}: {failed}"
+    if opened.unreported and (opened.of_session is None or not fixtures_of(item).isdisjoint(opened.fixtures)):
+        failure, opened.unreported = opened.unreported, ""
         pytest.fail(failure, pytrace=False)
 
 
@@ -365,9 +372,9 @@ def _cluster_sections(item: pytest.Item, cluster: ClusterHandle, failure: BaseEx
         return [("history", f"cannot be read: {error}"), *sections]
 
 
-def _earlier_violation(item: pytest.Item, each: OpenCluster, failure: InvariantError) -> list[tuple[str, str]]:
+def _earlier_violation(item: pytest.Item, opened: OpenCluster, failure: InvariantError) -> list[tuple[str, str]]:
     """Returns a report section if another test has had the same failure on this shared cluster."""
-    if (first := each.violations.setdefault(failure.reason or str(failure), item.nodeid)) == item.nodeid:
+    if (first := opened.violations.setdefault(failure.reason or str(failure), item.nodeid)) == item.nodeid:
         return []
     return [("an earlier failure", f"{first} had this failure first, and check() reads the cluster's whole history")]
 
@@ -442,11 +449,11 @@ def pytest_runtest_makereport(
             if patch is not None:
                 patches.explain(report, patch)
             report.sections += _details_sections(item, call.excinfo.value)
-            for name, each in _nearest(item):
-                report.sections[:0] = [(f"{name}: {title}", text) for title, text in _refusal_sections(each.cluster)]
-                named = _cluster_sections(item, each.cluster, call.excinfo.value)
+            for name, opened in _nearest(item):
+                report.sections[:0] = [(f"{name}: {title}", text) for title, text in _refusal_sections(opened.cluster)]
+                named = _cluster_sections(item, opened.cluster, call.excinfo.value)
                 if isinstance(call.excinfo.value, InvariantError):
-                    named += _earlier_violation(item, each, call.excinfo.value)
+                    named += _earlier_violation(item, opened, call.excinfo.value)
                 report.sections += [(f"{name}: {title}", text) for title, text in named]
             if (run := item.stash.get(campaign_marker.run_key, None)) is not None and run.held:
                 report.sections.append(_rerun_section(item, run.kept_at))

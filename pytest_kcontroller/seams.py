@@ -135,7 +135,7 @@ def _parameters(name: str) -> Mapping[str, inspect.Parameter]:
 
 def _accepts_arguments(name: str, replacement: Callable[..., Any]) -> bool:
     parameters = _parameters(name)
-    keywords = {key: None for key, one in parameters.items() if one.kind is one.KEYWORD_ONLY}
+    keywords = {key: None for key, parameter in parameters.items() if parameter.kind is parameter.KEYWORD_ONLY}
     try:
         signature = inspect.signature(replacement, follow_wrapped=False)  # a decorator may supply arguments
         signature.bind(*(key for key in parameters if key not in keywords), **keywords)
@@ -156,10 +156,10 @@ def installed(mutant: Mutant | None, compat_mutants: Sequence[Mutant] = ()) -> I
     call. Raises MutantDoesNotApplyError.
     """
     chosen = [*compat_mutants, *(() if mutant is None else (mutant,))]
-    for each in chosen:
-        check_applies(each)
+    for applied in chosen:
+        check_applies(applied)
     outer = _installation.get()
-    steps = {name: with_current_parameters(name, step) for each in chosen for name, step in each.replacements}
+    steps = {name: with_current_parameters(name, step) for applied in chosen for name, step in applied.replacements}
     inner = _Installation({**outer.replaced, **steps}, () if mutant is None else tuple(dict(mutant.replacements)))
     _installation.set(inner)
     try:
