@@ -17,8 +17,8 @@ def balance_leaders(partitions: Sequence[Partition], others: Mapping[int, int], 
     broker to the number of other partitions that it leads.
     """
     counts = dict(others)
-    orphans = list[Partition]()
-    flexible = list[Partition]()
+    orphans: list[Partition] = []
+    flexible: list[Partition] = []
     for partition in partitions:
         if not partition.before or partition.before[0] not in partition.replicas:
             orphans.append(partition)

@@ -130,7 +130,12 @@ class Cluster:
         A tie goes to the partition with the busiest leader, which can then hand it over.
         """
         chosen = min(
-            candidates, key=lambda one: (len(_added(one)), abs(one.size - size), -self._leaders[one.replicas[0]])
+            candidates,
+            key=lambda partition: (
+                len(_added(partition)),
+                abs(partition.size - size),
+                -self._leaders[partition.replicas[0]],
+            ),
         )
         self._leaders[chosen.replicas[0]] -= 1
         return chosen
