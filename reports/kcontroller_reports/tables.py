@@ -114,9 +114,9 @@ def invariant_table(rows: DataFrame) -> DataFrame:
 def figure_table(rows: DataFrame) -> DataFrame:
     """Returns one row per figure that a run measured. A description that the run stored precedes the built-in one."""
     builtin = ", ".join(
-        f"named_struct('name', {one.name!r}, 'label', {one.label!r}, 'unit', {one.unit!r}, "
-        f"'lower_is_better', {one.lower_is_better})"
-        for one in FIGURES
+        f"named_struct('name', {figure.name!r}, 'label', {figure.label!r}, 'unit', {figure.unit!r}, "
+        f"'lower_is_better', {figure.lower_is_better})"
+        for figure in FIGURES
     )
     stored, known = (f"get(filter({source}, d -> d.name = f.key), 0)" for source in ("own", f"array({builtin})"))
     return (

@@ -33,11 +33,14 @@ class Ancestry:
     def __init__(self, tested: Mapping[str, Tested]) -> None:
         self._tested = tested
         short = {name[:ABBREVIATED]: name for name in tested}
-        listed = {name: [short[each] for each in one.ancestors if each in short] for name, one in tested.items()}
+        listed = {
+            name: [short[ancestor] for ancestor in revision.ancestors if ancestor in short]
+            for name, revision in tested.items()
+        }
         self.names = _ancestors_first(listed)
         self.places = {name: place for place, name in enumerate(self.names)}
-        self._lines = dict[str, int]()
-        self._proven = dict[str, int]()
+        self._lines: dict[str, int] = {}
+        self._proven: dict[str, int] = {}
         self._days = 0
         self._latest_by_time: list[str] = []
         self._latest: dict[str | None, str] = {}  # commit, by branch
@@ -46,36 +49,37 @@ class Ancestry:
         self.tip = cache(self._tip)
 
     def _add(self, name: str, listed: list[str]) -> None:
-        one = self._tested[name]
+        revision = self._tested[name]
         bit = 1 << self.places[name]
-        if not one.is_commit:
+        if not revision.is_commit:
             self._days |= bit
             self._lines[name] = self._proven[name] = 2 * bit - 1
             return
-        parents = [each for each in listed if each in self._lines] + self._latest_by_time * one.by_time
-        presumed = [] if one.by_time else self._presumed_parents(one, is_linked=bool(parents))
-        if one.ancestors and not parents:  # it continues a history that is ordered by time
-            parents = [each for each in presumed if self._tested[each].by_time]
+        parents = [parent for parent in listed if parent in self._lines] + self._latest_by_time * revision.by_time
+        presumed = [] if revision.by_time else self._presumed_parents(revision, is_linked=bool(parents))
+        if revision.ancestors and not parents:  # it continues a history that is ordered by time
+            parents = [parent for parent in presumed if self._tested[parent].by_time]
         line = bit | self._days
-        proven = bit | (self._days if one.by_time or one.ancestors else 0)
-        for each in parents:
-            line, proven = line | self._lines[each], proven | self._proven[each]
-        for each in presumed:
-            line |= self._lines[each]
+        proven = bit | (self._days if revision.by_time or revision.ancestors else 0)
+        for parent in parents:
+            line |= self._lines[parent]
+            proven |= self._proven[parent]
+        for parent in presumed:
+            line |= self._lines[parent]
         self._lines[name] = line
         self._proven[name] = line if proven == line else proven
-        self._latest |= dict.fromkeys(one.branches or [None], name)
-        if one.by_time:
+        self._latest |= dict.fromkeys(revision.branches or [None], name)
+        if revision.by_time:
             self._latest_by_time = [name]
 
-    def _presumed_parents(self, one: Tested, *, is_linked: bool) -> list[str]:
+    def _presumed_parents(self, revision: Tested, *, is_linked: bool) -> list[str]:
         """Returns the latest commit of its branch, unless a common ancestor shows that git would have listed that.
 
         For a commit that lists no tested ancestor, an unknown branch may be its own.
         """
-        branches = one.branches if is_linked else {*(one.branches or self._latest), None}
-        latest = (self._latest[each] for each in branches if each in self._latest)
-        ancestors = set(one.ancestors)
+        branches = revision.branches if is_linked else {*(revision.branches or self._latest), None}
+        latest = (self._latest[branch] for branch in branches if branch in self._latest)
+        ancestors = set(revision.ancestors)
         return [name for name in latest if ancestors.isdisjoint(self._tested[name].ancestors)]
 
     def follows(self, name: str, earlier: str) -> bool:
@@ -94,17 +98,17 @@ class Ancestry:
 
     def _tip(self, name: str) -> str:
         """Returns the last tested descendant of a revision, or the revision itself."""
-        return self._advance(name, [each for each in self.names if self._tested[each].is_commit])
+        return self._advance(name, [name for name in self.names if self._tested[name].is_commit])
 
     def _recency(self, name: str) -> tuple[int, int]:
         return self._tested[name].tested_us, self.places[name]
 
     def _advance(self, name: str, commits: list[str]) -> str:
         """Moves to descendants, except to those that a reset has dropped."""
-        for each in sorted(commits, key=self._recency, reverse=True):
-            dropped = self._tested[name].was_tip and self._recency(each) < self._recency(name)
-            if not dropped and self.follows(each, name):
-                name = each
+        for commit in sorted(commits, key=self._recency, reverse=True):
+            dropped = self._tested[name].was_tip and self._recency(commit) < self._recency(name)
+            if not dropped and self.follows(commit, name):
+                name = commit
         return name
 
     def mask(self, names: Iterable[str]) -> int:
@@ -128,8 +132,8 @@ class Ancestry:
 
 def _ancestors_first(listed: Mapping[str, list[str]]) -> list[str]:
     """A topological order that changes the given one as little as possible. It tolerates cycles from edited runs."""
-    order = list[str]()
-    seen = set[str]()
+    order: list[str] = []
+    seen: set[str] = set()
     given = {name: place for place, name in enumerate(listed)}
     stack = [(name, False) for name in reversed(given)]
     while stack:
@@ -139,5 +143,5 @@ def _ancestors_first(listed: Mapping[str, list[str]]) -> list[str]:
         elif name not in seen:
             seen.add(name)
             waiting = sorted(set(listed[name]) - seen, key=given.__getitem__, reverse=True)
-            stack += [(name, True), *((each, False) for each in waiting)]
+            stack += [(name, True), *((ancestor, False) for ancestor in waiting)]
     return order

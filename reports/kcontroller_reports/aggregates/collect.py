@@ -98,9 +98,12 @@ def _newest_first(setups: Sequence[Setup], history: History) -> tuple[Setup, ...
     """Reorders the setups with a commit by the history, which knows that a delayed run makes no commit newer."""
     age = {commit: -place for place, commit in enumerate(history.commits)}
     dated = iter(
-        sorted((one for one in setups if one.commit in age), key=lambda one: (one.altered, age[one.commit or ""]))
+        sorted(
+            (setup for setup in setups if setup.commit in age),
+            key=lambda setup: (setup.altered, age[setup.commit or ""]),
+        )
     )
-    return tuple(next(dated) if one.commit in age else one for one in setups)
+    return tuple(next(dated) if setup.commit in age else setup for setup in setups)
 
 
 def _faults(runs: DataFrame) -> tuple[tuple[Recovery, ...], tuple[FaultKind, ...], tuple[FaultFailure, ...]]:
@@ -138,15 +141,15 @@ def _failure(row: Row) -> Failure:
     first, *rest = [entry.asDict() for entry in row["violations"] or ()] or [{}]
     until = first.get("began_us")
     applied = sorted(
-        (one.applied_us, one.fault, one.name if one.node is None else f"{one.name} (node {one.node})")
-        for one in _example_faults(row)
-        if one.applied_us is not None and (until is None or one.applied_us <= until)
+        (fault.applied_us, fault.fault, fault.name if fault.node is None else f"{fault.name} (node {fault.node})")
+        for fault in _example_faults(row)
+        if fault.applied_us is not None and (until is None or fault.applied_us <= until)
     )
     # A later violation has details only if it occurred in the example.
     details = {entry["invariant"]: entry for entry in rest}
     consequences = (
         Consequence(name, runs=runs, **{key: details.get(name, {}).get(key) for key in _CONSEQUENCE})
-        for name, runs in sorted(row["later"], key=lambda one: (-one["runs"], one["name"]))
+        for name, runs in sorted(row["later"], key=lambda consequence: (-consequence["runs"], consequence["name"]))
     )
     given = {
         **{name: row[name] for name in ("cause", "cause_key", "runs", "known")},
@@ -166,12 +169,12 @@ def _example_faults(row: Row) -> tuple[Fault, ...]:
     faults = (
         Fault(
             directory=row["example"]["directory"],
-            fault=one["id"],
-            name=":".join(one[key] for key in ("kind", "mode") if key in one),
-            **{key: one.get(key) for key in _FAULT},
+            fault=fault["id"],
+            name=":".join(fault[key] for key in ("kind", "mode") if key in fault),
+            **{key: fault.get(key) for key in _FAULT},
         )
-        for one in json.loads(row["faults"] or "[]")
-        if one and "id" in one
+        for fault in json.loads(row["faults"] or "[]")
+        if fault and "id" in fault
     )
     return tuple(sorted(faults, key=lambda fault: (fault.asked_us or 0, fault.fault)))
 
@@ -182,16 +185,26 @@ def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> li
     settings = {setup.name: setup.without_commit for setup in setups}
     newest = {setup.without_commit: setup.name for setup in reversed(setups)}
     latest: dict[tuple[str, str, str], str] = {}
-    for one, _ in sorted(failures, key=lambda pair: age[pair[0].setup]):
-        latest.setdefault((settings[one.setup], one.verdict, one.cause_key), one.setup)
+    for failure, _ in sorted(failures, key=lambda pair: age[pair[0].setup]):
+        latest.setdefault((settings[failure.setup], failure.verdict, failure.cause_key), failure.setup)
 
-    def rank(one: Failure) -> tuple[bool, bool, int, bool, bool, bool, int, str, str]:
+    def rank(failure: Failure) -> tuple[bool, bool, int, bool, bool, bool, int, str, str]:
         """Then by verdict, unexpected before known, unmodified code before mutants, and safety before liveness."""
-        older = newest[settings[one.setup]] != one.setup
-        repeat = latest[settings[one.setup], one.verdict, one.cause_key] != one.setup
-        known = one.known == one.runs
-        altered = bool(one.mutant or one.noop_fault)
-        liveness = one.kind == "liveness"
-        return repeat, older, VERDICTS.index(one.verdict), known, altered, liveness, -one.runs, one.cause, one.setup
+        older = newest[settings[failure.setup]] != failure.setup
+        repeat = latest[settings[failure.setup], failure.verdict, failure.cause_key] != failure.setup
+        known = failure.known == failure.runs
+        altered = bool(failure.mutant or failure.noop_fault)
+        liveness = failure.kind == "liveness"
+        return (
+            repeat,
+            older,
+            VERDICTS.index(failure.verdict),
+            known,
+            altered,
+            liveness,
+            -failure.runs,
+            failure.cause,
+            failure.setup,
+        )
 
     return sorted(failures, key=lambda pair: rank(pair[0]))

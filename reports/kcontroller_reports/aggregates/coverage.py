@@ -48,8 +48,8 @@ def coverage_rows(rows: DataFrame) -> DataFrame:
 
 def coverage_of(rows: Iterable[Row]) -> Coverage:
     """Builds the matrix from the rows of `coverage_rows`. A kind that was never applied keeps its empty row."""
-    applied = Counter[str]()
-    not_recorded = Counter[str]()
+    applied: Counter[str] = Counter()
+    not_recorded: Counter[str] = Counter()
     states = defaultdict[str, Counter[str]](Counter)
     runs_not_recorded = 0
     for row in rows:

@@ -53,21 +53,23 @@ class Episode:
     _passed: Counter[Seed] = field(default_factory=Counter)
     _recovered: set[Seed] = field(default_factory=set)  # failed, and passed at a later revision without failures
 
-    def add_bad(self, one: Evidence) -> None:
-        self.flaky |= one.contradictory or (not self.deterministic and not self._recovered.isdisjoint(one.failed))
-        self._failed.update(one.failed)
-        self._passed.update(one.passed)
-        self.bad.append(one)
+    def add_bad(self, evidence: Evidence) -> None:
+        self.flaky |= evidence.contradictory or (
+            not self.deterministic and not self._recovered.isdisjoint(evidence.failed)
+        )
+        self._failed.update(evidence.failed)
+        self._passed.update(evidence.passed)
+        self.bad.append(evidence)
         self.after = []
 
-    def add_good(self, one: Evidence) -> None:
-        self.after.append(one)
-        self._recovered |= one.passed & self._failed.keys()
+    def add_good(self, evidence: Evidence) -> None:
+        self.after.append(evidence)
+        self._recovered |= evidence.passed & self._failed.keys()
 
     def close(self) -> None:
         """Sets `fix`, if the revisions in `after` show one."""
         last = self.bad[-1]
-        passed = set[Seed]()
+        passed: set[Seed] = set()
         trials = 0
         fresh = 0
         campaigns = _campaigns(last.failed)
@@ -75,21 +77,22 @@ class Episode:
         untested = set(last.failed)
         waiting = set(campaigns)
         covered_at = None
-        for one in self.after:
-            its = {seed for seed in one.passed if seed[0] in campaigns}
-            trials, fresh = trials + len(its), fresh + self._count_fresh(its - passed)
+        for evidence in self.after:
+            its = {seed for seed in evidence.passed if seed[0] in campaigns}
+            trials += len(its)
+            fresh += self._count_fresh(its - passed)
             passed |= its
             untested -= its
             waiting -= _campaigns(its)
-            covered_at = covered_at or (None if untested else one)
+            covered_at = covered_at or (None if untested else evidence)
             if covered_at and (reliable or self._too_many_trials(campaigns, trials)):
                 self.fix = self._absence(covered_at, last, same_seeds=True)
             elif not waiting and self._too_many_seeds(campaigns, fresh):
-                first = next(each for each in self.after if self._count_fresh(each.passed))
+                first = next(later for later in self.after if self._count_fresh(later.passed))
                 self.fix = self._absence(first, last, same_seeds=False)
             if self.fix:
-                self.proved_at = one.revision
-                if not all(each.descends_from(last) for each in self.after[: self.after.index(one) + 1]):
+                self.proved_at = evidence.revision
+                if not all(later.descends_from(last) for later in self.after[: self.after.index(evidence) + 1]):
                     self.fix = replace(self.fix, conclusive=False, ancestry_unknown=True)
                 return
 
@@ -99,7 +102,7 @@ class Episode:
         if self.fix or not self.after:
             return self.fix
         same_seeds = self.bad[-1].failed <= self._recovered and any(
-            self.bad[-1].failed & one.passed for one in self.after
+            self.bad[-1].failed & evidence.passed for evidence in self.after
         )
         return replace(self._absence(self.after[0], self.bad[-1], same_seeds=same_seeds), conclusive=False)
 
@@ -110,18 +113,22 @@ class Episode:
         campaigns = _campaigns(self._failed)
         reliable = self._reliable(first.failed)
 
-        def conclusive(one: Evidence) -> bool:
-            fresh = self._count_fresh(seed for seed in one.passed if seed[0] in campaigns)
-            return not reliable.isdisjoint(one.passed) or self._too_many_seeds(campaigns, fresh)
+        def conclusive(evidence: Evidence) -> bool:
+            fresh = self._count_fresh(seed for seed in evidence.passed if seed[0] in campaigns)
+            return not reliable.isdisjoint(evidence.passed) or self._too_many_seeds(campaigns, fresh)
 
         good = next(filter(conclusive, reversed(self.before)), None)
-        if (one := good or next(reversed(self.before), None)) is None:
+        if (nearest := good or next(reversed(self.before), None)) is None:
             return None
-        at = one.revision
-        same_seeds = not first.failed.isdisjoint(one.passed)
-        found = Absence(at.commit, at.day, one.passed_runs, at.url, same_seeds, good is not None, _changed(one, first))
+        at = nearest.revision
+        same_seeds = not first.failed.isdisjoint(nearest.passed)
+        found = Absence(
+            at.commit, at.day, nearest.passed_runs, at.url, same_seeds, good is not None, _changed(nearest, first)
+        )
         return (
-            replace(found, conclusive=False, ancestry_unknown=True) if good and not first.descends_from(one) else found
+            replace(found, conclusive=False, ancestry_unknown=True)
+            if good and not first.descends_from(nearest)
+            else found
         )
 
     def _reliable(self, seeds: set[Seed]) -> set[Seed]:
@@ -151,7 +158,7 @@ class Episode:
         return _unlikely(failed, ran, passes)
 
     def _absence(self, since: Evidence, last_bad: Evidence, *, same_seeds: bool) -> Absence:
-        runs = sum(one.passed_runs for one in self.after[self.after.index(since) :])
+        runs = sum(evidence.passed_runs for evidence in self.after[self.after.index(since) :])
         at = since.revision
         return Absence(at.commit, at.day, runs, at.url, same_seeds, changed=_changed(last_bad, since))
 
@@ -159,16 +166,16 @@ class Episode:
 def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool) -> list[Episode]:
     """Splits the revisions, each an ancestor of the next, into episodes. Each revision has a run that passed or failed."""
     episodes: list[Episode] = []
-    for number, one in enumerate(timeline):
-        if not one.failed:
+    for number, evidence in enumerate(timeline):
+        if not evidence.failed:
             if episodes:
-                episodes[-1].add_good(one)
+                episodes[-1].add_good(evidence)
             continue
         if episodes:
             episodes[-1].close()
         if not episodes or episodes[-1].fix:
             episodes.append(Episode(deterministic, episodes[-1].after if episodes else timeline[:number]))
-        episodes[-1].add_bad(one)
+        episodes[-1].add_bad(evidence)
     if episodes:
         episodes[-1].close()
     return episodes

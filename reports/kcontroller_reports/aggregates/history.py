@@ -49,7 +49,7 @@ def build_history(
         facts.unpersist()
     groups = [Group(**row.asDict()) for row in rows.get("groups", ())]
     jobs = [Part(**row.asDict()) for row in rows.get("parts", ())]
-    planned = {(name, one.planned_us) for one in jobs for name, _ in filter(None, one.campaigns)}
+    planned = {(name, job.planned_us) for job in jobs for name, _ in filter(None, job.campaigns)}
     tested = Revisions(groups, rows.get("ancestors", ()), planned)
     origins, gone = failure_history(groups, tested)
     missing, skipped, nightly = missing_runs(jobs)
@@ -59,7 +59,7 @@ def build_history(
         origins=origins,
         flaky=tuple(map(_flaky, flaky)),
         flaky_omitted=_omitted(flaky),
-        trends=tuple(one for one in lines if len(one.points) > 1),
+        trends=tuple(line for line in lines if len(line.points) > 1),
         trends_omitted=_omitted(trends),
         gone=gone,
         nights=nights_of(groups, nightly),

@@ -161,9 +161,11 @@ class History:
 
     @property
     def missing_runs(self) -> int:
-        return sum(one.runs for one in self.missing)
+        return sum(gap.runs for gap in self.missing)
 
     def origin(self, setup: str, verdict: str, cause_key: str) -> Origin | None:
         """Returns the origin of a failure, or None if its runs have no readable start."""
         key = (setup, verdict, cause_key)
-        return next((one for one in self.origins if (one.setup, one.verdict, one.cause_key) == key), None)
+        return next(
+            (origin for origin in self.origins if (origin.setup, origin.verdict, origin.cause_key) == key), None
+        )

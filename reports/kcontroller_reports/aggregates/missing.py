@@ -68,8 +68,8 @@ class _Gap:
 
 def may_lack_runs(planned: Sequence[Row]) -> bool:
     """Returns False if each job has all runs of its batch, which spares a report the query of `part_rows`."""
-    totals = (job.partition(" ")[0] for job in {job for one in planned for job in one["jobs"]})
-    return sum(int(one["runs"]) for one in planned) < sum(int(total) for total in totals if total.isdecimal())
+    totals = (job.partition(" ")[0] for job in {job for plan in planned for job in plan["jobs"]})
+    return sum(int(plan["runs"]) for plan in planned) < sum(int(total) for total in totals if total.isdecimal())
 
 
 def part_rows(facts: DataFrame) -> DataFrame:
@@ -97,11 +97,13 @@ def missing_runs(
     parts: Iterable[Part],
 ) -> tuple[tuple[Missing, ...], tuple[Missing, ...], Counter[tuple[str, str | None]]]:
     """Returns the report's missing runs, its skipped runs, and the number of missing runs of each day and commit."""
-    missing = list[Missing]()
-    skipped = list[Missing]()
-    nightly = Counter[tuple[str, str | None]]()
-    batches = (one for its in grouped(parts, lambda one: (one.batch, one.commit)).values() for one in _batches(its))
-    for batch in sorted(batches, key=lambda one: (-one[0].planned_us, one[0].batch)):
+    missing: list[Missing] = []
+    skipped: list[Missing] = []
+    nightly: Counter[tuple[str, str | None]] = Counter()
+    batches = (
+        batch for its in grouped(parts, lambda part: (part.batch, part.commit)).values() for batch in _batches(its)
+    )
+    for batch in sorted(batches, key=lambda batch: (-batch[0].planned_us, batch[0].batch)):
         first = batch[0]
         try:
             campaigns = [(str(name), parse_seeds(seeds)) for name, seeds in first.campaigns]
@@ -110,21 +112,21 @@ def missing_runs(
         gaps = list(_gaps(batch, campaigns))
         nightly[first.day, first.commit] += sum(gap.runs for gap in gaps if not gap.intended and not first.altered)
         for found, intended in ((missing, False), (skipped, True)):
-            if any(one.given for one in batch) and (its := [gap for gap in gaps if gap.intended == intended]):
+            if any(part.given for part in batch) and (its := [gap for gap in gaps if gap.intended == intended]):
                 found.append(_missing(batch, sum(len(seeds) for _, seeds in campaigns), its))
     return tuple(missing), tuple(skipped), nightly
 
 
 def _batches(parts: Sequence[Part]) -> list[list[Part]]:
     clusters: list[list[Part]] = []
-    for pipeline, its in grouped(sorted(parts, key=lambda one: one.planned_us), lambda one: one.pipeline).items():
+    for pipeline, its in grouped(sorted(parts, key=lambda part: part.planned_us), lambda part: part.pipeline).items():
         clusters.append(its[:1])
         for part in its[1:]:
             if pipeline is None and part.planned_us - clusters[-1][0].planned_us > BATCH_US:
                 clusters.append([])
             clusters[-1].append(part)
     batches: list[list[Part]] = []
-    for cluster in sorted(clusters, key=lambda one: one[0].planned_us):
+    for cluster in sorted(clusters, key=lambda batch: batch[0].planned_us):
         if batches and _completes(batches[-1], cluster):
             batches[-1] += cluster
         else:
@@ -134,18 +136,18 @@ def _batches(parts: Sequence[Part]) -> list[list[Part]]:
 
 def _completes(batch: Sequence[Part], later: Sequence[Part]) -> bool:
     related = not (batch[0].pipeline and later[0].pipeline) or later[0].planned_us - batch[0].planned_us <= BATCH_US
-    return related and {one.shard for one in batch}.isdisjoint(one.shard for one in later)
+    return related and {part.shard for part in batch}.isdisjoint(part.shard for part in later)
 
 
 def _gaps(batch: Sequence[Part], campaigns: Sequence[tuple[str, Sequence[int]]]) -> Iterator[_Gap]:
     sizes = [len(seeds) for _, seeds in campaigns]
-    shards = grouped(batch, lambda one: one.shard)
+    shards = grouped(batch, lambda part: part.shard)
     for shard in range(1, batch[0].shards + 1):
         parts = shards.get(shard, [])
         stopped, intended = _why_stopped(parts, open_ended=max(sizes) >= OPEN_ENDED)
         for number, positions in enumerate(shares(sizes, shard, batch[0].shards)):
             (name, seeds) = campaigns[number]
-            own = [one.seeds for one in parts if one.campaign == number]
+            own = [part.seeds for part in parts if part.campaign == number]
             present = {seed for its in own for seed in its or ()}
             if None not in own and (runs := len(positions) - len(present)) > 0:
                 yield _Gap(name, shard, runs, _absent(seeds, positions, present), not parts, stopped, intended)
@@ -157,12 +159,12 @@ def _absent(seeds: Sequence[int], positions: range, present: set[int]) -> Iterat
 
 def _why_stopped(parts: Sequence[Part], *, open_ended: bool) -> tuple[str, bool]:
     """Returns the option that stopped a shard's last job, if any, and whether the job was meant to stop so."""
-    job = [one for one in parts if one.planned_us == parts[-1].planned_us]
-    if any(one.fail_fast and one.failed for one in job):
+    job = [part for part in parts if part.planned_us == parts[-1].planned_us]
+    if any(part.fail_fast and part.failed for part in job):
         return "--fail-fast", True
-    for one in job:  # the job checks its clock a moment after a run has ended
-        if one.max_seconds is not None and (one.last_us - one.planned_us) / 1e6 > one.max_seconds - 1:
-            return f"--max-seconds {one.max_seconds:g}", open_ended
+    for part in job:  # the job checks its clock a moment after a run has ended
+        if part.max_seconds is not None and (part.last_us - part.planned_us) / 1e6 > part.max_seconds - 1:
+            return f"--max-seconds {part.max_seconds:g}", open_ended
     return "", False
 
 
@@ -170,7 +172,7 @@ def _missing(batch: Sequence[Part], planned: int, gaps: Sequence[_Gap]) -> Missi
     share = max(1, _MAX_SEARCHED // len(gaps))
     runs = sum(gap.runs for gap in gaps)
     searched = [(gap, list(islice(gap.seeds, share))) for gap in gaps]
-    campaigns = grouped(searched, lambda one: one[0].campaign)
+    campaigns = grouped(searched, lambda gap: gap[0].campaign)
     return Missing(
         commit=batch[0].commit,
         day=batch[0].day,

@@ -92,22 +92,28 @@ class Revisions:
         ancestors: Iterable[Sequence[str | None]],
         planned: Iterable[tuple[str, int]] = (),
     ) -> None:
-        runs = grouped(groups, lambda one: one.revision)
+        runs = grouped(groups, lambda group: group.revision)
         recorded = grouped(ancestors, lambda pair: pair[0])
         self.by_name = {
-            name: Revision(its[0].commit, min(one.day for one in its), _last_url(its, lambda one: one.commit_url))
+            name: Revision(
+                its[0].commit, min(group.day for group in its), _last_url(its, lambda group: group.commit_url)
+            )
             for name, its in runs.items()
         }
         self.ancestry = Ancestry(
             {name: _tested(runs[name], [pair[1] for pair in recorded.get(name, ())]) for name in _by_time(runs)}
         )
-        given = {one.revision for one in groups if one.given}
+        given = {group.revision for group in groups if group.given}
         self.last = self.ancestry.last_tested(given) if given else ""
         commits = (name for name in self.ancestry.names if name in given and self.by_name[name].commit)
         self.commits = tuple(sorted(commits, key=self.leads_to_last))
-        self._campaigns = grouped((one for one in groups if self.leads_to_last(one.revision)), lambda one: one.campaign)
+        self._campaigns = grouped(
+            (group for group in groups if self.leads_to_last(group.revision)), lambda group: group.campaign
+        )
         self._planned = grouped(planned, lambda pair: pair[0])
-        self._now_us = max((one.first_us for one in groups if one.revision == self.last and one.given), default=0)
+        self._now_us = max(
+            (group.first_us for group in groups if group.revision == self.last and group.given), default=0
+        )
         self._retired: dict[str, bool] = {}
 
     def leads_to_last(self, name: str) -> bool:
@@ -127,23 +133,30 @@ class Revisions:
 
     def _is_renamed(self, groups: Sequence[Group]) -> bool:
         places = self.ancestry.places
-        last = max(groups, key=lambda one: (places[one.revision], one.first_us))
+        last = max(groups, key=lambda group: (places[group.revision], group.first_us))
         return last.campaign_file is not None and any(
-            any(one.campaign_file == last.campaign_file for one in its)
-            and all(one.revision != last.revision and self.ancestry.follows(one.revision, last.revision) for one in its)
+            any(group.campaign_file == last.campaign_file for group in its)
+            and all(
+                group.revision != last.revision and self.ancestry.follows(group.revision, last.revision)
+                for group in its
+            )
             for its in self._campaigns.values()
         )
 
     def _is_overdue(self, groups: Sequence[Group]) -> bool:
-        times = sorted({one.first_us for one in groups} | {us for _, us in self._planned.get(groups[0].campaign, ())})
+        times = sorted(
+            {group.first_us for group in groups} | {us for _, us in self._planned.get(groups[0].campaign, ())}
+        )
         longest = max((later - earlier for earlier, later in pairwise(times)), default=0)
         return self._now_us - times[-1] > max(RETIRED_AFTER_US, 2 * longest)
 
 
 def _by_time(runs: Mapping[str, Sequence[Group]]) -> list[str]:
     """Returns the revisions, oldest first. A commit is at least as old as the first run of a later commit."""
-    first = {name: min(one.first_us for one in its) for name, its in runs.items()}
-    committed = {name: max(one.committed or "" for one in its) if its[0].commit else "" for name, its in runs.items()}
+    first = {name: min(group.first_us for group in its) for name, its in runs.items()}
+    committed = {
+        name: max(group.committed or "" for group in its) if its[0].commit else "" for name, its in runs.items()
+    }
     since = dict(first)
     dated = sorted(filter(committed.get, runs), key=lambda name: (committed[name], first[name]))
     for later, name in zip(dated[::-1], dated[-2::-1], strict=False):
@@ -153,31 +166,31 @@ def _by_time(runs: Mapping[str, Sequence[Group]]) -> list[str]:
 
 def _tested(groups: Sequence[Group], recorded: Sequence[str | None]) -> Tested:
     """A retry of a CI pipeline tests the commit that was the branch's tip when the pipeline first ran."""
-    on_branch = grouped((one for one in groups if one.branch), lambda one: one.pipeline)
+    on_branch = grouped((group for group in groups if group.branch), lambda group: group.pipeline)
     times = [
-        min(one.first_us for one in its) if pipeline else max(one.last_job_us for one in its)
+        min(group.first_us for group in its) if pipeline else max(group.last_job_us for group in its)
         for pipeline, its in on_branch.items()
     ]
     return Tested(
         is_commit=groups[0].commit is not None,
         by_time=not recorded or None in recorded,
         ancestors=tuple(dict.fromkeys(map(sys.intern, " ".join(filter(None, recorded)).split()))),
-        branches=frozenset(one.branch for one in groups if one.branch),
-        tested_us=max(times, default=min(one.first_us for one in groups)),
+        branches=frozenset(group.branch for group in groups if group.branch),
+        tested_us=max(times, default=min(group.first_us for group in groups)),
         was_tip=None in on_branch or len(on_branch) > 1,
     )
 
 
 def failure_history(groups: Sequence[Group], revisions: Revisions) -> tuple[tuple[Origin, ...], tuple[Gone, ...]]:
-    origins = list[Origin]()
-    gone = list[Gone]()
-    for its in grouped(groups, lambda one: one.base_setup).values():
-        if any(one.given for one in its):
+    origins: list[Origin] = []
+    gone: list[Gone] = []
+    for its in grouped(groups, lambda group: group.base_setup).values():
+        if any(group.given for group in its):
             lineage = _Lineage(its, revisions)
             origins += lineage.origins()
             gone += lineage.gone()
-    origins.sort(key=lambda one: (one.setup, one.verdict, one.cause_key))
-    gone.sort(key=lambda one: (one.state, one.setup, one.cause_key))
+    origins.sort(key=lambda origin: (origin.setup, origin.verdict, origin.cause_key))
+    gone.sort(key=lambda failure: (failure.state, failure.setup, failure.cause_key))
     return tuple(origins), tuple(gone[:MAX_GONE])
 
 
@@ -188,33 +201,39 @@ class _Lineage:
         self._tested = revisions
         self._revisions = revisions.by_name
         self._ancestry = revisions.ancestry
-        ordered = sorted(groups, key=lambda one: (self._ancestry.places[one.revision], one.first_us, one.campaign))
-        self._given = [one for one in ordered if one.given]
+        ordered = sorted(
+            groups, key=lambda group: (self._ancestry.places[group.revision], group.first_us, group.campaign)
+        )
+        self._given = [group for group in ordered if group.given]
         # A run with a damaged copy in the report can have another result in the store.
-        stored = {(one.revision, one.verdict, one.cause_key) for one in ordered if one.counted}
+        stored = {(group.revision, group.verdict, group.cause_key) for group in ordered if group.counted}
         self._counted = [
-            one for one in ordered if one.counted or (one.revision, one.verdict, one.cause_key) not in stored
+            group
+            for group in ordered
+            if group.counted or (group.revision, group.verdict, group.cause_key) not in stored
         ]
-        self._commits_since_us = min((one.first_us for one in groups if one.commit), default=0)
+        self._commits_since_us = min((group.first_us for group in groups if group.commit), default=0)
         self._evidence: dict[tuple[Failure, bool], dict[str, Evidence]] = {}
         self._chains: dict[tuple[Failure, bool, str], tuple[dict[str, Evidence], list[Episode]]] = {}
 
     def origins(self) -> Iterator[Origin]:
-        failed = (one for one in self._given if one.cause_key is not None)
+        failed = (group for group in self._given if group.cause_key is not None)
         for (setup, verdict, cause), its in grouped(failed, lambda g: (g.setup, g.verdict, g.cause_key or "")).items():
             last = its[-1]
             timeline, episodes = self._episodes((verdict, cause), last)
-            bad = [one for one in timeline.values() if one.failed]
+            bad = [evidence for evidence in timeline.values() if evidence.failed]
             at = timeline[last.revision]
-            number, episode = next((n, one) for n, one in enumerate(episodes) if any(at is each for each in one.bad))
+            number, episode = next(
+                (n, episode) for n, episode in enumerate(episodes) if any(at is evidence for evidence in episode.bad)
+            )
             first = next(
-                one
-                for one in self._counted
-                if self._revisions[one.revision] is bad[0].revision and one.fails((verdict, cause))
+                group
+                for group in self._counted
+                if self._revisions[group.revision] is bad[0].revision and group.fails((verdict, cause))
             )
             latest = episodes[-1]
             is_back = latest is not episode and not (latest.gone and latest.gone.ends_failure)
-            state = state_of(episode, returned=number > 0, at=at, night=max(one.day for one in its))
+            state = state_of(episode, returned=number > 0, at=at, night=max(group.day for group in its))
             ended = episode.gone is not None and episode.gone.ends_failure
             past = None if ended else self._why_past(last.revision, timeline.values())
             yield Origin(
@@ -225,20 +244,20 @@ class _Lineage:
                 first_commit=first.commit,
                 first_day=first.day,
                 first_campaign=first.campaign,
-                earlier_runs=sum(one.passed_runs for one in episodes[0].before),
+                earlier_runs=sum(evidence.passed_runs for evidence in episodes[0].before),
                 last_held=episode.last_good,
-                runs=sum(one.failed_runs for one in bad),
+                runs=sum(evidence.failed_runs for evidence in bad),
                 revisions=len(bad),
                 last_day=max(bad[-1].failed_nights),
-                later_runs=sum(one.passed_runs for one in latest.after),
+                later_runs=sum(evidence.passed_runs for evidence in latest.after),
                 state="past" if past else state,
                 first_bad=episode.bad[0].revision,
                 gone=episode.gone,
                 episodes=number + 1,
                 returned=latest.bad[0].revision if is_back else None,
-                occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda one: one.campaign).items()))),
+                occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda group: group.campaign).items()))),
                 commit_url=at.revision.url,
-                job_url=_last_url(its, lambda one: one.job_url),
+                job_url=_last_url(its, lambda group: group.job_url),
                 past=past,
             )
 
@@ -246,9 +265,9 @@ class _Lineage:
         if not self._tested.leads_to_last(name):
             return "other history"
         failing = {
-            campaign: seeds is one.failed
-            for one in timeline
-            for seeds in (one.passed, one.failed)
+            campaign: seeds is evidence.failed
+            for evidence in timeline
+            for seeds in (evidence.passed, evidence.failed)
             for campaign, _ in seeds
         }  # by each campaign's last evidence
         retired = [self._tested.is_retired(campaign) for campaign, failed in failing.items() if failed]
@@ -256,9 +275,9 @@ class _Lineage:
 
     def gone(self) -> Iterator[Gone]:
         """Yields the violations that the report's last revision shows to be fixed, or is the first to lack."""
-        last = max(reversed(self._given), key=lambda one: self._tested.leads_to_last(one.revision))
+        last = max(reversed(self._given), key=lambda group: self._tested.leads_to_last(group.revision))
         now = self._revisions[last.revision]
-        causes = {one.cause_key for one in self._counted if one.verdict == Outcome.VIOLATED and not one.altered}
+        causes = {group.cause_key for group in self._counted if group.verdict == Outcome.VIOLATED and not group.altered}
         for cause in filter(None, causes):
             episodes = self._episodes((Outcome.VIOLATED, cause), last)[1]
             if not episodes or (gone := (episode := episodes[-1]).gone) is None:
@@ -281,11 +300,11 @@ class _Lineage:
         name = at.revision
 
         def chain(end: str, names: Iterable[str]) -> list[str]:
-            failed = ancestry.mask(each for each, one in evidence.items() if one.failed)
+            failed = ancestry.mask(revision for revision, results in evidence.items() if results.failed)
             return ancestry.chain(end, ancestry.mask(names), preferred=failed)
 
         def evaluate(names: list[str]) -> tuple[dict[str, Evidence], list[Episode]]:
-            timeline = {each: evidence[each] for each in names}
+            timeline = {revision: evidence[revision] for revision in names}
             return timeline, episodes_of(list(timeline.values()), deterministic=self._given[0].simulated)
 
         if (*key, tip) not in self._chains:
@@ -293,34 +312,37 @@ class _Lineage:
         if name in self._chains[*key, tip][0] or name not in evidence:
             return self._chains[*key, tip]
         # The revision is on another side of a merge.
-        before = chain(name, (each for each in evidence if ancestry.follows(name, each)))
+        before = chain(name, (revision for revision in evidence if ancestry.follows(name, revision)))
         return evaluate(
-            before + chain(tip, (each for each in evidence if each != name and ancestry.follows(each, name)))
+            before
+            + chain(tip, (revision for revision in evidence if revision != name and ancestry.follows(revision, name)))
         )
 
     def _timeline(self, groups: Sequence[Group], failure: Failure) -> Iterator[tuple[str, Evidence]]:
-        failing = [one for one in groups if one.fails(failure)]
-        campaigns = {one.campaign for one in failing}
-        is_invariant = any(failure[1] in one.violated for one in failing)
-        for name, its in grouped((one for one in groups if one.campaign in campaigns), lambda g: g.revision).items():
+        failing = [group for group in groups if group.fails(failure)]
+        campaigns = {group.campaign for group in failing}
+        is_invariant = any(failure[1] in group.violated for group in failing)
+        for name, its in grouped(
+            (group for group in groups if group.campaign in campaigns), lambda g: g.revision
+        ).items():
             evidence = Evidence(self._revisions[name], self._ancestry.places[name], self._ancestry.proven(name))
-            failed = set[int]()
-            passed = set[int]()
-            for one in its:
-                seeds = ((one.campaign, seed) for seed in one.seeds)
-                if one.fails(failure):
-                    evidence.failed.update(seeds if one.seeds else [(one.campaign, -1)])  # run.json has no seed
-                    evidence.failed_runs += one.runs
-                    evidence.failed_nights.add(one.day)
-                    failed.update(one.identities)
-                elif one.passes(failure, is_invariant=is_invariant):
+            failed: set[int] = set()
+            passed: set[int] = set()
+            for group in its:
+                seeds = ((group.campaign, seed) for seed in group.seeds)
+                if group.fails(failure):
+                    evidence.failed.update(seeds if group.seeds else [(group.campaign, -1)])  # run.json has no seed
+                    evidence.failed_runs += group.runs
+                    evidence.failed_nights.add(group.day)
+                    failed.update(group.identities)
+                elif group.passes(failure, is_invariant=is_invariant):
                     evidence.passed.update(seeds)
-                    evidence.passed_runs += one.runs
-                    passed.update(one.identities)
+                    evidence.passed_runs += group.runs
+                    passed.update(group.identities)
                 else:
                     continue
-                evidence.plugins.add(one.plugins or "")
-                evidence.files.add((one.campaign, one.campaign_sha256 or ""))
+                evidence.plugins.add(group.plugins or "")
+                evidence.files.add((group.campaign, group.campaign_sha256 or ""))
             evidence.contradictory = not failed.isdisjoint(passed)
             if evidence.failed or evidence.passed:
                 yield name, evidence
@@ -328,17 +350,21 @@ class _Lineage:
 
 def nights_of(groups: Iterable[Group], missing: Mapping[tuple[str, str | None], int]) -> tuple[Night, ...]:
     """`missing` has the number of missing runs by day and commit."""
-    nights = grouped((one for one in groups if not one.altered), lambda one: (one.day, one.commit))
-    latest = sorted(nights.values(), key=lambda its: (its[0].day, min(one.first_us for one in its), its[0].revision))
+    nights = grouped((group for group in groups if not group.altered), lambda group: (group.day, group.commit))
+    latest = sorted(
+        nights.values(), key=lambda its: (its[0].day, min(group.first_us for group in its), its[0].revision)
+    )
     return tuple(_night(its, missing) for its in latest[-MAX_NIGHTS:]) if len(latest) > 1 else ()
 
 
 def _night(groups: Sequence[Group], missing: Mapping[tuple[str, str | None], int]) -> Night:
-    counts = Counter[str]()
+    counts: Counter[str] = Counter()
     day = groups[0].day
     commit = groups[0].commit
-    for one in groups:
-        counts["known" if one.known and one.verdict == Outcome.VIOLATED else one.verdict] += one.runs * one.counted
+    for group in groups:
+        counts["known" if group.known and group.verdict == Outcome.VIOLATED else group.verdict] += (
+            group.runs * group.counted
+        )
     return Night(
         day=day,
         commit=commit,
@@ -347,18 +373,18 @@ def _night(groups: Sequence[Group], missing: Mapping[tuple[str, str | None], int
         violated=counts[Outcome.VIOLATED],
         inconclusive=counts[Outcome.UNKNOWN] + counts[Outcome.ENVIRONMENT],
         missing=missing.get((day, commit), 0),
-        reported=any(one.given for one in groups),
-        commit_url=_last_url(groups, lambda one: one.commit_url),
-        job_url=_last_url(groups, lambda one: one.job_url),
-        branch=max(groups, key=lambda one: (one.branch is not None, one.first_us)).branch,
+        reported=any(group.given for group in groups),
+        commit_url=_last_url(groups, lambda group: group.commit_url),
+        job_url=_last_url(groups, lambda group: group.job_url),
+        branch=max(groups, key=lambda group: (group.branch is not None, group.first_us)).branch,
     )
 
 
 def _occurrence(item: tuple[str, Sequence[Group]]) -> Occurrence:
     campaign, groups = item
-    seeds = sorted({seed for one in groups for seed in one.seeds})
-    return Occurrence(campaign, sum(one.runs for one in groups), tuple(seeds[:MAX_SEEDS]), len(seeds[MAX_SEEDS:]))
+    seeds = sorted({seed for group in groups for seed in group.seeds})
+    return Occurrence(campaign, sum(group.runs for group in groups), tuple(seeds[:MAX_SEEDS]), len(seeds[MAX_SEEDS:]))
 
 
 def _last_url(groups: Iterable[Group], url: Callable[[Group], str | None]) -> str | None:
-    return web_url(max(((one.first_us, url(one) or "") for one in groups if url(one)), default=(0, ""))[1])
+    return web_url(max(((group.first_us, url(group) or "") for group in groups if url(group)), default=(0, ""))[1])

@@ -86,33 +86,35 @@ def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Sum
         for name, value in tally.facts.items():
             if value is not None:
                 facts[name][value] += tally.runs
-    starts = sorted(start for one in tallies for start in (one.first_started, one.last_started) if start)
+    starts = sorted(start for tally in tallies for start in (tally.first_started, tally.last_started) if start)
     return Summary(
         setups=_setups(tallies),
         facts={name: dict(sorted(values.items())) for name, values in facts.items()},
         seeds=seeds,
         started=(*starts[:1], *starts[-1:]),
-        duration_us=sum(one.duration_us for one in tallies),
-        known=sum(one.known for one in tallies),
-        overloaded=sum(one.overloaded for one in tallies),
-        noted_count=sum(one.noted for one in tallies),
+        duration_us=sum(tally.duration_us for tally in tallies),
+        known=sum(tally.known for tally in tallies),
+        overloaded=sum(tally.overloaded for tally in tallies),
+        noted_count=sum(tally.noted for tally in tallies),
         remark_count=remark_count,
         runs_with_plugins=sum(tally.with_plugins for tally in tallies),
-        runs_with_records=sum(one.with_records for one in tallies),
-        runs_with_service=sum(one.with_service for one in tallies),
+        runs_with_records=sum(tally.with_records for tally in tallies),
+        runs_with_service=sum(tally.with_service for tally in tallies),
     )
 
 
 def _setups(tallies: Sequence[Tally]) -> tuple[Setup, ...]:
     """Orders unmodified code before mutants, then the newest commit first. A commit's age is that of its first run."""
-    groups = _grouped(sorted(tallies, key=lambda one: one.facts["commit"] or ""), lambda one: one.setup)
+    groups = _grouped(sorted(tallies, key=lambda tally: tally.facts["commit"] or ""), lambda tally: tally.setup)
     differ = _differences([group[0].facts for group in groups.values()])
     first_run = {
-        commit: min((one.first_started for one in group if one.first_started), default="")
-        for commit, group in _grouped(tallies, lambda one: one.facts["commit"] or "").items()
+        commit: min((tally.first_started for tally in group if tally.first_started), default="")
+        for commit, group in _grouped(tallies, lambda tally: tally.facts["commit"] or "").items()
     }
     setups = [_setup(groups[name], differ) for name in sorted(groups)]
-    setups.sort(key=lambda one: (not one.altered, first_run[one.commit or ""]), reverse=True)  # the sort is stable
+    setups.sort(
+        key=lambda setup: (not setup.altered, first_run[setup.commit or ""]), reverse=True
+    )  # the sort is stable
     return tuple(setups)
 
 
@@ -125,15 +127,15 @@ def _grouped(tallies: Iterable[Tally], key: Callable[[Tally], str]) -> dict[str,
 
 def _setup(group: Sequence[Tally], differ: Sequence[str]) -> Setup:
     facts = group[0].facts
-    by_outcome = _grouped(group, lambda one: one.outcome)
+    by_outcome = _grouped(group, lambda tally: tally.outcome)
     return Setup(
         name=group[0].setup,
         label=_label(facts, differ),
         altered=bool(facts["mutant"] or facts["noop_fault"]),
-        outcomes={outcome: sum(one.runs for one in by_outcome[outcome]) for outcome in sorted(by_outcome)},
-        counts={name: sum(one.counts.get(name) or 0 for one in group) for name in COUNTS},
+        outcomes={outcome: sum(tally.runs for tally in by_outcome[outcome]) for outcome in sorted(by_outcome)},
+        counts={name: sum(tally.counts.get(name) or 0 for tally in group) for name in COUNTS},
         commit=facts["commit"],
-        last_started=max((one.last_started for one in group if one.last_started), default=None),
+        last_started=max((tally.last_started for tally in group if tally.last_started), default=None),
     )
 
 

@@ -55,7 +55,7 @@ def find_local(spark: SparkSession, paths: Sequence[Path]) -> Findings:
     if folders:
         return _find_on_executors(spark, paths, found, folders)
     found = walk.distinct(found)
-    runs = [one for one in found if one.kind == walk.RUN]
+    runs = [entry for entry in found if entry.kind == walk.RUN]
     remarks, comparisons = scan.remarks_and_comparisons(paths, found)
     return Findings(_FewRuns(spark, runs), len(runs), _summaries(found), comparisons, remarks)
 
@@ -78,7 +78,7 @@ def _find_on_executors(
         rows += table.where(table["kind"].isin(walk.SUMMARY, walk.COMPARISON)).collect()
     if noted := count(walk.REMARK, walk.REPEATED):
         rows += table.where(table["kind"].isin(walk.REMARK, walk.REPEATED)).orderBy("top", "shown").take(MAX_REMARKS)
-    others = sorted((walk.Found(*row) for row in rows), key=lambda one: one.path)
+    others = sorted((walk.Found(*row) for row in rows), key=lambda entry: entry.path)
     used = {row["top"] for row in counts if row["kind"] != walk.REMARK}
     remarks, comparisons = scan.remarks_and_comparisons(paths, others, used)
     runs = _ManyRuns(table.where(table["kind"] == walk.RUN), count(walk.RUN))
@@ -90,8 +90,8 @@ def _tasks(spark: SparkSession, runs: int) -> int:
 
 
 def _summaries(found: Sequence[walk.Found]) -> tuple[SummaryFile, ...]:
-    files = (one for one in found if one.kind == walk.SUMMARY)
-    return tuple(SummaryFile(f"file://{one.path}", one.shown, one.source, _size(one.path)) for one in files)
+    files = (entry for entry in found if entry.kind == walk.SUMMARY)
+    return tuple(SummaryFile(f"file://{entry.path}", entry.shown, entry.source, _size(entry.path)) for entry in files)
 
 
 def _size(path: str) -> int:

@@ -61,7 +61,7 @@ def _check_output(inputs: Sequence[Path], out: Path, target: Path) -> None:
 
 
 def _write(found: ScanResult, new: Path, out: Path) -> Packed:
-    names = set[str]()
+    names: set[str] = set()
     copied = 0
     with SummaryWriter(new / f"shard{SUFFIX}") as summary:
         for place in found.places:

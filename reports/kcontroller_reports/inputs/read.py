@@ -112,7 +112,9 @@ def read_rows(spark: SparkSession, sources: Sources, *, skip: DataFrame | None =
     if summaries:
         parts.append(read_packed(spark, summaries))
     if not parts:
-        return spark.range(0).select(*(F.lit(None).cast(one.dataType).alias(one.name) for one in schemas.RUN_ROWS))
+        return spark.range(0).select(
+            *(F.lit(None).cast(column.dataType).alias(column.name) for column in schemas.RUN_ROWS)
+        )
     rows = reduce(lambda first, second: first.unionByName(second), parts)
     computed = {name: f"{value} AS {name}" for name, value in {**_KEYS, "damage": _damage()}.items()}
     return rows.selectExpr(*(computed.get(name, name) for name in schemas.RUN_ROWS.fieldNames()))

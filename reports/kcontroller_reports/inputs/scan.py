@@ -73,7 +73,7 @@ def preview(directories: Sequence[Path]) -> Preview:
     """Walks just far enough to tell whether a report needs Spark. Raises as `check_directories`."""
     check_directories(directories)
     found, folders = walk.expand(directories, DRIVER_LIMIT)
-    if runs := len(folders) + sum(one.kind in (walk.RUN, walk.SUMMARY) for one in found):
+    if runs := len(folders) + sum(entry.kind in (walk.RUN, walk.SUMMARY) for entry in found):
         return Preview(runs, (), ())
     return Preview(0, *remarks_and_comparisons(directories, walk.distinct(found)))
 
@@ -82,10 +82,10 @@ def find_runs(directories: Sequence[Path]) -> ScanResult:
     """Finds and checks every run. Problems inside the directories become remarks. Raises as `check_directories`."""
     check_directories(directories)
     found = walk.distinct(walk.expand(directories, math.inf)[0])
-    runs = (read_run(one.source, one.path, one.shown) for one in found if one.kind == walk.RUN)
+    runs = (read_run(entry.source, entry.path, entry.shown) for entry in found if entry.kind == walk.RUN)
     places = tuple(RunLocation(run.location, run.directory, run.read_error, tuple(run.remarks)) for run in runs)
     remarks, comparisons = remarks_and_comparisons(directories, found)
-    summaries = tuple(Path(one.shown) for one in found if one.kind == walk.SUMMARY)
+    summaries = tuple(Path(entry.shown) for entry in found if entry.kind == walk.SUMMARY)
     return ScanResult(places, (*(text for run in places for text in run.remarks), *remarks), comparisons, summaries)
 
 
@@ -93,16 +93,16 @@ def remarks_and_comparisons(
     directories: Sequence[Path], found: Sequence[walk.Found], used: Collection[int] = ()
 ) -> tuple[tuple[str, ...], tuple[Comparison, ...]]:
     """Reads the comparisons among `found`. `used` numbers the directories that have runs which `found` leaves out."""
-    used = {*used, *(one.top for one in found if one.kind != walk.REMARK)}
-    remarks = [one.shown for one in sorted(found) if one.kind in (walk.REMARK, walk.REPEATED)]
+    used = {*used, *(entry.top for entry in found if entry.kind != walk.REMARK)}
+    remarks = [entry.shown for entry in sorted(found) if entry.kind in (walk.REMARK, walk.REPEATED)]
     remarks += [no_runs(top) for number, top in enumerate(directories) if number not in used]
     comparisons = []
-    for one in found:
-        if one.kind == walk.COMPARISON:
+    for entry in found:
+        if entry.kind == walk.COMPARISON:
             try:
-                comparisons.append(storage.read_comparison(Path(one.path)))
+                comparisons.append(storage.read_comparison(Path(entry.path)))
             except UsageError as error:
-                remarks.append(f"{one.shown}: {error.what}; skipped")
+                remarks.append(f"{entry.shown}: {error.what}; skipped")
     return tuple(remarks), tuple(comparisons)
 
 

@@ -88,9 +88,9 @@ def choose(copies: Iterable[Found]) -> Iterator[Found]:
 def distinct(found: Iterable[Found]) -> list[Found]:
     """Applies `choose` to each identity, and sorts by path."""
     copies: dict[tuple[str, str], list[Found]] = defaultdict(list)
-    for one in found:
-        copies[identity(one)].append(one)
-    return sorted((one for same in copies.values() for one in choose(same)), key=lambda one: (one.path, one))
+    for entry in found:
+        copies[identity(entry)].append(entry)
+    return sorted((entry for same in copies.values() for entry in choose(same)), key=lambda entry: (entry.path, entry))
 
 
 def _visit(folder: Folder, queue: deque[Folder], seen: set[tuple[int, str]]) -> Iterator[Found]:

@@ -13,7 +13,13 @@ from kcontroller_reports.output.drawing import LINE, SOFT, TEXT, VIOLATED, Fault
 from kcontroller_reports.output.plots import WIDE, FaultLayout
 from kcontroller_reports.output.timelines import Requests, Timeline
 
-_HEIGHT, _BOTTOM, _ERRORS, _GAP, _TOP = 2.7, 0.45, 0.55, 0.18, 0.25  # inches
+# Sizes in inches.
+_HEIGHT = 2.7
+_BOTTOM = 0.45
+_ERRORS = 0.55
+_GAP = 0.18
+_TOP = 0.25
+
 #: The logarithmic axis cannot show zero.
 _MIN_MS = 0.1
 

@@ -42,12 +42,15 @@ def _render(template: str, comparisons: Sequence[Comparison], first: int = 1) ->
 def _table(comparison: Comparison, *, bars: bool = False) -> Table:
     rows = zip(wording.rows(comparison), comparison.figures, strict=True)
     styles = ["first name", *["number"] * (len(wording.COLUMNS) - 2), "", ""]
-    return text_table([*wording.COLUMNS, *["pairs"] * bars], [(*cells, _bar(one)) for cells, one in rows], styles)
+    return text_table([*wording.COLUMNS, *["pairs"] * bars], [(*cells, _bar(figure)) for cells, figure in rows], styles)
 
 
 def _differing(comparison: Comparison) -> list[FigureComparison]:
     """Returns the figures that are worth a plot, beginning with those that have a clear difference."""
-    return sorted((one for one in comparison.figures if one.wins or one.losses), key=lambda one: one.better is None)
+    return sorted(
+        (figure for figure in comparison.figures if figure.wins or figure.losses),
+        key=lambda figure: figure.better is None,
+    )
 
 
 def pairs_svg(figure: FigureComparison) -> str:

@@ -32,15 +32,20 @@ def _builtin() -> dict[str, dict[str, Description]]:
     catalogue = load_catalogue(installed=False)  # a broken third-party plugin must not prevent a report
     mutants = load_plugins((MUTANTS,), installed=False).mutants
     invariants: list[tuple[str, str, Invariant | type[Invariant]]] = [
-        *((one.name, one.summary, one) for one in catalogue.invariants),
+        *((invariant.name, invariant.summary, invariant) for invariant in catalogue.invariants),
         *((cls.rule, docstring_summary(cls), cls) for classes in KINDS.values() for cls in classes),
     ]
     return {
         "invariant": {
             name: _description(
-                "invariant", name, text, ("expected", one.expected), ("kind", one.kind), ("source", one.source)
+                "invariant",
+                name,
+                text,
+                ("expected", invariant.expected),
+                ("kind", invariant.kind),
+                ("source", invariant.source),
             )
-            for name, text, one in invariants
+            for name, text, invariant in invariants
         },
         "fault": {
             kind.name: _description("fault", kind.name, kind.summary, *kind.mode_help.items())
@@ -50,11 +55,11 @@ def _builtin() -> dict[str, dict[str, Description]]:
             name: _description(
                 "mutant",
                 name,
-                one.description,
-                ("breaks", ", ".join(map(plain_name, one.breaks))),
-                ("source", one.source),
+                mutant.description,
+                ("breaks", ", ".join(map(plain_name, mutant.breaks))),
+                ("source", mutant.source),
             )
-            for name, one in ((name, mutants.get(name)) for name in mutants.names)
+            for name, mutant in ((name, mutants.get(name)) for name in mutants.names)
         },
     }
 
@@ -79,7 +84,7 @@ def descriptions(summary: Summary) -> tuple[tuple[str, tuple[Description, ...]],
     }
     result = []
     for category, used in names.items():
-        by_name = {one.name: one for name in used if (one := describe(category, name))}
+        by_name = {description.name: description for name in used if (description := describe(category, name))}
         if by_name:
             result.append((f"{category}s", tuple(by_name[name] for name in sorted(by_name))))
     return tuple(result)

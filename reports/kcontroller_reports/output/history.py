@@ -31,7 +31,7 @@ def night_table(history: History) -> Table:
     columns = [
         Column("day", "day", style="first"),
         shown("commit", lambda night: Cell((night.commit or "")[:10], href=night.commit_url)),
-        *[shown("branch", lambda night: night.branch or "", "name")] * any(one.branch for one in history.nights),
+        *[shown("branch", lambda night: night.branch or "", "name")] * any(night.branch for night in history.nights),
         *(number(name, name, nonzero, style) for name, style in styles.items()),
         shown("link", lambda night: Cell("CI job", href=night.job_url) if night.job_url else ""),
     ]
@@ -40,10 +40,14 @@ def night_table(history: History) -> Table:
 
 def flaky_table(history: History) -> Table:
     columns = [
-        shown("seed", lambda one: f"{one.campaign}, seed {one.seed}", "first name"),
-        shown("violated", lambda one: f"{one.violated} of {one.runs}", "number violated"),
+        shown("seed", lambda flaky: f"{flaky.campaign}, seed {flaky.seed}", "first name"),
+        shown("violated", lambda flaky: f"{flaky.violated} of {flaky.runs}", "number violated"),
         Column("invariant", "cause", plain_text, "name"),
-        shown("setup", lambda one: one.setup + ("" if one.commit else f" · no commit, on {one.last_day}"), "soft wide"),
+        shown(
+            "setup",
+            lambda flaky: flaky.setup + ("" if flaky.commit else f" · no commit, on {flaky.last_day}"),
+            "soft wide",
+        ),
         Column("last violated run", "directory", style="wide"),
     ]
     note = (

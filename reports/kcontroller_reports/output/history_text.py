@@ -102,13 +102,13 @@ def origin_links(origin: Origin) -> list[tuple[str, str]]:
     return [(label, url) for label, url in links if url]
 
 
-def occurrence_text(one: Occurrence) -> str:
+def occurrence_text(occurrence: Occurrence) -> str:
     """Returns `nightly: seeds 1, 4 and 3 more`."""
-    name = shorten(one.campaign, 40)
-    more = f" and {one.seeds_omitted} more" if one.seeds_omitted else ""
-    if not one.seeds:
-        return f"{name}: {pluralize(one.runs, 'run')}"
-    return f"{name}: {inflect(len(one.seeds), 'seed')} {', '.join(map(str, one.seeds))}{more}"
+    name = shorten(occurrence.campaign, 40)
+    more = f" and {occurrence.seeds_omitted} more" if occurrence.seeds_omitted else ""
+    if not occurrence.seeds:
+        return f"{name}: {pluralize(occurrence.runs, 'run')}"
+    return f"{name}: {inflect(len(occurrence.seeds), 'seed')} {', '.join(map(str, occurrence.seeds))}{more}"
 
 
 def night_text(night: Night) -> str:
@@ -124,27 +124,27 @@ def missing_label(runs: int) -> str:
     return f"{pluralize(runs, 'planned run')} missing" if runs else ""
 
 
-def missing_text(one: Missing) -> str:
+def missing_text(missing: Missing) -> str:
     """Returns `2 of 4 planned runs are missing at commit ...: nothing arrived from shard 2/2; nightly, seeds 2, 4`."""
-    counted = f"{one.runs} of {one.planned} planned runs {inflect(one.runs, 'is', 'are')} missing"
-    return f"{counted} {revision_text(one.commit, one.day)}: {_gap(one)}"
+    counted = f"{missing.runs} of {missing.planned} planned runs {inflect(missing.runs, 'is', 'are')} missing"
+    return f"{counted} {revision_text(missing.commit, missing.day)}: {_gap(missing)}"
 
 
 def missing_lines(history: History) -> list[str]:
     """Returns at most four lines that name the missing runs, and those that a job was meant to skip."""
-    lines = [missing_text(one) for one in history.missing]
-    lines += [f"{one.runs} of {one.planned} planned runs were skipped: {_gap(one)}" for one in history.skipped]
+    lines = [missing_text(gap) for gap in history.missing]
+    lines += [f"{gap.runs} of {gap.planned} planned runs were skipped: {_gap(gap)}" for gap in history.skipped]
     if len(lines) > _SHOWN_CHANGES + 1:
         lines[_SHOWN_CHANGES:] = [f"{len(lines) - _SHOWN_CHANGES} more batches are incomplete; see summary.json"]
     return lines
 
 
-def _gap(one: Missing) -> str:
-    parts = [f"stopped by {shorten(reason, 80)}" for reason in one.stopped]
-    if one.shards:
-        parts.insert(0, f"nothing arrived from shard {abridge([f'{k}/{one.shard_count}' for k in one.shards])}")
+def _gap(missing: Missing) -> str:
+    parts = [f"stopped by {shorten(reason, 80)}" for reason in missing.stopped]
+    if missing.shards:
+        parts.insert(0, f"nothing arrived from shard {abridge([f'{k}/{missing.shard_count}' for k in missing.shards])}")
     names: dict[str, list[str]] = {}
-    for name, seeds in zip(one.campaigns, one.campaign_seeds or repeat(one.seeds), strict=False):
+    for name, seeds in zip(missing.campaigns, missing.campaign_seeds or repeat(missing.seeds), strict=False):
         names.setdefault(seeds, []).append(shorten(name, 40))
     groups = [f"{abridge(its)}, {'seed' if seeds.isdigit() else 'seeds'} {seeds}" for seeds, its in names.items()]
     if len(groups) > _SHOWN_CHANGES + 1:
@@ -171,9 +171,10 @@ def history_lines(history: History) -> list[str]:
     if len(lines) > _SHOWN_CHANGES:
         lines[_SHOWN_CHANGES - 1 :] = [f"{len(lines) - _SHOWN_CHANGES + 1} more figures rose; see Trends in the report"]
     if history.flaky:
-        one = history.flaky[0]
+        first = history.flaky[0]
         more = len(history.flaky) + history.flaky_omitted - 1
-        text = f"flaky: {shorten(one.campaign, 40)} seed {one.seed} was violated in {one.violated} of {one.runs} runs"
+        campaign = shorten(first.campaign, 40)
+        text = f"flaky: {campaign} seed {first.seed} was violated in {first.violated} of {first.runs} runs"
         lines.append(text + (f", and {pluralize(more, 'more seed')} had both verdicts" if more else ""))
     return lines
 

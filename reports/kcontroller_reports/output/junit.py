@@ -64,9 +64,9 @@ def _write_missing(file: IO[bytes], missing: Sequence[Missing]) -> Counter[str]:
     """
     totals = Counter(tests=len(missing), skipped=len(missing))
     suite = ElementTree.Element("testsuite", _attributes("missing runs", totals))
-    for number, one in enumerate(missing, 1):
+    for number, gap in enumerate(missing, 1):
         case = ElementTree.SubElement(suite, "testcase", classname="missing runs", name=f"batch-{number}", time="0.000")
-        ElementTree.SubElement(case, "skipped", message=printable(missing_text(one)))
+        ElementTree.SubElement(case, "skipped", message=printable(missing_text(gap)))
     ElementTree.indent(suite, level=1)
     file.write(f"  {ElementTree.tostring(suite, encoding='unicode')}\n".encode(errors="xmlcharrefreplace"))
     return totals
@@ -97,7 +97,9 @@ def _named(runs: Iterable[Run], labels: Mapping[str, str]) -> Iterator[tuple[Run
         for suffix_of in suffixes:
             counts = Counter(names)
             pairs = zip(names, map(suffix_of, group), strict=True)
-            names = [f"{one} ({more})" if (counts[one] > 1 or one in seedless) and more else one for one, more in pairs]
+            names = [
+                f"{name} ({more})" if (counts[name] > 1 or name in seedless) and more else name for name, more in pairs
+            ]
         if group[0].seed is None and name.startswith("seed-"):
             seedless.update(names)
         yield from zip(group, names, strict=True)

@@ -35,20 +35,20 @@ def report_md(
     summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "", sections: Sequence[Section] = ()
 ) -> str:
     """Returns at most `limit` bytes: the verdict, what changed, the failures and the tables, as far as they fit."""
-    current = [_failure(one) for one in overview.failures if not one.past]
-    past = [_failure(one) for one in overview.failures if one.past]
+    current = [_failure(failure) for failure in overview.failures if not failure.past]
+    past = [_failure(failure) for failure in overview.failures if failure.past]
     more = overview.failure_count - len(overview.failures)
     parts = {
         "headings": [_head(summary, overview)],
         "limit tables": [table_md(overview.limits)] if overview.limits.rows else [],
         "plugin tables": [table_md(overview.plugin_calls)] if overview.plugin_calls.rows else [],
-        "failures": [("## Failures\n\n" if number == 0 else "") + one for number, one in enumerate(current)],
+        "failures": [("## Failures\n\n" if number == 0 else "") + text for number, text in enumerate(current)],
         "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "comparison sections": [comparisons] if comparisons else [],
         "folded sections": ["## Details\n\n", *_folds(summary, overview, past), *map(_section, sections)],
     }
     remaining = limit - _RESERVED_FOR_NOTES
-    chunks = list[str]()
+    chunks: list[str] = []
     for title, entries in parts.items():
         for shown, entry in enumerate(entries):
             if (size := len(entry.encode())) > remaining:
@@ -114,7 +114,9 @@ def _head(summary: Summary, overview: Overview) -> str:
     status = overview.status
     nights = summary.history.nights
     squares = "".join(_SQUARES[night_outcome(night)] for night in nights)
-    news = [f"- **{capitalize_first(one.state)}:** {escape(one.title)}, {escape(one.detail)}" for one in status.news]
+    news = [
+        f"- **{capitalize_first(news.state)}:** {escape(news.title)}, {escape(news.detail)}" for news in status.news
+    ]
     return _paragraphs(
         f"# {escape(overview.title)}: {', '.join(filter(None, (escape(status.latest) or verdicts, status.missing)))}",
         *map(escape, status.gaps),

@@ -96,7 +96,7 @@ def build_overview(summary: Summary) -> Overview:
     found = findings(summary)
     tables = Tables(summary)
     recovery = tables.recovery()
-    by_setup = {one.label: [row for row in recovery.rows if row.setup == one.name] for one in current}
+    by_setup = {setup.label: [row for row in recovery.rows if row.setup == setup.name] for setup in current}
     samples = {run.setup: run for run in (*summary.runs, *summary.plotted)}
     return Overview(
         title=_named("campaign", summary.facts["campaign"]),
@@ -108,7 +108,8 @@ def build_overview(summary: Summary) -> Overview:
         setups=tables.setups(),
         coverage=tuple((setup.label, ", ".join(setup.coverage)) for setup in current if setup.coverage),
         failures=tuple(
-            _failure(number, one, samples.get(one.setup.name)) for number, one in enumerate(found[:_MAX_FAILURES], 1)
+            _failure(number, finding, samples.get(finding.setup.name))
+            for number, finding in enumerate(found[:_MAX_FAILURES], 1)
         ),
         failure_count=len(found),
         recovery=tuple((label, replace(recovery, rows=rows)) for label, rows in by_setup.items() if rows),
@@ -119,7 +120,7 @@ def build_overview(summary: Summary) -> Overview:
 def _of_current_setups(summary: Summary, whole: Table) -> Table:
     current = {setup.name for setup in current_setups(summary)}
     rows = [row for row in whole.rows if row.setup in current]
-    columns = [one for one in whole.columns if one.key != "setup" or len(current) > 1]
+    columns = [column for column in whole.columns if column.key != "setup" or len(current) > 1]
     return replace(whole, columns=columns, rows=rows[:SHOWN_LIMITS], omitted=len(rows[SHOWN_LIMITS:]))
 
 
@@ -146,7 +147,7 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
     for line in status.gaps:
         yield Block(2, "missing runs", wrap(line, width))
     for line in (
-        *(f"{one.state}: {one.title}, {one.detail}" for one in status.news if not one.number),
+        *(f"{news.state}: {news.title}, {news.detail}" for news in status.news if not news.number),
         *status.changes,
     ):
         yield Block(3, "changes", wrap(line, width))
@@ -254,7 +255,7 @@ def _failure(number: int, finding: Finding, sample: Run | None) -> FailureLines:
     faults = list(failure.faults[-_MAX_FAULTS:])
     if len(failure.faults) > _MAX_FAULTS:
         faults.insert(0, f"{len(failure.faults) - _MAX_FAULTS} earlier")
-    after = [f"{plain_name(one.invariant)} (in {one.runs})" for one in failure.consequences]
+    after = [f"{plain_name(consequence.invariant)} (in {consequence.runs})" for consequence in failure.consequences]
     reproduction = _reproduction(failure, sample)
     runs = f"in {failure.runs} of {pluralize(setup.total, 'run')}{f' with {setup.label}' if setup.label else ''}"
     brief = [f"{runs}, first in {failure.directory}", finding.since, reproduction.note]

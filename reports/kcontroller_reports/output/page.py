@@ -76,7 +76,9 @@ def page_html(
     lists = _Lists(
         details=build_run_details(summary, overview, kinds),
         recovery=[plot for label, table in overview.recovery if (plot := _recovery_plot(label, table.rows, kinds))],
-        comparisons=[comparisons_html([one], first) for first, one in enumerate(comparisons[:SHOWN_COMPARISONS], 1)],
+        comparisons=[
+            comparisons_html([comparison], first) for first, comparison in enumerate(comparisons[:SHOWN_COMPARISONS], 1)
+        ],
         sections=sections,
         trends=history.trend_views(summary.history),
     )
@@ -97,7 +99,7 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
         "descriptions": descriptions(summary),
         "states": STATES,
         "verdict_words": VERDICTS,
-        "unfolded_failure": next((one.number for one in overview.failures if one.unexpected), None),
+        "unfolded_failure": next((failure.number for failure in overview.failures if failure.unexpected), None),
         "outcome_words": OUTCOME_WORDS,
         "banner": banner_outcome(overview.status.verdicts or overview.verdicts, missing=bool(overview.status.missing)),
         "plotted_partitions": WIDE.partitions,
@@ -115,7 +117,8 @@ def _shown(summary: Summary, overview: Overview, lists: _Lists, share: float) ->
     def first(entries: Sequence[T]) -> Sequence[T]:
         return entries[: math.ceil(len(entries) * share)]
 
-    cards, plots = first(lists.details.cards), first(lists.details.plots)
+    cards = first(lists.details.cards)
+    plots = first(lists.details.plots)
     anchors = {plot.run.directory: plot.anchor for plot in plots}
 
     def link(category: str, name: str) -> str | None:

@@ -103,7 +103,8 @@ class FaultLayout:
             extent = (begin - width if side == "left" else begin, end + width if side == "right" else end)
             free = [row for row, spans in enumerate(taken) if all(extent[1] <= a or b <= extent[0] for a, b in spans)]
             if not free and len(taken) < _MAX_FAULT_ROWS:
-                free, taken = [len(taken)], [*taken, []]
+                free = [len(taken)]
+                taken = [*taken, []]
             row = free[0] if free else _MAX_FAULT_ROWS - 1
             taken[row].append(extent if free else (begin, end))
             placed.append((row, bool(free)))

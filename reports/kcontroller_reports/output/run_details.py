@@ -86,16 +86,16 @@ def build_run_details(summary: Summary, overview: Overview, kinds: FaultStyles) 
         for lines in overview.failures[:SHOWN_FAILURES]
         for directory in [lines.failure.directory]
     ]
-    if any(one.unexpected for one in overview.failures):
+    if any(failure.unexpected for failure in overview.failures):
         return RunDetails(tuple(cards), tuple(plots), "failure")
-    known = {one.failure.directory for one in overview.failures if not one.past}
-    drawn = [one for one in plots if one.svg and (one.run.verdict == Outcome.HELD or one.run.directory in known)]
-    best = max(drawn, key=lambda one: (one.run.is_known, example_rank(one.run)), default=None)
+    known = {failure.failure.directory for failure in overview.failures if not failure.past}
+    drawn = [plot for plot in plots if plot.svg and (plot.run.verdict == Outcome.HELD or plot.run.directory in known)]
+    best = max(drawn, key=lambda plot: (plot.run.is_known, example_rank(plot.run)), default=None)
     if best is None or best.timeline is None:
         return RunDetails(tuple(cards), tuple(plots), "recovery")
     view = View(best.timeline.from_us, best.timeline.to_us, NARROW)
     unfolded = replace(best, narrow_svg=_svg(best.timeline, kinds, view, "the timeline, for a small screen"))
-    return RunDetails(tuple(cards), (unfolded, *(one for one in plots if one is not best)), "timeline")
+    return RunDetails(tuple(cards), (unfolded, *(plot for plot in plots if plot is not best)), "timeline")
 
 
 def _read(location: str | None) -> Timeline | str:
@@ -120,7 +120,7 @@ def _svg(timeline: Timeline, kinds: FaultStyles, view: View, label: str) -> str:
     """Plots the timeline. If the plot is too large, the leaders are left out, and then all but the faults."""
     fewer = replace(timeline, leaders=())
     choices = timeline, fewer, replace(fewer, sessions=(), owners=(), controllers=())
-    plots = (timeline_svg(one, kinds, view, label=label) for one in choices)
+    plots = (timeline_svg(choice, kinds, view, label=label) for choice in choices)
     return next((plot for plot in plots if len(plot) <= _MAX_SVG_BYTES), "")
 
 
@@ -141,8 +141,8 @@ def _card(lines: FailureLines, faults: tuple[Fault, ...], plot_of_run: RunPlot |
         witness=_pairs(failure.witness),
         around=around(window),
         consequences=tuple(
-            (one, around(timeline.window("invariant", one.invariant) if timeline else None))
-            for one in failure.consequences[:_MAX_CONSEQUENCES]
+            (consequence, around(timeline.window("invariant", consequence.invariant) if timeline else None))
+            for consequence in failure.consequences[:_MAX_CONSEQUENCES]
         ),
         anchor=plot_of_run.anchor if plot_of_run else None,
     )
@@ -155,7 +155,8 @@ def _window_view(timeline: Timeline, window: Window, kinds: FaultStyles) -> Wind
     before = window.events[: max(0, at - _BEFORE)]
     near = window.events[max(0, at - _BEFORE) : at]
     after = window.events[at:]
-    near, after = (*near, *after[: _AFTER + 1]), after[_AFTER + 1 :]
+    near = (*near, *after[: _AFTER + 1])
+    after = after[_AFTER + 1 :]
     half_us = _zoom(window, near)
     begin = max(window.from_us, window.at_us - half_us)
     end = min(window.to_us, window.at_us + half_us)

@@ -42,8 +42,8 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
 
     complete = not omitted and sum(map(rows, blocks)) <= height
     room = height - (not complete)
-    kept = set[int]()
-    cut = list[str]()
+    kept: set[int] = set()
+    cut: list[str] = []
     for index, block in sorted(enumerate(blocks), key=lambda entry: entry[1].rank):
         if block.continues and index - 1 not in kept:
             continue

@@ -55,8 +55,8 @@ def check_plugins(modules: Sequence[str]) -> None:
 
 def collect(tables: Mapping[str, DataFrame], modules: Sequence[str] = ()) -> Collected:
     """Calls the hook of the installed plugins and of `modules`, in the order of their names."""
-    sections = list[Section]()
-    remarks = list[str]()
+    sections: list[Section] = []
+    remarks: list[str] = []
     for hook in _hooks(modules, remarks):
         offers: Sequence[object] = ()
         with _as_remark(hook, "added no section", remarks):
@@ -82,8 +82,8 @@ def _hooks(modules: Sequence[str], remarks: list[str]) -> list[pluggy.HookImpl]:
             remarks.append(f"{error.what}; the report has no section from it")
             if manager.has_plugin(source.name):
                 manager.unregister(name=source.name)
-    distinct = {one.function: one for one in reversed(manager.hook.kcontroller_report_sections.get_hookimpls())}
-    return sorted(distinct.values(), key=lambda one: one.plugin_name)
+    distinct = {hook.function: hook for hook in reversed(manager.hook.kcontroller_report_sections.get_hookimpls())}
+    return sorted(distinct.values(), key=lambda hook: hook.plugin_name)
 
 
 @contextmanager
@@ -115,7 +115,7 @@ def _section(plugin: str, offer: object) -> Section:
     numeric = (
         all(value is None or isinstance(value, Number) for value in values) for values in zip(*shown, strict=True)
     )
-    styles = ["number" * one for one in numeric] or [""] * MAX_COLUMNS
+    styles = ["number" * is_numeric for is_numeric in numeric] or [""] * MAX_COLUMNS
     table = text_table([*map(_cell, names[:MAX_COLUMNS])], [[*map(_cell, row)] for row in shown], styles)
     cut = len(rows) > MAX_ROWS or len(names) > MAX_COLUMNS
     return Section(

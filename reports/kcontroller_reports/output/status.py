@@ -87,9 +87,9 @@ def findings(summary: Summary) -> list[Finding]:
     setups = {setup.name: setup for setup in _newest_first(summary)}
     current = {setup.name for setup in current_setups(summary)}
     age = {name: place for place, name in enumerate(setups)}
-    newest_first = sorted(summary.failures, key=lambda one: age[one.setup])
+    newest_first = sorted(summary.failures, key=lambda failure: age[failure.setup])
     distinct: dict[tuple[str, str, str], Finding] = {}
-    for failure in (*(one for one in summary.failures if one.setup in current), *newest_first):
+    for failure in (*(failure for failure in summary.failures if failure.setup in current), *newest_first):
         setup = setups[failure.setup]
         key = (_PLUGINS.sub("", setup.without_commit), failure.verdict, failure.cause_key or failure.cause)
         if key not in distinct:
@@ -110,7 +110,7 @@ def _finding(
     if origin:
         ended = origin.state == "past" or (origin.gone is not None and origin.gone.ends_failure and not origin.returned)
         past = ended and (superseded or not setup.commit)
-        later = any(one.reported and one.commit == setup.commit and one.day > origin.last_day for one in nights)
+        later = any(night.reported and night.commit == setup.commit and night.day > origin.last_day for night in nights)
         stale = origin.state in words.APPEARED and (superseded or later)
         state = "" if stale else words.origin_label(origin)
         return Finding(failure, setup, past, origin, words.origin_text(origin, stale=stale), state)
@@ -139,7 +139,7 @@ def _news(summary: Summary, found: Sequence[Finding]) -> tuple[list[News], list[
     """Returns the failures that are new or back again, and those that are gone. A cause in several setups names its own."""
     setups: dict[tuple[str, str], set[str]] = {}
     for verdict, cause_key, name in (
-        *((one.failure.verdict, one.failure.cause_key, one.setup.without_commit) for one in found),
+        *((finding.failure.verdict, finding.failure.cause_key, finding.setup.without_commit) for finding in found),
         *((old.verdict, old.cause_key, old.setup) for old in summary.history.gone),
     ):
         setups.setdefault((verdict, cause_key), set()).add(_PLUGINS.sub("", name))
@@ -149,15 +149,17 @@ def _news(summary: Summary, found: Sequence[Finding]) -> tuple[list[News], list[
         where = f" with {shorten(_PLUGINS.sub('', setup), 100)}" if several else ""
         return shorten(failure_title(failure.verdict, cause), 100) + where
 
-    appeared = list[News]()
-    gone = list[News]()
-    for number, one in enumerate(found, 1):
-        if one.origin and one.state in words.APPEARED:
-            first = one.origin.first_bad
-            commit, day = (first.commit, first.day) if first else (one.origin.first_commit, one.origin.first_day)
-            title = titled(one.failure, one.failure.cause, one.setup.without_commit)
+    appeared: list[News] = []
+    gone: list[News] = []
+    for number, finding in enumerate(found, 1):
+        if finding.origin and finding.state in words.APPEARED:
+            first = finding.origin.first_bad
+            commit, day = (
+                (first.commit, first.day) if first else (finding.origin.first_commit, finding.origin.first_day)
+            )
+            title = titled(finding.failure, finding.failure.cause, finding.setup.without_commit)
             detail = f"first bad {words.revision_text(commit, day)}"
-            appeared.append(News(one.origin.state, title, detail, number, one.failure.outcome == "known"))
+            appeared.append(News(finding.origin.state, title, detail, number, finding.failure.outcome == "known"))
     for old in summary.history.gone:
         title = titled(old, old.cause_key, old.setup)
         gone.append(News(old.state, title, words.gone_text(old).removeprefix(f"{old.state} ")))
@@ -175,7 +177,7 @@ def build_status(summary: Summary, found: Sequence[Finding]) -> Status:
     known = sum(
         failure.known for failure in summary.failures if failure.setup in tested and failure.verdict == Outcome.VIOLATED
     )
-    missing = sum(one.runs for one in summary.history.missing if not latest or one.commit in (None, latest.commit))
+    missing = sum(gap.runs for gap in summary.history.missing if not latest or gap.commit in (None, latest.commit))
     appeared, gone = _news(summary, found)
     news = (*appeared[:_SHOWN_NEWS], *gone[:_SHOWN_NEWS])
     more = len(appeared) + len(gone) - len(news)
@@ -195,7 +197,8 @@ def build_status(summary: Summary, found: Sequence[Finding]) -> Status:
 def verdicts(outcomes: Mapping[str, int], known: int = 0) -> Verdicts:
     """Formats run counts by outcome. If all violated runs are among the `known`, their outcome is `known`."""
     if known == outcomes.get("violated"):
-        outcomes, known = {**outcomes, "violated": 0, "known": known}, 0
+        outcomes = {**outcomes, "violated": 0, "known": known}
+        known = 0
     first, *others = (name for name in OUTCOME_WORDS if outcomes.get(name))
     total = pluralize(sum(outcomes.values()), "run")
     note = f" ({known} of them known)" if known else ""
@@ -206,12 +209,12 @@ def verdicts(outcomes: Mapping[str, int], known: int = 0) -> Verdicts:
 
 
 def _failures(found: Sequence[Finding]) -> str:
-    past = sum(one.past for one in found)
-    new = sum(one.state == "new" for one in found)
+    past = sum(finding.past for finding in found)
+    new = sum(finding.state == "new" for finding in found)
     current = len(found) - past
     if not past and not new:
         return ""
-    known = all(one.past or one.failure.outcome == "known" for one in found)
+    known = all(finding.past or finding.failure.outcome == "known" for finding in found)
     now = (
         pluralize(current, "current known failure" if known else "current failure") if current else "No current failure"
     )

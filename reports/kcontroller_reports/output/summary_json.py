@@ -56,7 +56,9 @@ VALUES = Table(
     "",
     [
         Column(key="schema", value=lambda _: SCHEMA_VERSION, type=Literal[1]),
-        Column(key="verdict", value=lambda one: next(iter(one.verdicts)), type=Verdict, description="the worst one"),
+        Column(
+            key="verdict", value=lambda summary: next(iter(summary.verdicts)), type=Verdict, description="the worst one"
+        ),
         Column(key="runs", value=_counts, type=Counts),
         *stored("history", "coverage", required=False),
     ],
@@ -72,7 +74,9 @@ def summary_writer(file: IO[str], summary: Summary, remarks: Iterable[str]) -> I
     """
     *lists, results = tables(summary)
     aggregates = VALUES.record(summary)
-    aggregates |= {one.key: [*map(one.record, one.rows)] for one in lists if one.rows or one.key not in OPTIONAL}
+    aggregates |= {
+        table.key: [*map(table.record, table.rows)] for table in lists if table.rows or table.key not in OPTIONAL
+    }
     file.write(_ENCODER.encode(aggregates).removesuffix("\n}"))
     with _array(file, "remarks") as add_remark:
         for remark in remarks:
@@ -106,17 +110,17 @@ def tables(summary: Summary) -> list[Table]:
 
 def _failures(summary: Summary) -> Table:
     def origin(name: str, kind: Any) -> Column:
-        def value(one: Failure) -> Any:
-            return getattr(summary.history.origin(one.setup, one.verdict, one.cause_key), name, None)
+        def value(failure: Failure) -> Any:
+            return getattr(summary.history.origin(failure.setup, failure.verdict, failure.cause_key), name, None)
 
         return Column(key=name, value=value, type=kind | None, description="as in history.origins", required=False)
 
-    def example(one: Failure) -> Example:
-        return Example(campaign=one.campaign, seed=one.seed, run=one.run, directory=one.directory)
+    def example(failure: Failure) -> Example:
+        return Example(campaign=failure.campaign, seed=failure.seed, run=failure.run, directory=failure.directory)
 
     later = [
         *stored("invariant"),
-        Column(key="plain_name", value=lambda one: plain_name(one.invariant), type=str, required=False),
+        Column(key="plain_name", value=lambda consequence: plain_name(consequence.invariant), type=str, required=False),
         *stored("kind", "runs", "seen", "where", "began_us"),
     ]
     after = Table("", later, note="Invariants that were violated later in the same runs.", row_type=Consequence)
@@ -124,16 +128,16 @@ def _failures(summary: Summary) -> Table:
         *stored("setup"),
         Column(key="verdict", type=Literal["violated", "unknown", "environment"]),
         *stored("cause"),
-        Column(key="plain_name", value=lambda one: plain_name(one.cause), type=str, required=False),
+        Column(key="plain_name", value=lambda failure: plain_name(failure.cause), type=str, required=False),
         *stored("runs"),
         Column(key="known", description="the number of these runs in which it is a known failure"),
         Column(key="example", value=example),
         *stored("expected", "seen", "where"),
-        Column(key="witness", value=lambda one: _witness(one.witness), type=Any),
+        Column(key="witness", value=lambda failure: _witness(failure.witness), type=Any),
         Column(key="began_us", description="the run time at which the violation began in the example"),
         Column(key="faults", description="the example's faults that were applied before the violation"),
-        Column(key="consequences", value=lambda one: [*map(after.record, one.consequences)], type=after),
-        Column(key="replay", value=lambda one: replay_command(one.directory, one.seed), type=str | None),
+        Column(key="consequences", value=lambda failure: [*map(after.record, failure.consequences)], type=after),
+        Column(key="replay", value=lambda failure: replay_command(failure.directory, failure.seed), type=str | None),
         Column(key="cause_key", description="the cause with its numbers masked, as in history.origins", required=False),
         *(origin(name, kind) for name, kind in (("new", bool), ("first_commit", str), ("first_day", str))),
     ]

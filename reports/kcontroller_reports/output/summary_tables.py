@@ -140,7 +140,8 @@ class Tables:
         states = {}
         for state in ("violated", "unknown", "held"):  # an invariant counts once, with its worst result
             found = left & {row.invariant for row in rows if getattr(row, state)}
-            states[state], left = len(found), left - found
+            states[state] = len(found)
+            left = left - found
         headline = _counts(states | {"never exercised": len(left)})
         note = "Never exercised means that the invariant had nothing to check in a run. That does not count as held."
         return self._table("Invariants", model.Invariant, rows, columns, note=note, headline=headline)

@@ -109,7 +109,9 @@ class Table:
         more = len(self.rows) - len(rows) + self.omitted
         footer = f"Not shown: {pluralize(more, 'more row')}{f', in {self.source}' if self.source else ''}."
         return Grid(
-            [one for one, _ in filled], [*zip(*(cells for _, cells in filled), strict=True)], footer if more else ""
+            [column for column, _ in filled],
+            [*zip(*(cells for _, cells in filled), strict=True)],
+            footer if more else "",
         )
 
     def record(self, row: Any) -> dict[str, Any]:

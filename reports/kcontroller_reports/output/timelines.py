@@ -156,9 +156,11 @@ def _timeline(value: Mapping[str, Any]) -> Timeline:
         cut[name] = max(0, len(lists[name]) - MAX_SPANS)
         return tuple(make(row, last) for row in lists[name][:MAX_SPANS])
 
-    controllers, leaders = rows("controllers", _controller), rows("leaders", _leader)
+    controllers = rows("controllers", _controller)
+    leaders = rows("leaders", _leader)
     owners = rows("owners", _owner)
-    sessions, faults = rows("sessions", _session), rows("faults", _fault)
+    sessions = rows("sessions", _session)
+    faults = rows("faults", _fault)
     started = value["started_us"]
     begins: list[int] = [span.from_us for span in (*controllers, *owners, *leaders, *sessions)]
     if started is not None:

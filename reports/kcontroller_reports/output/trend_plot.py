@@ -47,7 +47,7 @@ def trend_plot(trend: Trend, name: str) -> str:
                 axes.axvline(x - 0.5, color=SOFT, linewidth=0.8, linestyle="--")
         ticks = range(last, -1, -math.ceil((last + 1) / _LABELS))  # from the latest, which always has a label
         points = [trend.points[x] for x in ticks]
-        axes.set_xticks(ticks, [f"{one.day[5:]}\n{shorten((one.commit or '')[:7], 7)}".strip() for one in points])
+        axes.set_xticks(ticks, [f"{point.day[5:]}\n{shorten((point.commit or '')[:7], 7)}".strip() for point in points])
         axes.set_xlim(-0.04 * last, 1.06 * last)
         axes.set_ylim(0, top * scale * 1.12 or 1)
         axes.yaxis.set_major_locator(MaxNLocator(4))

@@ -126,7 +126,7 @@ def check_executors(spark: SparkSession, locations: Sequence[Location]) -> None:
 
 def _marker(path: Path, stack: ExitStack) -> str:
     """A file that an executor sees if it shares `path`. It may have a directory of the same name on its own disk."""
-    existing = next(each for each in (path, *path.parents) if os.path.exists(each))  # noqa: PTH110 - never raises
+    existing = next(candidate for candidate in (path, *path.parents) if os.path.exists(candidate))  # noqa: PTH110 - never raises
     with suppress(OSError):
         if existing == path and (entry := next(path.iterdir(), None)):
             return str(entry)

@@ -45,7 +45,8 @@ def starting(
             what = f" within {timeout_s:g} s"
             hint = f"to wait longer, pass --conf {START_TIMEOUT}=SECONDS"
         elif (status := supervisor.exit_status()) is None:
-            what, output = ":", _message(error) or output
+            what = ":"
+            output = _message(error) or output
         else:
             what = f": {java} {f'exited with status {status}' if status >= 0 else f'was killed by signal {-status}'}"
         raise EnvironmentFailure(f"Spark did not start{what}{excerpt(output)}", hint=hint) from error

@@ -93,7 +93,7 @@ def _locations(name: str) -> list[Path]:
 
 
 def _read(tops: Mapping[Path, Path]) -> dict[str, bytes]:
-    files = dict[str, bytes]()
+    files: dict[str, bytes] = {}
     size = 0
     for top, target in sorted(tops.items()):
         try:
