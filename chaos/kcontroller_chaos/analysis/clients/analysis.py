@@ -6,10 +6,11 @@ The result is the key `records` of verdicts.json, whose counts are listed in doc
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from functools import cache, lru_cache
 from typing import NotRequired, TypedDict
 
-from kcontroller_chaos.analysis.clients.applications import applications
+from kcontroller_chaos.analysis.clients.applications import Application, applications
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.completed import Completed
 from kcontroller_chaos.analysis.clients.consumers import Consumers
@@ -21,6 +22,7 @@ from kcontroller_chaos.analysis.clients.ledger import (
     TRANSACTIONS,
     Ledger,
     PartitionLedger,
+    Produced,
     Read,
     Record,
     Sighting,
@@ -87,7 +89,8 @@ class Analysis:
     """A tally for each record invariant, the counts, and the clients' timeline. It keeps no records."""
 
     def __init__(self, history: History) -> None:
-        commands, is_kafka = applications(history), not history.of(NodeStatus)  # built-in nodes keep every offset
+        commands = applications(history)
+        is_kafka = not history.of(NodeStatus)  # built-in nodes keep every offset
 
         @cache
         def gaps_by(topic: str) -> str | None:
@@ -107,63 +110,36 @@ class Analysis:
             if event["name"] == PROBE and event["arguments"].get("other_topics")
         }
         """The own topic of each probe that also writes to other topics, where it records no operation."""
+
         self._replicas = Replicas(causes)
-        self.order, self.high_watermark, self.replicas = ledger.order, ledger.high_watermark, self._replicas.tally
-        self.survival, self.duplicates, self.values, self.origin = (Tally() for _ in range(4))
+        self.order = ledger.order
+        self.high_watermark = ledger.high_watermark
+        self.replicas = self._replicas.tally
+        self.survival = Tally()
+        self.duplicates = Tally()
+        self.values = Tally()
+        self.origin = Tally()
         self._of_final_logs = self.survival, self.duplicates, self.values, self.origin, self.replicas
         self._lost = Counter[str]()
         self._rewritten = Counter[str]()
         self._duplicated = 0
+
         kept = {tp: ledger.partitions[tp] for tp in sorted(ledger.partitions) if tp.topic not in causes.deleted_topics}
-        written = {tp.topic for tp, partition in kept.items() if partition.produced}
         for tp in sorted(ledger.partitions.keys() - kept.keys()):
             for tally in self._of_final_logs:
                 tally.skip(tp, _DELETED)
-        for tp, partition in kept.items():
-            may_expire = is_kafka and (bool(commands) or causes.settings.limits_retention(tp.topic))
-            if why := _why_unreadable(tp, partition, may_expire=may_expire):
-                for tally in self._of_final_logs:
-                    tally.undecided = tally.undecided or why
-            elif partition.produced or partition.reads or partition.final.complete:  # otherwise it has no known record
-                self._check(tp, ledger, causes, recorded=tp.topic in written)
-            elif commands and partition.final.error:  # it may have a record whose partition was not printed
-                self.duplicates.undecided = self.duplicates.undecided or f"the final read of {tp} failed"
-        produced = [one for partition in kept.values() for one in partition.produced.values()]
-        outcomes = Counter(one.outcome for one in produced)
-        faults = applied_faults(history)
-        measured = outcomes[OK] > 0 and not self.survival.undecided
-        self.clients = ledger.availability.spans()
-        self._unobserved = [str(one.fault) for one in faults if ledger.availability.missed(one.applied_us, one.to_us)]
-        unavailable_s = ledger.availability.unavailable_s(producer_outages(history))
-        self.counts = RecordCounts(
-            produced=len(produced),
-            acknowledged=outcomes[OK],
-            failed=outcomes[FAIL],
-            unknown=len(produced) - outcomes[OK] - outcomes[FAIL],
-            acknowledged_during_faults=sum(
-                one.outcome == OK and any(fault.applied_us <= one.t_us < fault.end_us for fault in faults)
-                for one in produced
-            ),
-            consumed=ledger.consumed,
-            lost=self._lost.total() if measured else None,
-            lost_by_cause=dict(sorted(self._lost.items())),
-            rewritten=self._rewritten.total() if measured and any(one.reads for one in kept.values()) else None,
-            rewritten_by_cause=dict(sorted(self._rewritten.items())),
-            diverged_by_cause=dict(self._replicas.diverged),
-            duplicates=self._duplicated if produced and not self.duplicates.undecided else None,
-            isr_shrinks=causes.isr_shrinks,
-            client_unavailable_s=None if self._unobserved and not unavailable_s else unavailable_s,
-        )
-        if any(one.consumes for one in commands.values()):
-            self.counts["skipped"] = consumers.skipped
-            self.counts["reprocessed"] = consumers.reprocessed
-        if abandoned := sum(message.abandoned for message in produced):
-            self.counts["abandoned"] = abandoned
-        if any(command.expect for command in commands.values()):
-            from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+        self._check_partitions(kept, ledger, causes, is_kafka=is_kafka)
 
-            self.counts["expected"] = arrivals(history).expected
-            self.counts["expected_lost"] = arrivals(history).lost
+        self.clients = ledger.availability.spans()
+        self._unobserved = [
+            str(period.fault)
+            for period in applied_faults(history)
+            if ledger.availability.missed(period.applied_us, period.to_us)
+        ]
+        produced = [message for partition in kept.values() for message in partition.produced.values()]
+        has_reads = any(partition.reads for partition in kept.values())
+        self.counts = self._count(history, ledger, causes, produced, has_reads=has_reads)
+        self._add_command_counts(history, commands, consumers, produced)
 
     @property
     def notes(self) -> list[str]:
@@ -185,6 +161,69 @@ class Analysis:
             return Verdict.unknown(f"{_UNACKNOWLEDGED}{kept}")
         return tally.verdict(idle)
 
+    def _count(
+        self, history: History, ledger: Ledger, causes: Causes, produced: list[Produced], *, has_reads: bool
+    ) -> RecordCounts:
+        """A count is None if the run could not measure it."""
+        outcomes = Counter(message.outcome for message in produced)
+        measured = outcomes[OK] > 0 and not self.survival.undecided
+
+        faults = applied_faults(history)
+        during_faults = 0
+        for message in produced:
+            if message.outcome == OK and any(fault.applied_us <= message.t_us < fault.end_us for fault in faults):
+                during_faults += 1
+
+        unavailable_s = ledger.availability.unavailable_s(producer_outages(history))
+        if self._unobserved and not unavailable_s:  # an outage would have gone unnoticed
+            unavailable_s = None
+
+        return RecordCounts(
+            produced=len(produced),
+            acknowledged=outcomes[OK],
+            failed=outcomes[FAIL],
+            unknown=len(produced) - outcomes[OK] - outcomes[FAIL],
+            acknowledged_during_faults=during_faults,
+            consumed=ledger.consumed,
+            lost=self._lost.total() if measured else None,
+            lost_by_cause=dict(sorted(self._lost.items())),
+            rewritten=self._rewritten.total() if measured and has_reads else None,
+            rewritten_by_cause=dict(sorted(self._rewritten.items())),
+            diverged_by_cause=dict(self._replicas.diverged),
+            duplicates=self._duplicated if produced and not self.duplicates.undecided else None,
+            isr_shrinks=causes.isr_shrinks,
+            client_unavailable_s=unavailable_s,
+        )
+
+    def _add_command_counts(
+        self, history: History, commands: Mapping[str, Application], consumers: Consumers, produced: list[Produced]
+    ) -> None:
+        if any(command.consumes for command in commands.values()):
+            self.counts["skipped"] = consumers.skipped
+            self.counts["reprocessed"] = consumers.reprocessed
+        if abandoned := sum(message.abandoned for message in produced):
+            self.counts["abandoned"] = abandoned
+        if any(command.expect for command in commands.values()):
+            from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+
+            self.counts["expected"] = arrivals(history).expected
+            self.counts["expected_lost"] = arrivals(history).lost
+
+    def _check_partitions(
+        self, partitions: Mapping[TopicPartition, PartitionLedger], ledger: Ledger, causes: Causes, *, is_kafka: bool
+    ) -> None:
+        has_commands = bool(ledger.applications)
+        written_topics = {tp.topic for tp, partition in partitions.items() if partition.produced}
+        for tp, partition in partitions.items():
+            may_expire = is_kafka and (has_commands or causes.settings.limits_retention(tp.topic))
+            if why := _why_unreadable(tp, partition, may_expire=may_expire):
+                for tally in self._of_final_logs:
+                    tally.doubt(why)
+            elif partition.produced or partition.reads or partition.final.complete:  # otherwise it has no known record
+                self._check(tp, ledger, causes, recorded=tp.topic in written_topics)
+            elif has_commands and partition.final.error:  # it may have a record whose partition was not printed
+                self.duplicates.doubt(f"the final read of {tp} failed")
+
     def _check(self, tp: TopicPartition, ledger: Ledger, causes: Causes, *, recorded: bool) -> None:
         partition = ledger.partitions[tp]
         leaders = causes.of(tp)
@@ -195,25 +234,29 @@ class Analysis:
         if tp.topic in ledger.misreported:
             why = f"{tp.topic!r} has unknown values, but none that a `command` printed; print the record's exact value"
             for tally in (self.survival, self.duplicates, self.origin):
-                tally.undecided = tally.undecided or why
+                tally.doubt(why)
             return
-        siblings = {other: one for other, one in ledger.partitions.items() if other.topic == tp.topic}
+
+        siblings = {other: sibling for other, sibling in ledger.partitions.items() if other.topic == tp.topic}
         if recorded:
-            is_open = any(one.may_have_written(tp.topic) for one in ledger.applications.values())
-            self._check_origin(tp, partition, list(siblings.values()) if is_open else None, bool(ledger.applications))
+            may_have_unprinted = any(command.may_have_written(tp.topic) for command in ledger.applications.values())
+            of_topic = list(siblings.values()) if may_have_unprinted else None
+            self._check_origin(tp, partition, of_topic, has_commands=bool(ledger.applications))
         else:
             self.origin.skip(tp, _UNRECORDED)
-        if (log := partition.committed_log()) is None:
+
+        log = partition.committed_log()
+        if log is None:
             for tally in self._of_final_logs:
-                tally.undecided = tally.undecided or causes.why_unread(tp)
+                tally.doubt(causes.why_unread(tp))
             return
         if next(partition.acknowledgements(), None) is None:
             self.survival.skip(tp, _UNACKNOWLEDGED)
-        others: dict[int, Leadership] | None = None
-        if ledger.applications:
-            is_read = all(one.committed_log() is not None for one in siblings.values())
-            others = {other.partition: causes.of(other) for other in siblings} if is_read else None
-        self._check_acknowledged(tp, partition, leaders, log, others)
+
+        topic_leaders: dict[int, Leadership] | None = None
+        if ledger.applications and all(sibling.committed_log() is not None for sibling in siblings.values()):
+            topic_leaders = {other.partition: causes.of(other) for other in siblings}
+        self._check_acknowledged(tp, partition, leaders, log, topic_leaders)
         self._check_duplicates(tp, partition, leaders, log)
 
     def _check_acknowledged(
@@ -229,43 +272,44 @@ class Analysis:
         for value, produced in partition.produced.items():
             if produced.outcome != OK:
                 continue
-            may_be_elsewhere = produced.by_command and produced.invocations > 1 and value not in offsets
+            is_lost = value not in offsets
+            may_be_elsewhere = is_lost and produced.by_command and produced.invocations > 1
             if (produced.anywhere or may_be_elsewhere) and of_topic is None:
-                self.survival.undecided = self.survival.undecided or f"a final read of {tp.topic!r} is incomplete"
+                self.survival.doubt(f"a final read of {tp.topic!r} is incomplete")
                 continue
+
             self.survival.checks += 1
             self.values.checks += 1
-            offset = produced.offset
-            found = _at(log, produced.offset)
-            if value in offsets and (offset < 0 or (found is not None and found.value == value)):
+            offset = produced.offset  # negative if the client did not report it
+            found = _at(log, offset)
+            is_in_place = found is not None and found.value == value
+            if not is_lost and (offset < 0 or is_in_place):
                 continue
-            seen = leaders.locate(produced.acknowledgement) if produced.by_command else produced.acknowledgement
-            replaced_in = None if found is None else found.leader_epoch
-            cause = UNEXPLAINED if leaders.had_to_reject(seen) else leaders.explain(seen, replaced_in)
-            if produced.anywhere:
-                seen = produced.acknowledgement  # this partition's leader need not have sent it
-                cause = _explain(seen, None, of_topic or {})
-            for earlier, number in produced.oks[:-1] if value not in offsets else ():
-                if cause != UNEXPLAINED and _explain(earlier, number, of_topic or {}) == UNEXPLAINED:
+
+            seen, cause = _explain_last_ack(produced, found, leaders, of_topic or {})
+            if is_lost and cause != UNEXPLAINED:
+                earlier = _unexplained_earlier_ack(produced, of_topic or {})
+                if earlier is not None:
                     cause = UNEXPLAINED
                     seen = earlier
                     offset = -1
-            if value not in offsets:
+            if is_lost:
                 self._lost[cause] += 1
             if cause != UNEXPLAINED:
                 continue
-            sent_acks = (ACKS_ALL if seen.committed else 1) if produced.by_command else produced.acks
-            acks = "all" if sent_acks == ACKS_ALL else sent_acks
-            broker = "a broker" if seen.node is None else f"broker {seen.node}"
-            place = f" at offset {offset}" * (offset >= 0)
-            what = f"{broker} acknowledged {value!r}{place} with acks={acks}, but the final log"
+
+            acks = produced.acks
+            if produced.by_command:
+                acks = ACKS_ALL if seen.committed else 1
+            what = f"{_describe_ack(seen.node, value, offset, acks)}, but the final log"
             witness = {"value": value, "t_us": seen.t_us, "node": seen.node, "leader_epoch": seen.leader_epoch}
-            if value in offsets:
-                self.values.violate(tp, offset, f"{what} has it at offset {offsets[value]}", **witness)
+            if is_lost:
+                if produced.anywhere:
+                    what += " of every partition"
+                has = describe_record(found) if offset >= 0 else "lacks it"
+                self.survival.violate(tp, offset, f"{what} {has}{_forbidden(leaders, seen)}", acks=acks, **witness)
             else:
-                what += " of every partition" * produced.anywhere
-                what += f" {describe_record(found) if offset >= 0 else 'lacks it'}{_forbidden(leaders, seen)}"
-                self.survival.violate(tp, offset, what, acks=sent_acks, **witness)
+                self.values.violate(tp, offset, f"{what} has it at offset {offsets[value]}", **witness)
 
     def _check_reads(
         self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, log: list[Record] | None
@@ -308,6 +352,7 @@ class Analysis:
             if record.value is not None and record.value in partition.produced:
                 copies.setdefault(record.value, []).append(record)
         self._duplicated += sum(record.value in partition.stray_values for record in log)
+
         skipped: set[str] = set()
         for value, records in copies.items():
             produced = partition.produced[value]
@@ -321,10 +366,11 @@ class Analysis:
             self.duplicates.checks += 1
             # A follower that diverged keeps a copy that its leader has lost, and so cannot recognise.
             deduplicated = produced.idempotent and not leaders.may_differ(first, first)
-            if len(records) > (1 if deduplicated else produced.max_copies):
+            allowed_copies = 1 if deduplicated else produced.max_copies
+            if len(records) > allowed_copies:
                 times = "once" if produced.max_copies == 1 else f"{produced.max_copies} times"
                 source = "from an idempotent producer" if produced.idempotent else f"was sent {times}, but"
-                offsets = f"{', '.join(str(one.offset) for one in records[:-1])} and {last.offset}"
+                offsets = f"{', '.join(str(record.offset) for record in records[:-1])} and {last.offset}"
                 seen = f"{value!r} {source} is at the offsets {offsets}"
                 self.duplicates.violate(
                     tp, last.offset, seen, value=value, first_offset=first.offset, t_us=produced.t_us
@@ -337,19 +383,24 @@ class Analysis:
     ) -> None:
         """With `of_topic`, a command may have written any value that none of these partitions was sent."""
         final = partition.final
-        skipped = set[str]()
-        reads = {(one.offset, one.value): Read(one, final.t_us, final.node) for one in final.records} | partition.reads
+        reads = {(record.offset, record.value): Read(record, final.t_us, final.node) for record in final.records}
+        reads |= partition.reads
+
+        skipped: set[str] = set()
         for (offset, value), read in reads.items():
             if read.record.leader_epoch == MARKER_EPOCH or offset in partition.uncommitted:
                 continue
             if value is None and has_commands:
                 skipped.add(_TOMBSTONES)
                 continue
-            if of_topic is not None and not any(value in one.produced for one in of_topic):
+            if of_topic is not None and not any(value in sibling.produced for sibling in of_topic):
                 skipped.add(_UNPRINTED)
                 continue
-            if self._probed_topic.get((value or "").partition("/")[0], "") not in ("", tp.topic):
+            workload, _, _ = (value or "").partition("/")
+            probed_topic = self._probed_topic.get(workload)
+            if probed_topic and probed_topic != tp.topic:  # a probe records only the writes to its own topic
                 continue
+
             self.origin.checks += 1
             produced = None if value is None else partition.produced.get(value)
             if value not in partition.stray_values and (produced is None or produced.outcome == FAIL):
@@ -370,10 +421,44 @@ def _why_unreadable(tp: TopicPartition, partition: PartitionLedger, *, may_expir
     return ""
 
 
+def _explain_last_ack(
+    produced: Produced, found: Record | None, leaders: Leadership, of_topic: dict[int, Leadership]
+) -> tuple[Sighting, str]:
+    """Returns the record's last acknowledgement, and why the log may have `found` in its place."""
+    ack = produced.acknowledgement
+    if produced.anywhere:  # this partition's leader need not have sent it
+        return ack, _explain(ack, None, of_topic)
+    if produced.by_command:
+        ack = leaders.locate(ack)
+    if leaders.had_to_reject(ack):
+        return ack, UNEXPLAINED
+    replaced_in = None if found is None else found.leader_epoch
+    return ack, leaders.explain(ack, replaced_in)
+
+
+def _unexplained_earlier_ack(produced: Produced, of_topic: dict[int, Leadership]) -> Sighting | None:
+    """If a command's record was acknowledged several times, the loss of each copy needs a cause."""
+    for ack, partition in produced.oks[:-1]:
+        if _explain(ack, partition, of_topic) == UNEXPLAINED:
+            return ack
+    return None
+
+
 def _explain(ack: Sighting, partition: int | None, of_topic: dict[int, Leadership]) -> str:
     """Returns why a command's record may be lost: in its partition or, if that is not known, in any."""
-    each = (one.explain(one.locate(ack)) for number, one in of_topic.items() if partition in (None, number))
-    return next((cause for cause in each if cause != UNEXPLAINED), UNEXPLAINED)
+    for number, leaders in of_topic.items():
+        if partition in (None, number):
+            cause = leaders.explain(leaders.locate(ack))
+            if cause != UNEXPLAINED:
+                return cause
+    return UNEXPLAINED
+
+
+def _describe_ack(node: int | None, value: str, offset: int, acks: int) -> str:
+    broker = "a broker" if node is None else f"broker {node}"
+    place = f" at offset {offset}" if offset >= 0 else ""
+    setting = "all" if acks == ACKS_ALL else acks
+    return f"{broker} acknowledged {value!r}{place} with acks={setting}"
 
 
 def _forbidden(leaders: Leadership, seen: Sighting) -> str:

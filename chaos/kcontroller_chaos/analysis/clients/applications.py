@@ -54,6 +54,9 @@ class Application:
 
 def applications(history: History) -> dict[str, Application]:
     """Returns an entry without steps for each `command` workload."""
-    started = (event for event in history.of(WorkloadStarted) if event["name"] == COMMAND)
-    keys = {event["workload"]: event["arguments"] for event in started}
-    return {name: Application(tuple(own.get("consumes", ())), own.get("expect", ())) for name, own in keys.items()}
+    commands = {}
+    for event in history.of(WorkloadStarted):
+        if event["name"] == COMMAND:
+            arguments = event["arguments"]
+            commands[event["workload"]] = Application(tuple(arguments.get("consumes", ())), arguments.get("expect", ()))
+    return commands

@@ -131,16 +131,19 @@ class Arrivals:
     def _excuses(self, entry: Expectation, topic: Topic) -> dict[str, str]:
         """Returns, by check, why the source's final log cannot prove a violation."""
         excuses = {NOTHING_UNEXPECTED: self._why_incomplete(entry.source) or self._why_truncated(entry.source)}
+
         inputs = entry.inputs(self._logs)
         ends = self._due_ends[entry.source]
         late = {identity for identity, record in inputs.items() if record.offset >= ends.get(record.partition, 0)}
         messages = Messages(topic)
         missing = [message for message in messages.all if message.expected and not message.copies]
-        missing += [message for name in topic.consumers for message in messages.missing(name)]
+        for consumer in topic.consumers:
+            missing += messages.missing(consumer)
         if missing and all(message.identity in late for message in missing):
             excuses[NOTHING_LOST] = f"{entry.source!r} got the message only during `catch_up_s` or later"
         excuses[FINAL_VALUES] = excuses.get(NOTHING_LOST) or excuses[NOTHING_UNEXPECTED]
-        origins = defaultdict[bytes | None, set[int]](set)
+
+        origins = defaultdict[bytes | None, set[int]](set)  # the source partitions of each output key
         for record in records_of(topic.logs):
             identity = identify(entry.identity, record)
             if identity in inputs and (record.key is not None or entry.order_without_keys):

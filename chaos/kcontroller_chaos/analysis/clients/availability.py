@@ -70,11 +70,17 @@ class Availability:
 
     def unavailable_s(self, last_outages: Sequence[LastOutage]) -> float | None:
         """Returns the length of the union of all outages, or None if no operation completed."""
-        if not self._latencies and not self._errors_us and not any(one.doubt for one in last_outages):
+        if not self._latencies and not self._errors_us and not any(last.doubt for last in last_outages):
             return None
+
         outages = [*self._outages, *(wait for wait in self._waits.values() if wait.is_outage)]
-        outages += (_Wait(*one.span) for one in last_outages if one.span[1] - one.span[0] > SLOW_ACK_US)
-        total_us = covered_us = 0
+        for last in last_outages:
+            wait = _Wait(*last.span)
+            if wait.is_outage:
+                outages.append(wait)
+
+        total_us = 0
+        covered_us = 0
         for outage in sorted(outages, key=lambda outage: outage.from_us):
             total_us += max(0, outage.to_us - max(outage.from_us, covered_us))
             covered_us = max(covered_us, outage.to_us)

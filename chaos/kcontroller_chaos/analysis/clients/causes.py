@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
-from kcontroller_chaos.analysis.clients.ledger import PartitionLedger
+from kcontroller_chaos.analysis.clients.ledger import PartitionLedger, Sighting
 from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
 from kcontroller_chaos.analysis.clients.terms import (
     DELAYED_ISR_REQUEST,
@@ -56,13 +56,19 @@ class _Run:
     def __init__(self, history: History) -> None:
         self.faults = attempts(history)
         self.step_us = step_us(history)
-        self.settings, self._undisturbed = Settings(history), undisturbed(self.faults)
+        self.settings = Settings(history)
+        self._undisturbed = undisturbed(self.faults)
         self.max_lag_us = self.settings.static(REPLICA_LAG_TIME_MAX_MS) * 1500 + self.step_us
         """How far a member of the ISR can be behind. The leader checks at intervals of half the limit."""
-        changes = facts_of(history).changes
-        self._failovers_us = [one.write.t_us for one in changes if isinstance(one, EpochChange) and one.write.epoch > 1]
-        claims = (one.write for one in changes if isinstance(one, ControllerChange) and not one.deleted)
-        self._controllers = [(controller_id(write.data), write.t_us) for write in claims]
+
+        self._failovers_us: list[int] = []
+        self._controllers: list[tuple[int | None, int]] = []
+        """Each node that became the controller, with the time."""
+        for change in facts_of(history).changes:
+            if isinstance(change, EpochChange) and change.write.epoch > 1:
+                self._failovers_us.append(change.write.t_us)
+            elif isinstance(change, ControllerChange) and not change.deleted:
+                self._controllers.append((controller_id(change.write.data), change.write.t_us))
         self._confined = {fault for fault in self.faults if self._is_confined(fault)}
 
     def _is_confined(self, fault: FaultPeriod) -> bool:
@@ -80,11 +86,13 @@ class _Run:
 
     def can_shrink(self, isr: tuple[int, ...]) -> Stretches:
         """Returns when nothing keeps a leader from removing a follower from this ISR."""
-        return undisturbed(one for one in self.faults if one not in self._confined or set(one.nodes).intersection(isr))
+        return undisturbed(
+            fault for fault in self.faults if fault not in self._confined or set(fault.nodes).intersection(isr)
+        )
 
     def known_by(self, written_us: int) -> int:
         """Returns when a leader has learnt of a state. A node that was killed earlier cannot have written that state."""
-        faults = (one for one in self.faults if can_delay(one) or one.applied_us > written_us - CLOCK_SLACK_US)
+        faults = (fault for fault in self.faults if can_delay(fault) or fault.applied_us > written_us - CLOCK_SLACK_US)
         return undisturbed(faults).done_by(written_us, self.step_us)
 
     def is_failing_over(self, t_us: int) -> bool:
@@ -108,13 +116,17 @@ class _Replica:
     """The cause that lets it be in the ISR with these losses, other than being the last member."""
 
 
+def _rewinds(ledger: PartitionLedger) -> list[Sighting]:
+    """Returns the acknowledgements of records that were sent after the previous one, but got no higher offset."""
+    acks = sorted(ledger.acknowledgements(), key=lambda ack: ack.t_us)
+    return [ack for before, ack in pairwise(acks) if 0 <= ack.offset <= before.offset and before.t_us < ack.sent_us]
+
+
 class _Partition:
     """Follows the states of one partition, and the losses of its replicas."""
 
     def __init__(self, tp: TopicPartition, ledger: PartitionLedger, run: _Run) -> None:
-        pairs = pairwise(sorted(ledger.acknowledgements(), key=lambda one: one.t_us))
-        rewinds = [one for before, one in pairs if 0 <= one.offset <= before.offset and before.t_us < one.sent_us]
-        self.leadership = Leadership(rewinds=rewinds)
+        self.leadership = Leadership(rewinds=_rewinds(ledger))
         self._tp = tp
         self._ledger = ledger
         self._run = run
@@ -122,13 +134,17 @@ class _Partition:
         self._assigned: tuple[int, ...] = ()
         self._fewest_replicas = sys.maxsize
         self._state = LeaderAndIsr(leader=NO_LEADER, leader_epoch=-1, isr=(), controller_epoch=-1)
-        self.written_us = self._epoch_us = -FOREVER
+        self.written_us = -FOREVER
+        """When the last state was written."""
+        self._epoch_us = -FOREVER
+        """When its leader epoch began."""
 
     def assign(self, replicas: tuple[int, ...]) -> None:
         for broker in replicas:
             if broker not in self._assigned and broker not in self._state.isr:
                 self._replicas.pop(broker, None)  # its former log was deleted
-        self._assigned, self._fewest_replicas = replicas, min(self._fewest_replicas, len(replicas))
+        self._assigned = replicas
+        self._fewest_replicas = min(self._fewest_replicas, len(replicas))
 
     def damage(self, loss: DiskLoss, t_us: int) -> None:
         """Applies a loss when its broker registers. A controller removes that broker from the ISR, but a new one cannot
@@ -136,21 +152,21 @@ class _Partition:
         """
         state = self._state
         broker = loss.node
-        replica = self._replicas[loss.node]
-        had_until_us = min(loss.fault.asked_us, FOREVER if broker in state.isr else replica.left_us) - CLOCK_SLACK_US
-        had = (one for one in self._ledger.acknowledgements() if one.committed or one.node == broker)
+        replica = self._replicas[broker]
+        sent = (produced for produced in self._ledger.produced.values() if produced.sent_us <= loss.until_us)
         damage = Damage(
             loss=loss,
             topic=self._tp.topic,
             settings=self._run.settings,
             joined_us=replica.joined_us,
-            newest=max((one for one in had if one.t_us < had_until_us), key=lambda one: one.sent_us, default=None),
-            written=sum(one.max_copies for one in self._ledger.produced.values() if one.sent_us <= loss.until_us),
+            newest=self._newest_before(loss),
+            written=sum(produced.max_copies for produced in sent),
         )
         if not loss.affects(self._tp) or damage.is_harmless:
             return
         replica.damages.append(damage)
         replica.returned_us = t_us
+
         unnoticed = broker in state.isr and self._run.is_failing_over(t_us)
         if unnoticed:
             replica.in_isr_by = RESTART_DURING_FAILOVER
@@ -160,23 +176,37 @@ class _Partition:
             self.leadership.terms.append(term)
             self.leadership.diverged.append(term)
 
+    def _newest_before(self, loss: DiskLoss) -> Sighting | None:
+        """Returns the latest acknowledged record that the broker certainly had before its loss."""
+        in_sync_until_us = FOREVER if loss.node in self._state.isr else self._replicas[loss.node].left_us
+        had_until_us = min(loss.fault.asked_us, in_sync_until_us) - CLOCK_SLACK_US
+        earlier = (ack for ack in self._ledger.acknowledgements() if ack.t_us < had_until_us)
+        had = (ack for ack in earlier if ack.committed or ack.node == loss.node)
+        return max(had, key=lambda ack: ack.sent_us, default=None)
+
     def write(self, state: LeaderAndIsr, t_us: int) -> bool:
         """Applies a partition state. Returns whether the leader shrank the ISR, which keeps the leader epoch."""
         self._replicate(t_us)
         self._check_min_isr(t_us)
+
         before = self._state
-        new_epoch = state.leader_epoch != self._state.leader_epoch
-        isr = before.isr if before.leader_epoch >= 0 else state.isr
+        new_epoch = state.leader_epoch != before.leader_epoch
+        former_isr = before.isr if before.leader_epoch >= 0 else state.isr  # nobody joins or leaves in the first state
         if new_epoch and state.leader != NO_LEADER:
-            self._elect(state, isr, t_us)
+            self._elect(state, former_isr, t_us)
+
         for broker in state.isr:
-            if broker not in isr:
+            if broker not in former_isr:
                 self._join(self._replicas[broker], t_us)
-        left = [broker for broker in isr if broker not in state.isr]
+        left = [broker for broker in former_isr if broker not in state.isr]
         for broker in left:
             self._replicas[broker].left_us = t_us
             self._replicas[broker].in_isr_by = None
-        self._state, self.written_us, self._epoch_us = state, t_us, t_us if new_epoch else self._epoch_us
+
+        self._state = state
+        self.written_us = t_us
+        if new_epoch:
+            self._epoch_us = t_us
         return bool(left) and not new_epoch
 
     def _check_min_isr(self, until_us: int) -> None:
@@ -188,28 +218,44 @@ class _Partition:
 
     def _replicate(self, until_us: int) -> None:
         """Notes what the followers in the ISR must have copied since the last state was written."""
-        if (leader := self._state.leader) == NO_LEADER:
+        leader = self._state.leader
+        if leader == NO_LEADER:
             return
         shrinking = self._run.can_shrink(self._state.isr)
         copied_us = shrinking.begun_by(self.written_us, until_us, self._run.max_lag_us)
-        for replica in (self._replicas[broker] for broker in self._state.isr if broker != leader):
+        for broker in self._state.isr:
+            if broker == leader:
+                continue
+            replica = self._replicas[broker]
             if copied_us is not None:
                 replica.copied_until_us = copied_us
+
+            # A damaged replica has caught up once a later record was committed while it was in the ISR.
             since_us = max(self.written_us, replica.returned_us) + CLOCK_SLACK_US
-            if replica.damages and any(
-                one.committed and one.node == leader and since_us < one.sent_us and one.t_us < until_us - CLOCK_SLACK_US
-                for one in self._ledger.acknowledgements()
-            ):
+            if replica.damages and self._has_committed(leader, since_us, until_us - CLOCK_SLACK_US):
                 replica.damages = []
                 replica.in_isr_by = None
                 replica.joined_us = until_us
 
+    def _has_committed(self, leader: int, from_us: int, to_us: int) -> bool:
+        """Whether a record was both sent and committed by this leader within the period."""
+        return any(
+            ack.committed and ack.node == leader and from_us < ack.sent_us and ack.t_us < to_us
+            for ack in self._ledger.acknowledgements()
+        )
+
     def _elect(self, state: LeaderAndIsr, isr: tuple[int, ...], t_us: int) -> None:
         leader = state.leader
-        replica = self._replicas[state.leader]
         unclean = leader not in isr
         forbidden = unclean and not self._run.settings.allows_unclean_election(self._tp.topic, t_us)
-        cause = None if forbidden else UNCLEAN_ELECTION if unclean else self._cause(leader, isr)
+        if forbidden:
+            cause = None
+        elif unclean:
+            cause = UNCLEAN_ELECTION
+        else:
+            cause = self._cause(leader, isr)
+
+        replica = self._replicas[leader]
         term = Term(
             t_us=t_us,
             leader=leader,
@@ -236,15 +282,15 @@ class _Partition:
     def _join(self, replica: _Replica, t_us: int) -> None:
         """A replica that joins has caught up, unless the leader's request is older than its loss of data (KIP-903)."""
         replica.joined_us = t_us
-        replica.damages = [one for one in replica.damages if self._may_predate(one.loss, t_us)]
+        replica.damages = [damage for damage in replica.damages if self._may_predate(damage.loss, t_us)]
         replica.in_isr_by = DELAYED_ISR_REQUEST if replica.damages else None
 
     def _may_predate(self, loss: DiskLoss, t_us: int) -> bool:
         """Whether an ISR change at `t_us` can rest on a fetch from before the loss. A new leader epoch fences both."""
-        others = undisturbed(fault for fault in self._run.faults if fault is not loss.fault)
-        return self._epoch_us <= loss.until_us + CLOCK_SLACK_US and t_us <= others.done_by(
-            loss.until_us, self._run.step_us
-        )
+        if self._epoch_us > loss.until_us + CLOCK_SLACK_US:
+            return False
+        calm = undisturbed(fault for fault in self._run.faults if fault is not loss.fault)
+        return t_us <= calm.done_by(loss.until_us, self._run.step_us)
 
 
 class Causes:
@@ -254,12 +300,13 @@ class Causes:
         self.isr_shrinks = 0
         self.deleted_topics: dict[str, int] = {}
         """The topics whose deletion has begun, with its last step's time. Their records are meant to disappear."""
-        run = self._run = _Run(history)
+        run = _Run(history)
+        self._run = run
         self.settings = run.settings
         self._ledgers = ledgers
         tree = history.tree or {"brokers": (), "partitions": ()}
         self.live = set(tree["brokers"])
-        self.final_states = {TopicPartition(one["topic"], one["partition"]): one for one in tree["partitions"]}
+        self.final_states = {TopicPartition(state["topic"], state["partition"]): state for state in tree["partitions"]}
         """The registered brokers and the state of each partition at the end of the run."""
         self._step_us = run.step_us
         self._deletes = run.settings.static(DELETE_TOPIC)
@@ -285,10 +332,12 @@ class Causes:
         error = self._ledgers[tp].final.error
         if error is None:
             return why
-        if error == ErrorCode.OFFSET_NOT_AVAILABLE.name and (state := self.final_states.get(tp)) is not None:
+
+        state = self.final_states.get(tp)
+        if error == ErrorCode.OFFSET_NOT_AVAILABLE.name and state is not None:
             t_us = self._ledgers[tp].final.t_us
             minimum = min(len(state["replicas"]), *self.settings.possible(MIN_INSYNC_REPLICAS, tp.topic, t_us, t_us))
-            dead = [str(one) for one in state["replicas"] if one not in self.live]
+            dead = [str(broker) for broker in state["replicas"] if broker not in self.live]
             if dead and len(state["isr"]) < minimum:
                 replicas = f"replica {dead[0]} is" if len(dead) == 1 else f"replicas {', '.join(dead)} are"
                 return (
@@ -303,7 +352,9 @@ class Causes:
 
     def _apply(self, change: Change) -> None:
         if isinstance(change, StateChange) and change.state is not None and change.tp in self._partitions:
-            self.isr_shrinks += self._partitions[change.tp].write(change.state, change.write.t_us)
+            shrank = self._partitions[change.tp].write(change.state, change.write.t_us)
+            if shrank:
+                self.isr_shrinks += 1
         elif isinstance(change, RegistrationChange) and change.created:
             self._register(change.broker, change.write)
         elif isinstance(change, MarkerChange) and not change.deleted and self._deletes:

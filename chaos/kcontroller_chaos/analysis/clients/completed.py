@@ -28,11 +28,11 @@ class Completed:
     def __init__(self) -> None:
         self.counts = Counter[str]()
         """By workload and operation."""
-        self.admin_topics = set[object]()
+        self.admin_topics: set[object] = set()
         """The short-lived topics of `admin_client`."""
 
     def counting(self, steps: Iterable[Operation]) -> Iterator[Operation]:
-        processed = set[object]()
+        processed: set[object] = set()
         for step in steps:
             yield step
             if step["f"] == ADMIN_REQUEST:
@@ -40,8 +40,12 @@ class Completed:
             if step["type"] != OK or step["f"] in _CHECKS:
                 continue
             name = f"{step['workload']}: {step['f']}"
-            if step["f"] != CLIENT_CONSUME:
-                self.counts[name] += len(step["records"]) if step["f"] == CONSUME else 1
-            elif (record := (name, step["topic"], step.get("value"))) not in processed:
-                processed.add(record)
+            if step["f"] == CONSUME:
+                self.counts[name] += len(step["records"])
+            elif step["f"] == CLIENT_CONSUME:
+                record = (name, step["topic"], step.get("value"))
+                if record not in processed:
+                    processed.add(record)
+                    self.counts[name] += 1
+            else:
                 self.counts[name] += 1

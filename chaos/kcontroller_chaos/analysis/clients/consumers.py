@@ -24,26 +24,32 @@ class Consumers:
         self.reprocessed: int | None = None
         for name, application in ledger.applications.items():
             for topic in application.consumes:
-                partitions = {tp: one for tp, one in sorted(ledger.partitions.items()) if tp.topic == topic}
+                partitions = {tp: partition for tp, partition in sorted(ledger.partitions.items()) if tp.topic == topic}
                 self._check_topic(name, application, topic, partitions)
-        self.skipped = self.tally.violations or (None if self.tally.undecided or not self.tally.checks else 0)
+
+        self.skipped: int | None = self.tally.violations
+        if not self.skipped and (self.tally.undecided or not self.tally.checks):
+            self.skipped = None
 
     def _check_topic(
         self, name: str, application: Application, topic: str, partitions: dict[TopicPartition, PartitionLedger]
     ) -> None:
         checks = self.tally.checks
-        spread = {value for one in partitions.values() for value in one.stray_values}
+        spread = {value for partition in partitions.values() for value in partition.stray_values}
         for tp, partition in partitions.items():
-            if times := [at_us for value in partition.produced if (at_us := application.processed.get((topic, value)))]:
-                self.reprocessed = (self.reprocessed or 0) + sum(len(at_us) - 1 for at_us in times)
-            if (log := partition.committed_log()) is None:
-                self._doubt(self._causes.why_unread(tp))
+            for value in partition.produced:
+                if times_us := application.processed.get((topic, value)):
+                    self.reprocessed = (self.reprocessed or 0) + len(times_us) - 1
+
+            log = partition.committed_log()
+            if log is None:
+                self.tally.doubt(self._causes.why_unread(tp))
             elif len(application.catch_up) < 2:
-                self._doubt(f"the run ended before the consumer {name} had its time to catch up")
+                self.tally.doubt(f"the run ended before the consumer {name} had its time to catch up")
             else:
                 self._check(name, application, tp, partition, log, spread)
         if self.tally.checks == checks:
-            self._doubt(f"no acknowledged record of {topic!r} was due for the consumer {name}")
+            self.tally.doubt(f"no acknowledged record of {topic!r} was due for the consumer {name}")
 
     def _check(
         self,
@@ -55,23 +61,34 @@ class Consumers:
         spread: set[str | None],
     ) -> None:
         """Any copy of a message counts. Tombstones and the values `spread` over partitions show no position."""
-        first = {record.value: record.offset for record in reversed(log) if record.value is not None}
-        last = {record.value: record.offset for record in log}
-        times = {value: application.processed.get((tp.topic, value), ()) for value in first}
-        progress = Progress((t_us, first[value]) for value in first if value not in spread for t_us in times[value])
+        first_offsets = {record.value: record.offset for record in reversed(log) if record.value is not None}
+        last_offsets = {record.value: record.offset for record in log}
+        processed_us = {value: application.processed.get((tp.topic, value), ()) for value in first_offsets}
+        positions = []
+        for value, offset in first_offsets.items():
+            if value not in spread:
+                for t_us in processed_us[value]:
+                    positions.append((t_us, offset))
+        progress = Progress(positions)
+
         began, ended = application.catch_up
-        # An acknowledgement from just before the wait may have been read after its start.
-        due_us = began["t_us"] - self._step_us * (ended["type"] == OK)
+        due_us = began["t_us"]
+        if ended["type"] == OK:  # an acknowledgement from just before the wait may have been read after its start
+            due_us -= self._step_us
+
         behind: list[str] = []
         for value, produced in partition.produced.items():
-            is_late = (produced.oks[0][0] if produced.oks else produced).t_us > due_us
-            if produced.outcome != OK or value not in first or (is_late and not times[value]):
+            if produced.outcome != OK or value not in first_offsets:
                 continue
+            if processed_us[value]:
+                self.tally.checks += 1
+                continue
+            if produced.first_acknowledged_us > due_us:
+                continue
+
             self.tally.checks += 1
-            if times[value]:
-                continue
-            offset = last[value]
-            skip = progress.skip_of(last[value])
+            offset = last_offsets[value]
+            skip = progress.skip_of(offset)
             if skip is not None and value not in spread and self._is_final(skip, application):
                 seen = f"the log has {value!r} at offset {offset}, but the consumer {name} never processed it"
                 witness = {"value": value, "consumer": name, "t_us": skip.to_us}
@@ -80,13 +97,12 @@ class Consumers:
                 behind.append(f"{value!r} at offset {offset}")
         if behind:
             end = "it exited" if ended.get("error") == EXITED else "its `catch_up_s` had passed"
-            self._doubt(f"the consumer {name} was still behind in {tp} when {end}: it lacks {abridge(behind, limit=1)}")
+            self.tally.doubt(
+                f"the consumer {name} was still behind in {tp} when {end}: it lacks {abridge(behind, limit=1)}"
+            )
 
     def _is_final(self, skip: Skip, application: Application) -> bool:
         """A consumer with several threads may finish a record after later ones, so it gets time for that."""
         began, ended = application.catch_up
         wait_us = max(self._step_us, (ended["t_us"] - began["t_us"]) // 2)
         return ended.get("error") == EXITED or skip.to_us + wait_us <= ended["t_us"]
-
-    def _doubt(self, why: str) -> None:
-        self.tally.undecided = self.tally.undecided or why

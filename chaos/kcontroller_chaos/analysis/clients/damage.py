@@ -36,7 +36,9 @@ class DiskLoss:
     def affects(self, tp: TopicPartition) -> bool:
         """A fault on several nodes has the evidence of only one."""
         evidence = self.fault.evidence or {}
-        partitions = evidence.get("partitions") if evidence.get("node", self.node) == self.node else None
+        if evidence.get("node", self.node) != self.node:
+            return True
+        partitions = evidence.get("partitions")
         return not isinstance(partitions, list) or str(tp) in partitions
 
     @property
@@ -52,16 +54,26 @@ def disk_losses(history: History) -> list[DiskLoss]:
 
 def _disk_loss(history: History, fault: FaultPeriod, node: int) -> DiskLoss:
     exits = [event for event in history.of(ProcessExited) if event["node"] == node]
-    others = [one for one in attempts(history) if one is not fault and node in one.nodes]
-    broken = [one.possible for one in others if one.has(Halt, LogDirOffline) or not one.declared]
-    caused = (event["t_us"] for event in exits if fault.has(Exit) and fault.asked_us <= event["t_us"] <= fault.end_us)
-    clean = (event["t_us"] for event in exits if event["status"] == 0 and event["t_us"] < fault.asked_us)
+    others = [other for other in attempts(history) if other is not fault and node in other.nodes]
+    broken = [other.possible for other in others if other.has(Halt, LogDirOffline) or not other.declared]
+    suspended = [other.possible for other in others if other.has(Exit, Pause, Starvation)]
+
+    stopped_us = fault.end_us
+    flushed_us = -FOREVER
+    for event in exits:
+        exit_us = event["t_us"]
+        if exit_us >= fault.asked_us:
+            if fault.has(Exit):
+                stopped_us = min(stopped_us, exit_us)
+        elif event["status"] == 0 and not _overlaps(broken, exit_us, exit_us):
+            flushed_us = max(flushed_us, exit_us)
+
     return DiskLoss(
         fault=fault,
         node=node,
-        until_us=max(fault.applied_us, min(caused, default=fault.end_us)),
-        flushed_us=max((t_us for t_us in clean if not _overlaps(broken, t_us, t_us)), default=-FOREVER),
-        stopped=[*broken, *(one.possible for one in others if one.has(Exit, Pause, Starvation))],
+        until_us=max(fault.applied_us, stopped_us),
+        flushed_us=flushed_us,
+        stopped=[*broken, *suspended],
     )
 
 
@@ -91,15 +103,16 @@ class Damage:
 
     def _was_flushed(self, seen: Sighting) -> bool:
         messages, wait_us = self._flush_limits(seen.sent_us)
-        newest = self.newest
-        loss = self.loss
         if messages == 1 or wait_us == 0:
             return True
-        is_followed = (
-            newest is not None and newest.sent_us >= seen.t_us and 0 <= seen.offset <= newest.offset + 1 - messages
-        )
-        if is_followed:
+
+        # Enough later records have triggered `flush.messages`.
+        newest = self.newest
+        if newest is not None and newest.sent_us >= seen.t_us and 0 <= seen.offset <= newest.offset + 1 - messages:
             return True
+
+        # Otherwise it takes a clean shutdown, `flush.ms` or the kernel's write-back.
+        loss = self.loss
         appended_us = max(seen.t_us, self.joined_us) + CLOCK_SLACK_US
         if _overlaps(loss.stopped, seen.sent_us, appended_us + wait_us):
             wait_us = WRITE_BACK_US
@@ -107,9 +120,11 @@ class Damage:
 
     def _flush_limits(self, since_us: int) -> tuple[int, int]:
         """Returns the greatest `flush.messages`, and `flush.ms` in microseconds, from `since_us` to the fault."""
-        period = self.topic, min(since_us, self.loss.until_us), self.loss.until_us
-        messages = max(self.settings.possible(LOG_FLUSH_INTERVAL_MESSAGES, *period))
-        return messages, max(self.settings.possible(LOG_FLUSH_INTERVAL_MS, *period)) * 1000
+        to_us = self.loss.until_us
+        from_us = min(since_us, to_us)
+        messages = max(self.settings.possible(LOG_FLUSH_INTERVAL_MESSAGES, self.topic, from_us, to_us))
+        wait_ms = max(self.settings.possible(LOG_FLUSH_INTERVAL_MS, self.topic, from_us, to_us))
+        return messages, wait_ms * 1000
 
 
 def _overlaps(spans: Sequence[Span], from_us: int, to_us: int) -> bool:

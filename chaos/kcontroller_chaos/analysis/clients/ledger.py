@@ -35,8 +35,10 @@ from pytest_kcontroller.model.wording import abridge
 _OF_PARTITIONS = (PRODUCE, CONSUME, FINAL_READ, READ_REPLICA)
 RECORD_OPERATIONS = (*_OF_PARTITIONS, CLIENT_PRODUCE, CATCH_UP, TOPIC_READ)
 ACKS_ALL = -1
-COMPACTION, TRANSACTIONS = "compaction", "transactions"
-"""Why a correct log may have offsets without a record."""
+COMPACTION = "compaction"
+"""A reason why a correct log may have offsets without a record: the broker removed them."""
+TRANSACTIONS = "transactions"
+"""The other reason: the markers of transactions have those offsets."""
 MARKER_EPOCH = -2
 """The leader epoch of the entry that stands for such an offset, or for an aborted record."""
 _RACING_COMMIT = "records that Kafka may have committed while it built their response"
@@ -49,9 +51,11 @@ class Record(NamedTuple):
 
 
 def describe_record(record: Record | None) -> str:
-    if record is not None and record.leader_epoch == MARKER_EPOCH:
+    if record is None:
+        return "has no record there"
+    if record.leader_epoch == MARKER_EPOCH:
         return "has a transaction marker or an aborted record there"
-    return "has no record there" if record is None else f"has {record.value!r} of leader epoch {record.leader_epoch}"
+    return f"has {record.value!r} of leader epoch {record.leader_epoch}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,17 +110,32 @@ class Produced:
 
     def add_send(self, step: Operation, invoked_us: int) -> None:
         """Adds a step of a command. The latest `ok` becomes the `acknowledgement`."""
-        self.invocations += step["type"] == INVOKE
-        self.failures += step["type"] == FAIL
-        self.abandoned = self.outcome != OK and step["type"] in (FAIL, INFO) and step.get("error") != STOPPED
-        if self.outcome != OK:
-            self.acks, self.t_us = step.get("acks", self.acks), step["t_us"]
-            self.outcome = FAIL if self.failures >= self.invocations else INFO
-        acks = step.get("acks", ACKS_ALL if self.outcome == OK else self.acks)
+        if step["type"] == INVOKE:
+            self.invocations += 1
+        elif step["type"] == FAIL:
+            self.failures += 1
+
+        was_acknowledged = self.outcome == OK
+        self.abandoned = not was_acknowledged and step["type"] in (FAIL, INFO) and step.get("error") != STOPPED
         if step["type"] == OK:
-            self.outcome, self.acks, self.t_us, self.offset = OK, acks, step["t_us"], step.get("offset", -1)
+            self.outcome = OK
+            self.acks = step.get("acks", ACKS_ALL if was_acknowledged else self.acks)
+            self.t_us = step["t_us"]
+            self.offset = step.get("offset", -1)
             self.resent_us = invoked_us
             self.oks.append((self.acknowledgement, step.get("partition")))
+        elif not was_acknowledged:
+            self.outcome = FAIL if self.failures >= self.invocations else INFO
+            self.acks = step.get("acks", self.acks)
+            self.t_us = step["t_us"]
+
+    @property
+    def first_acknowledged_us(self) -> int:
+        """Meaningful only if the outcome is `ok`."""
+        if not self.oks:
+            return self.t_us
+        ack, _ = self.oks[0]
+        return ack.t_us
 
     @property
     def max_copies(self) -> int:
@@ -162,6 +181,11 @@ class Tally:
     excused: list[str] = field(default_factory=list)
     """The observations that contradict the invariant, but that the protocol allows."""
 
+    def doubt(self, why: str) -> None:
+        """Notes that a check could not be made. The first reason is kept."""
+        if not self.undecided:
+            self.undecided = why
+
     def skip(self, tp: TopicPartition, why: str) -> None:
         self.skipped.setdefault(why, []).append(tp)
 
@@ -169,14 +193,16 @@ class Tally:
         self.violations += 1
         if self.first is None:
             place = {"topic": tp.topic, "partition": tp.partition, "offset": offset}
-            self.first = f"{tp}: {seen}", f"{tp}, offset {offset}" if offset >= 0 else str(tp), place | witness
+            where = f"{tp}, offset {offset}" if offset >= 0 else str(tp)
+            self.first = f"{tp}: {seen}", where, place | witness
 
     def verdict(self, idle: str) -> Verdict:
         """A violation stands even if other checks could not be made. `idle` is the reason for having no checks."""
         if self.first is None:
             return Verdict.unknown(self.undecided) if self.undecided else self._without_violation(idle)
         seen, where, witness = self.first
-        seen += f" (and {self.violations - 1} more)" if self.violations > 1 else ""
+        if self.violations > 1:
+            seen += f" (and {self.violations - 1} more)"
         return Verdict.violated(self.checks, seen=seen, where=where, witness=witness | {"count": self.violations})
 
     def _without_violation(self, idle: str) -> Verdict:
@@ -187,7 +213,7 @@ class Tally:
         skipped = "; ".join(f"{abridge(partitions)} ({why})" for why, partitions in self.skipped.items())
         if not self.checks:
             return Verdict.of(0, skipped or idle)
-        return replace(Verdict.of(self.checks), seen=skipped and f"not checked: {skipped}")
+        return replace(Verdict.of(self.checks), seen=f"not checked: {skipped}" if skipped else "")
 
 
 @dataclass(slots=True)
@@ -212,27 +238,41 @@ class PartitionLedger:
 
     def committed_log(self) -> list[Record] | None:
         """Like `final_log`, with markers for aborted records. None if an open transaction hides an acknowledged one."""
-        if (log := self.final_log()) is None or not self.uncommitted:
+        log = self.final_log()
+        if log is None or not self.uncommitted:
             return log
-        visible = {one.value for one in log[: self.stable_offset or 0] if one.offset not in self.uncommitted}
-        values = (one.value for one in log[self.stable_offset or 0 :] if one.value not in visible)
-        hidden = (self.produced.get(value) for value in values if value is not None)
-        if any(one is not None and one.outcome == OK for one in hidden):
-            return None
-        return [Record(one.offset, MARKER_EPOCH, None) if one.offset in self.uncommitted else one for one in log]
+
+        stable_offset = self.stable_offset or 0
+        visible = {record.value for record in log[:stable_offset] if record.offset not in self.uncommitted}
+        for record in log[stable_offset:]:
+            if record.value is None or record.value in visible:
+                continue
+            hidden = self.produced.get(record.value)
+            if hidden is not None and hidden.outcome == OK:
+                return None
+
+        return [
+            Record(record.offset, MARKER_EPOCH, None) if record.offset in self.uncommitted else record for record in log
+        ]
+
+    def committed_values(self) -> set[str | None]:
+        """Returns the values of the final read that a consumer with `read_committed` receives."""
+        return {record.value for record in self.final.records if record.offset not in self.uncommitted}
 
     def values_read(self) -> set[str | None]:
         """Returns every value that was read from the partition."""
-        logs = (self.final, *self.replicas.values())
-        stored = {record.value for log in logs for record in log.records if record.leader_epoch != MARKER_EPOCH}
-        return stored | {value for _, value in self.reads}
+        values = {value for _, value in self.reads}
+        for log in (self.final, *self.replicas.values()):
+            values |= {record.value for record in log.records if record.leader_epoch != MARKER_EPOCH}
+        return values
 
     def acknowledgements(self) -> Iterator[Sighting]:
-        return (one.acknowledgement for one in self.produced.values() if one.outcome == OK)
+        return (produced.acknowledgement for produced in self.produced.values() if produced.outcome == OK)
 
     def sighting(self, read: Read) -> Sighting:
         offset, leader_epoch, value = read.record
-        sent_us = 0 if (produced := self.produced.get(value or "")) is None else produced.sent_us
+        produced = self.produced.get(value or "")
+        sent_us = 0 if produced is None else produced.sent_us
         return Sighting(t_us=read.t_us, node=read.node, offset=offset, leader_epoch=leader_epoch, sent_us=sent_us)
 
     def final_log(self) -> list[Record] | None:
@@ -277,8 +317,10 @@ class Ledger:
         self.consumed = 0
         self.order = Tally()
         self.high_watermark = Tally()
+
         for step in steps:
-            if (application := applications.get(step["workload"])) is not None:
+            application = applications.get(step["workload"])
+            if application is not None:
                 application.add(step)
             if step["f"] == CLIENT_PRODUCE:
                 self._report(step)
@@ -291,20 +333,21 @@ class Ledger:
             elif step["type"] == OK:
                 self._read(tp, partition, step)
             elif step["type"] == FAIL and step["f"] != CONSUME:
-                is_final = step["f"] == FINAL_READ
-                log = partition.final if is_final else partition.replicas.setdefault(step["node"], LogRead())
-                log.complete = False
-                log.error = step.get("error")
-                log.t_us = step["t_us"]
+                _fail_read(partition, step)
+
         for topic in self._command_records:
             self._place(topic)
 
     def _report(self, step: Operation) -> None:
         """All sends of a value are one message, which has failed only if each send has. A tombstone is no message."""
         if step["type"] == INVOKE:
-            self._invoked_us[step["id"]] = step["t_us"]
-        invoked_us = step["t_us"] if step["type"] == INVOKE else self._invoked_us.pop(step["id"], step["t_us"])
-        if (value := step["value"]) is not None:
+            invoked_us = step["t_us"]
+            self._invoked_us[step["id"]] = invoked_us
+        else:
+            invoked_us = self._invoked_us.pop(step["id"], step["t_us"])
+
+        value = step["value"]
+        if value is not None:
             records = self._command_records[step["topic"]]
             new = Produced(step["t_us"], ACKS_ALL, idempotent=False, by_command=True)
             produced, _ = records.setdefault(value, (new, None))
@@ -320,42 +363,49 @@ class Ledger:
 
     def _place(self, topic: str) -> None:
         """Gives each record of a command to the partition that acknowledged it, or else to one that has it."""
-        partitions = {tp.partition: one for tp, one in sorted(self.partitions.items()) if tp.topic == topic}
+        partitions = {tp.partition: partition for tp, partition in sorted(self.partitions.items()) if tp.topic == topic}
         values = {number: partition.values_read() - {None} for number, partition in partitions.items()}
-        kept = {
-            number: {one.value for one in partition.final.records if one.offset not in partition.uncommitted}
-            for number, partition in partitions.items()
-        }
-        acknowledged = {
-            value for value, (produced, _) in self._command_records[topic].items() if produced.outcome == OK
-        }
-        for value, reported in self._command_records[topic].items():
-            produced, home = _with_built_in(value, *reported, partitions)
-            found = [number for number in values if value in kept[number]]
-            if found and home not in found and produced.invocations > 1:  # an earlier attempt has survived
+        committed = {number: partition.committed_values() for number, partition in partitions.items()}
+        records = self._command_records[topic]
+        acknowledged = {value for value, (produced, _) in records.items() if produced.outcome == OK}
+
+        for value, (reported, reported_home) in records.items():
+            produced, home = _with_built_in(value, reported, reported_home, partitions)
+            found_in = [number for number in partitions if value in committed[number]]
+            if found_in and home not in found_in and produced.invocations > 1:  # an earlier attempt has survived
                 home = None
                 produced.offset = -1
-            found += [number for number in values if value in values[number] and number not in found]
-            produced.anywhere = home is None and not found
-            home = (*found, *partitions, 0)[0] if home is None else home
+            found_in += [number for number in partitions if value in values[number] and number not in found_in]
+
+            produced.anywhere = home is None and not found_in
+            if home is None:
+                home = found_in[0] if found_in else min(partitions, default=0)
             self.partitions[TopicPartition(topic, home)].produced[value] = produced
-            for number in found:
+            for number in found_in:
                 if number != home:
                     partitions[number].stray_values.add(value)
-        unknown = any(values[number] - one.produced.keys() - one.stray_values for number, one in partitions.items())
-        if unknown and acknowledged and all(acknowledged.isdisjoint(each) for each in values.values()):
+
+        has_unknown = any(
+            values[number] - partition.produced.keys() - partition.stray_values
+            for number, partition in partitions.items()
+        )
+        if has_unknown and acknowledged and all(acknowledged.isdisjoint(read) for read in values.values()):
             self.misreported.add(topic)
 
     def _produce(self, partition: PartitionLedger, step: Operation) -> None:
         produced = partition.produced.setdefault(
             step["value"], Produced(step["t_us"], step["acks"], step["idempotent"])
         )
-        produced.outcome, produced.t_us = step["type"], step["t_us"]
-        produced.invocations += step["type"] == INVOKE
-        if type(resends := step.get("resends")) is int:
+        produced.outcome = step["type"]
+        produced.t_us = step["t_us"]
+        if step["type"] == INVOKE:
+            produced.invocations += 1
+        resends = step.get("resends")
+        if type(resends) is int:
             produced.resends = (produced.resends or 0) + resends
         if step["type"] == OK:
-            produced.offset, produced.node = step["offset"], step.get("node")
+            produced.offset = step["offset"]
+            produced.node = step.get("node")
             produced.leader_epoch = -1 if step.get("leader_epoch") is None else step["leader_epoch"]
         if step["acks"] != 0 and not step.get(PROBE):
             self.availability.add(step, produced.sent_us)
@@ -370,17 +420,18 @@ class Ledger:
         self._check_response(tp, records, step)
         if step["f"] == FINAL_READ:
             _extend(partition.final, records, step, [])
-            partition.uncommitted, partition.stable_offset = (
-                frozenset(step.get("uncommitted", ())),
-                step.get("stable_offset"),
-            )
+            partition.uncommitted = frozenset(step.get("uncommitted", ()))
+            partition.stable_offset = step.get("stable_offset")
             return
+
         self.consumed += len(records)
         consumer = step["workload"], step["process"]
-        if step.get("reset_to") is not None and (last := partition.positions.pop(consumer, None)) is not None:
+        if step.get("reset_to") is not None and consumer in partition.positions:
+            last = partition.positions.pop(consumer)
             partition.resets.append((last, step))
         for record in records:
-            read = partition.positions[consumer] = Read(record, step["t_us"], step.get("node"))
+            read = Read(record, step["t_us"], step.get("node"))
+            partition.positions[consumer] = read
             partition.reads.setdefault((record.offset, record.value), read)
 
     def _check_response(self, tp: TopicPartition, records: list[Record], step: Operation) -> None:
@@ -391,8 +442,9 @@ class Ledger:
         expected = step["offset"]
         for offset, _, _ in records:
             self.order.checks += 1
-            if offset > expected and (cause := self._gaps_by(tp.topic)):
-                self.partitions[tp].has_gaps |= cause == COMPACTION
+            if offset > expected and self._gaps_by(tp.topic):
+                if self._gaps_by(tp.topic) == COMPACTION:
+                    self.partitions[tp].has_gaps = True
             elif offset != expected:
                 seen = f"broker {node} returned offset {offset} where the consumer expected {expected}"
                 self.order.violate(tp, offset, seen, expected=expected, **witness)
@@ -402,7 +454,8 @@ class Ledger:
         if step["f"] == FINAL_READ:  # a chunk may end with offsets that have no record, such as a commit marker
             ends_early = step.get("last") and expected < (high_watermark or 0)
             starts_late = step["offset"] > len(self.partitions[tp].final.records)
-            self.partitions[tp].has_gaps |= bool((ends_early or starts_late) and self._gaps_by(tp.topic))
+            if (ends_early or starts_late) and self._gaps_by(tp.topic):
+                self.partitions[tp].has_gaps = True
 
     def _check_committed(self, tp: TopicPartition, step: Operation, high_watermark: int) -> None:
         """Kafka's high watermark can be older than the records, so there the next response must confirm it."""
@@ -436,7 +489,8 @@ def _with_built_in(
 ) -> tuple[Produced, int | None]:
     """Merges a command's record with that of a built-in producer, which the command has sent to its topic again."""
     for number, partition in partitions.items():
-        if (original := partition.produced.pop(value, None)) is not None:
+        original = partition.produced.pop(value, None)
+        if original is not None:
             invocations = original.invocations + produced.invocations
             sent_us = min(original.sent_us, produced.sent_us)
             if original.outcome == OK or produced.outcome == FAIL:
@@ -448,11 +502,20 @@ def _with_built_in(
 
 def _with_markers(records: list[Record], step: Operation) -> list[Record]:
     """Fills the offsets of a chunk that have no record."""
-    result: list[Record] = []
-    for record in (*records, Record(step.get("next_offset", 0), MARKER_EPOCH, None)):
-        result += (Record(offset, MARKER_EPOCH, None) for offset in range(step["offset"] + len(result), record.offset))
-        result.append(record)
-    return result[:-1]
+    filled: list[Record] = []
+    sentinel = Record(step.get("next_offset", 0), MARKER_EPOCH, None)  # for a gap at the end
+    for record in (*records, sentinel):
+        for offset in range(step["offset"] + len(filled), record.offset):
+            filled.append(Record(offset, MARKER_EPOCH, None))
+        filled.append(record)
+    return filled[:-1]
+
+
+def _fail_read(partition: PartitionLedger, step: Operation) -> None:
+    log = partition.final if step["f"] == FINAL_READ else partition.replicas.setdefault(step["node"], LogRead())
+    log.complete = False
+    log.error = step.get("error")
+    log.t_us = step["t_us"]
 
 
 def _extend(log: LogRead, records: list[Record], step: Operation, known: list[Record]) -> None:
@@ -465,5 +528,7 @@ def _extend(log: LogRead, records: list[Record], step: Operation, known: list[Re
         return
     shared = known[end : end + len(records)]
     log.records += shared if shared == records else records
-    log.complete, log.node, log.t_us = bool(step.get("last")), step.get("node"), step["t_us"]
+    log.complete = bool(step.get("last"))
+    log.node = step.get("node")
+    log.t_us = step["t_us"]
     log.log_end = step.get("log_end") or 0

@@ -36,8 +36,11 @@ class Mention:
 
     def can_mean(self, record: Mention) -> bool:
         """Whether this report can refer to the record at its offset."""
-        pairs = (self.key, record.key), (self.value, record.value)
-        return record.t_us <= self.t_us and all(a == b or a is UNKNOWN or b is UNKNOWN for a, b in pairs)
+        return record.t_us <= self.t_us and _may_equal(self.key, record.key) and _may_equal(self.value, record.value)
+
+
+def _may_equal(reported: Data, stored: Data) -> bool:
+    return reported == stored or reported is UNKNOWN or stored is UNKNOWN
 
 
 def match(reports: Sequence[Mention], records: Sequence[Mention], reserved: Collection[int] = ()) -> list[int | None]:
@@ -45,23 +48,31 @@ def match(reports: Sequence[Mention], records: Sequence[Mention], reserved: Coll
 
     Without an offset, a report takes the first equal record whose index is not `reserved`.
     """
-    at = defaultdict[tuple[int | None, int], list[int]](list)
+    by_place = defaultdict[tuple[int | None, int], list[int]](list)
     for index, record in enumerate(records):
         if record.offset is not None:
-            at[record.partition, record.offset].append(index)
+            by_place[record.partition, record.offset].append(index)
+
+    # First by offset.
     result: list[int | None] = [None] * len(reports)
-    taken = set[int]()
-    rest = list[int]()
+    taken: set[int] = set()
+    unmatched: list[int] = []
     for number, report in enumerate(reports):
-        there = () if report.offset is None else at.get((report.partition, report.offset), ())
-        if fitting := [index for index in there if report.can_mean(records[index])]:
-            result[number] = index = next((index for index in fitting if index not in taken), fitting[0])
-            taken.add(index)
+        there = () if report.offset is None else by_place.get((report.partition, report.offset), ())
+        fitting = [index for index in there if report.can_mean(records[index])]
+        if fitting:
+            chosen = next((index for index in fitting if index not in taken), fitting[0])
+            result[number] = chosen
+            taken.add(chosen)
         elif report.value is not UNKNOWN:
-            rest.append(number)
-    equal = _EqualRecords(records, reserved) if rest else None
-    for number in sorted(rest, key=lambda number: (reports[number].partition is None, reports[number].key is UNKNOWN)):
-        assert equal is not None
+            unmatched.append(number)
+    if not unmatched:
+        return result
+
+    # Then by value, beginning with the most specific reports.
+    equal = _EqualRecords(records, reserved)
+    unmatched.sort(key=lambda number: (reports[number].partition is None, reports[number].key is UNKNOWN))
+    for number in unmatched:
         result[number] = equal.take(reports[number], taken)
     return result
 
@@ -80,15 +91,20 @@ class _EqualRecords:
         by_key = self._have_keys and report.key is not UNKNOWN
         has_offset = report.offset is not None
 
-        def identity(one: Mention) -> object:
-            return one.value, by_partition and one.partition, by_key and one.key
+        def identity(mention: Mention) -> object:
+            partition = mention.partition if by_partition else None
+            key = mention.key if by_key else None
+            return mention.value, partition, key
 
-        if (shape := (by_partition, by_key, has_offset)) not in self._indexes:
+        shape = (by_partition, by_key, has_offset)
+        if shape not in self._indexes:
             self._indexes[shape] = {}
             for index, record in self._records:
                 if not has_offset or record.offset is None:  # two different offsets are two records
                     self._indexes[shape].setdefault(identity(record), deque()).append(index)
-        if (queue := self._indexes[shape].get(identity(report))) is None:
+
+        queue = self._indexes[shape].get(identity(report))
+        if queue is None:
             return None
         while len(queue) > 1 and queue[0] in taken:
             queue.popleft()

@@ -33,13 +33,15 @@ class Message:
 
     @property
     def must_arrive(self) -> bool:
-        return self.expected or any(one.acknowledged for one in self.sends)
+        return self.expected or any(sent.acknowledged for sent in self.sends)
 
     @property
     def first(self) -> Mention | ConsumedRecord:
         """Its first record, or else what is known of it."""
-        if self.copies or self.sends:
-            return self.copies[0] if self.copies else self.sends[0]
+        if self.copies:
+            return self.copies[0]
+        if self.sends:
+            return self.sends[0]
         value = self.identity if isinstance(self.identity, bytes) else None
         return Mention(partition=None, offset=None, key=None, value=value)
 
@@ -97,36 +99,51 @@ class Messages:
         self._identified: dict[Hashable, Message] = {}
         for identity in topic.expected or ():
             self._named(identity).expected = True
-        self._of_record, self._of_absent = self._group_records(), self._group_absent()
+        self._of_record = self._group_records()
+        self._of_absent = self._group_absent()
         self.all = list(dict.fromkeys((*self._identified.values(), *self._of_absent, *self._of_record.values())))
 
     def due(self, consumer: str) -> list[Message]:
         """Returns the messages that the consumer must process. One that has only aborted records is not among them."""
         if (own := self._topic.expected_by.get(consumer)) is not None:
             return [self._named(identity) for identity in own]
-        return [one for one in self.all if one.must_arrive or (one.copies and one.identity is not None)]
+        return [
+            message for message in self.all if message.must_arrive or (message.copies and message.identity is not None)
+        ]
 
     def missing(self, consumer: str) -> list[Message]:
         due = self.due(consumer)
-        processed = {one.message for one in self.processed(consumer)}
-        return [one for one in due if one not in processed]
+        processed = {processing.message for processing in self.processed(consumer)}
+        return [message for message in due if message not in processed]
 
     def processed(self, consumer: str) -> list[Processing]:
         """Reports without an offset go to the tracked records first, and to those of earlier tests last."""
-        order = sorted(range(len(self._records)), key=lambda at: (at not in self._owners, at in self._foreign))
-        # A consumer may receive a record before its producer reports it, so the times are left out.
-        absent = [Mention(partition=a.partition, offset=a.offset, key=a.key, value=a.value) for a in self._absent]
+        order = sorted(range(len(self._records)), key=lambda index: (index not in self._owners, index in self._foreign))
+        candidates = [self._records[index] for index in order]
+        for sent in self._absent:
+            # A consumer may receive a record before its producer reports it, so the time is left out.
+            candidates.append(Mention(partition=sent.partition, offset=sent.offset, key=sent.key, value=sent.value))
+
         reports = self._topic.consumers[consumer]
-        result = list[Processing]()
-        for report, at in zip(reports, match(reports, [*(self._records[at] for at in order), *absent]), strict=True):
-            if at is None or (at < len(order) and self._contradicts(report, self._stored[order[at]])):
-                identity = self._reported_identity(report)
-                result.append(Processing(report.t_us, None if identity is None else self._named(identity), None))
-            elif at < len(order):
-                result.append(Processing(report.t_us, self._of_record.get(order[at]), self._stored[order[at]]))
+        result: list[Processing] = []
+        for report, position in zip(reports, match(reports, candidates), strict=True):
+            if position is None:
+                result.append(self._without_record(report))
+            elif position >= len(order):
+                result.append(Processing(report.t_us, self._of_absent[position - len(order)], None))
             else:
-                result.append(Processing(report.t_us, self._of_absent[at - len(order)], None))
+                index = order[position]
+                record = self._stored[index]
+                if self._contradicts(report, record):
+                    result.append(self._without_record(report))
+                else:
+                    result.append(Processing(report.t_us, self._of_record.get(index), record))
         return result
+
+    def _without_record(self, report: Mention) -> Processing:
+        identity = self._reported_identity(report)
+        message = None if identity is None else self._named(identity)
+        return Processing(report.t_us, message, None)
 
     def _contradicts(self, report: Mention, record: ConsumedRecord) -> bool:
         """Whether a report without an offset is of another message, which differs only in its headers."""
@@ -137,8 +154,12 @@ class Messages:
     def unexpected(self) -> list[ConsumedRecord]:
         """Returns the first record of each message that is not expected. An empty topic has no record of any kind."""
         if not self._topic.expected:
-            return [one for index, one in enumerate(self._stored) if index not in self._foreign]
-        return [one.copies[0] for one in self.all if one.copies and one.identity is not None and not one.expected]
+            return [record for index, record in enumerate(self._stored) if index not in self._foreign]
+        return [
+            message.copies[0]
+            for message in self.all
+            if message.copies and message.identity is not None and not message.expected
+        ]
 
     @cached_property
     def earlier_identities(self) -> set[Hashable]:
@@ -171,23 +192,25 @@ class Messages:
     @property
     def awaited(self) -> bool:
         """Whether a running application can still write an expected message, or process one."""
-        missing = (one for name in self._topic.consumers for one in self.missing(name))
         if any(self.wrong_final_values()):
             return True
-        return any(one.expected and not one.copies for one in self.all) or any(
-            one.copies or not one.must_arrive for one in missing
-        )
+        if any(message.expected and not message.copies for message in self.all):
+            return True
+        for consumer in self._topic.consumers:
+            if any(message.copies or not message.must_arrive for message in self.missing(consumer)):
+                return True
+        return False
 
     def mentions(self, records: Iterable[ConsumedRecord]) -> list[Mention]:
         return [
             Mention(
-                partition=one.partition,
-                offset=one.offset,
-                key=one.key,
-                value=one.value,
-                t_us=self._epochs_us.get((one.partition, one.leader_epoch), -FOREVER),
+                partition=record.partition,
+                offset=record.offset,
+                key=record.key,
+                value=record.value,
+                t_us=self._epochs_us.get((record.partition, record.leader_epoch), -FOREVER),
             )
-            for one in records
+            for record in records
         ]
 
     def identity_of(self, record: ConsumedRecord) -> Hashable:
@@ -238,56 +261,82 @@ class Messages:
 
     def _find_records(self, deleted_us: int, may_be_replaced: Callable[[Sent], bool]) -> list[Sent]:
         """Finds the record of each report. Returns the acknowledged ones that have none, unless they were aborted."""
-        absent = [one for one in self._topic.sent if one.acknowledged and one.t_us < deleted_us]
-        kept = [one for one in self._topic.sent if one.t_us >= deleted_us]
-        acknowledged = [one for one in kept if one.acknowledged]
-        found = match(acknowledged, self._records, self._foreign)
-        latest_first = list(zip(acknowledged, found, strict=True))[::-1]
-        for one, index in sorted(latest_first, key=lambda pair: pair[0].offset is None):
-            is_shared = index is not None and self._owners.setdefault(index, one) is not one
-            if index is None or (is_shared and (one.offset is None or may_be_replaced(one))):
-                absent.append(one)
-        unsure = [one for one in kept if not one.acknowledged]
-        for one, index in zip(unsure, match(unsure, self._records, self._foreign | self._owners.keys()), strict=True):
+        absent = [sent for sent in self._topic.sent if sent.acknowledged and sent.t_us < deleted_us]
+        kept = [sent for sent in self._topic.sent if sent.t_us >= deleted_us]
+        absent += self._match_acknowledged([sent for sent in kept if sent.acknowledged], may_be_replaced)
+
+        # A send without an acknowledgement may own one of the remaining records.
+        unsure = [sent for sent in kept if not sent.acknowledged]
+        reserved = self._foreign | self._owners.keys()
+        for sent, index in zip(unsure, match(unsure, self._records, reserved), strict=True):
             if index is not None:
-                self._owners.setdefault(index, one)
-        placed = [one for one in absent if one.offset is not None and one.t_us >= deleted_us]
+                self._owners.setdefault(index, sent)
+
+        gone = set(absent)
+        placed = [sent for sent in absent if sent.offset is not None and sent.t_us >= deleted_us]
         aborted = self.mentions(record for log in self._topic.logs.values() for record in log.aborted)
-        gone = set(absent) - {one for one, at in zip(placed, match(placed, aborted), strict=True) if at is not None}
-        return [one for one in self._topic.sent if one in gone]
+        for sent, index in zip(placed, match(placed, aborted), strict=True):
+            if index is not None:
+                gone.discard(sent)
+        return [sent for sent in self._topic.sent if sent in gone]
+
+    def _match_acknowledged(self, acknowledged: list[Sent], may_be_replaced: Callable[[Sent], bool]) -> list[Sent]:
+        """Gives each record to its latest report, preferring those with an offset. Returns the reports that lack one."""
+        indexes = match(acknowledged, self._records, self._foreign)
+        latest_first = reversed(range(len(acknowledged)))
+        absent = []
+        for number in sorted(latest_first, key=lambda number: acknowledged[number].offset is None):
+            sent = acknowledged[number]
+            index = indexes[number]
+            if index is None:
+                absent.append(sent)
+                continue
+            owner = self._owners.setdefault(index, sent)
+            if owner is not sent and (sent.offset is None or may_be_replaced(sent)):
+                absent.append(sent)
+        return absent
 
     def _group_records(self) -> dict[int, Message]:
         """A record without an identity or a report is a copy of a reported one with the same key and value."""
-        result = dict[int, Message]()
-        reported = dict[object, Message]()
-        for index in sorted(range(len(self._stored)), key=lambda at: at not in self._owners):
+        result: dict[int, Message] = {}
+        reported: dict[object, Message] = {}
+        reported_first = sorted(range(len(self._stored)), key=lambda index: index not in self._owners)
+        for index in reported_first:
             record = self._stored[index]
             owner = self._owners.get(index)
             if owner is None and index in self._foreign:
                 continue
             message: Message | None
-            if (identity := self.identity_of(record)) is not None:
+            identity = self.identity_of(record)
+            if identity is not None:
                 message = self._named(identity)
             elif owner is not None:
-                message = reported[record.key, record.value, owner.timestamp_ms] = Message()
+                message = Message()
+                reported[record.key, record.value, owner.timestamp_ms] = message
             else:
                 content = record.key, record.value
                 message = reported.get((*content, record.timestamp_ms), reported.get((*content, None)))
             if message is not None:
                 result[index] = message
-                message.sends += () if owner is None else (owner,)
+                if owner is not None:
+                    message.sends.append(owner)
+
         for index in sorted(result):
             result[index].copies.append(self._stored[index])
         return result
 
     def _group_absent(self) -> list[Message]:
         """Returns the message of each absent record. Equal reports with the same offset are one message."""
-        result = list[Message]()
+        result: list[Message] = []
         placed = defaultdict[object, Message](Message)
-        for one in self._absent:
-            if (identity := self._reported_identity(one)) is not None:
-                result.append(self._named(identity))
+        for sent in self._absent:
+            identity = self._reported_identity(sent)
+            if identity is not None:
+                message = self._named(identity)
+            elif sent.offset is None:
+                message = Message()
             else:
-                result.append(Message() if one.offset is None else placed[one.partition, one.offset, one.value])
-            result[-1].sends.append(one)
+                message = placed[sent.partition, sent.offset, sent.value]
+            message.sends.append(sent)
+            result.append(message)
         return result

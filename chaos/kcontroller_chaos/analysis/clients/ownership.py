@@ -48,13 +48,13 @@ class Ownership:
         reserved = _matched(early_reports, mentions)
         of_tests = _matched(past.tests_sent, mentions, reserved)
         reported = _matched(self._fixture_reports(), mentions, of_tests)
-        messages = {contents[at] for at in reported} | (past.fixture_expected or set())
+        messages = {contents[index] for index in reported} | (past.fixture_expected or set())
         claimed = past.tests_expected.union(self._topic.expected or ())
         result = set()
-        for at, content in enumerate(contents):
+        for index, content in enumerate(contents):
             is_unclaimed = past.fixture_expected is not None and content not in claimed
-            if at not in of_tests and (content in messages or is_unclaimed):
-                result.add(records[at])
+            if index not in of_tests and (content in messages or is_unclaimed):
+                result.add(records[index])
         return result
 
     def _fixture_reports(self) -> list[Sent]:
@@ -65,7 +65,7 @@ class Ownership:
         stored = [record for log in topic.logs.values() for record in log.records]
         new = [record for record in stored if not topic.baseline.includes(record, topic.logs[record.partition])]
         found = match(reports, self._mentions(new))
-        return [sent for sent, at in zip(reports, found, strict=True) if at is None or sent.t_us <= began_us]
+        return [sent for sent, index in zip(reports, found, strict=True) if index is None or sent.t_us <= began_us]
 
     def _content(self, record: ConsumedRecord) -> Hashable:
         identity = self._identity(record)

@@ -35,10 +35,17 @@ class Progress:
 
     def skip_of(self, offset: int) -> Skip | None:
         """Returns when the consumer passed a record that it did not process, or None if it may still reach it."""
-        if not self._processed or self._processed[-1][1] < offset:
+        if not self._processed:
             return None
-        index = bisect_right(self._highest, offset)
+        _, current_offset = self._processed[-1]
+        if current_offset < offset:
+            return None
+
+        index = bisect_right(self._highest, offset)  # the first step beyond the record
         if index == len(self._processed):
             return None
-        to_us, later = self._processed[index]
-        return Skip(self._processed[index - 1][0] if index else 0, to_us, later, is_start=not index)
+        to_us, later_offset = self._processed[index]
+        if index == 0:
+            return Skip(0, to_us, later_offset, is_start=True)
+        from_us, _ = self._processed[index - 1]
+        return Skip(from_us, to_us, later_offset, is_start=False)

@@ -30,14 +30,15 @@ class Replicas:
     def check(self, tp: TopicPartition, partition: PartitionLedger) -> None:
         """If consumers cannot read the partition, the leader's replica is the reference."""
         if (state := self._states.get(tp)) is None:
-            self.tally.undecided = self.tally.undecided or f"the final state of {tp} is missing"
+            self.tally.doubt(f"the final state of {tp} is missing")
             return
         leader = state["leader"] if partition.final.node is None else partition.final.node
         log = partition.final_log()
-        if log is None and (own := partition.replicas.get(leader)) is not None and own.complete:
+        own = partition.replicas.get(leader)
+        if log is None and own is not None and own.complete:
             log = own.records
         if log is None:
-            self.tally.undecided = self.tally.undecided or self._causes.why_unread(tp)
+            self.tally.doubt(self._causes.why_unread(tp))
         else:
             reference = LogRead(log, complete=True, node=leader)
             for node in state["replicas"]:

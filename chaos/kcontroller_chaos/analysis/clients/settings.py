@@ -62,7 +62,8 @@ class Settings:
         recorded = history.of(RunConfig, RunTiming)
         self._static: Mapping[str, Any] = recorded[-1]["config"] if recorded else {}
         self._is_known = bool(recorded) or history.schema >= FIRST_SCHEMA
-        self._read_by = partial(undisturbed(filter(can_delay, attempts(history))).done_by, work_us=step_us(history))
+        calm = undisturbed(filter(can_delay, attempts(history)))
+        self._read_by = partial(calm.done_by, work_us=step_us(history))
         self._facts = facts_of(history)
         self._created_us = {change.name: change.write.t_us for change in reversed(self._facts.topics)}
         self._timelines: dict[tuple[str, str], list[tuple[Span, set[Any]]]] = {}
@@ -83,20 +84,28 @@ class Settings:
 
     def _ever(self, topic: str, prefix: str) -> Iterator[str]:
         """Yields each value that the topic or a broker was ever given for the topic configs with this prefix."""
-        for values in (self._static, *(one.values or {} for one in self._facts.configs_for(topic))):
-            yield from (str(value) for name, value in values.items() if name.removeprefix("log.").startswith(prefix))
+        dynamic = [change.values or {} for change in self._facts.configs_for(topic)]
+        for values in (self._static, *dynamic):
+            for name, value in values.items():
+                if name.removeprefix("log.").startswith(prefix):
+                    yield str(value)
 
     def possible(self, setting: KafkaSetting[Value], topic: str, from_us: int, to_us: int) -> set[Value]:
         """Returns the values that any node may have used for the topic in this period."""
-        if (key := (setting.name, topic)) not in self._timelines:
+        key = (setting.name, topic)
+        if key not in self._timelines:
             self._timelines[key] = list(self._timeline(setting, topic))
-        spans = self._timelines[key]
-        return {value for (start, end), values in spans if start <= to_us and from_us <= end for value in values}
+
+        possible: set[Value] = set()
+        for (start, end), values in self._timelines[key]:
+            if start <= to_us and from_us <= end:
+                possible |= values
+        return possible
 
     def certainly_enabled(self, setting: KafkaSetting[bool], topic: str) -> Stretches:
         """Returns when a controller that reads the setting must find it on. It may do anything with a corrupt config."""
         steps = [*self._steps(setting, topic), _Step(FOREVER, set())]
-        spans = ((one.t_us, later.t_us) for one, later in pairwise(steps) if one.values == {True} and one.readable)
+        spans = ((step.t_us, later.t_us) for step, later in pairwise(steps) if step.values == {True} and step.readable)
         return ALWAYS.within(merged(spans))
 
     def _timeline(self, setting: KafkaSetting[Value], topic: str) -> Iterator[tuple[Span, set[Value]]]:
@@ -106,7 +115,8 @@ class Settings:
         created_us = self._created_us.get(topic, -FOREVER)
         for step in steps:
             if step.values != values:
-                if step.t_us > created_us or not step.is_own:
+                is_set_at_creation = step.is_own and step.t_us <= created_us  # the former values never applied
+                if not is_set_at_creation:
                     yield (since_us, self._read_by(step.t_us)), values
                 since_us = step.t_us - CLOCK_SLACK_US
                 values = step.values
@@ -116,8 +126,8 @@ class Settings:
         """A topic's config is read directly. The controller reads that of the brokers only after a notification."""
         own_path = config_path(TOPIC_CONFIGS, topic)
         own_name = _TOPIC_NAMES[setting.name]
-        written = dict[str, Mapping[str, str]]()
-        notified = dict[str, Mapping[str, str]]()
+        written: dict[str, Mapping[str, str]] = {}
+        notified: dict[str, Mapping[str, str]] = {}
         corrupt: set[str] = set()
         yield _Step(-FOREVER, self._defaults(setting, {}))
         for change in self._facts.configs_for(topic):
@@ -132,10 +142,17 @@ class Settings:
             else:
                 written[path] = values
                 text = values.get(own_name if path == own_path else setting.name)
-                corrupt = corrupt - {path} if text is None or setting.accepts(text) else corrupt | {path}
+                if text is None or setting.accepts(text):
+                    corrupt.discard(path)
+                else:
+                    corrupt.add(path)
+
             own = setting.parse(written.get(own_path, {}).get(own_name))
-            now = self._defaults(setting, written) | self._defaults(setting, notified) if own is None else {own}
-            yield _Step(change.write.t_us, now, is_own=own is not None, readable=not corrupt)
+            if own is None:
+                defaults = self._defaults(setting, written) | self._defaults(setting, notified)
+                yield _Step(change.write.t_us, defaults, readable=not corrupt)
+            else:
+                yield _Step(change.write.t_us, {own}, is_own=True, readable=not corrupt)
 
     def _defaults(self, setting: KafkaSetting[Value], znodes: _Znodes) -> set[Value]:
         """Returns the value of each broker for a topic that sets none."""
@@ -157,7 +174,10 @@ class Settings:
         for event in self._history.of(AdminInvoke, AdminOk, AdminFail, AdminInfo):
             if event["action"] == ELECT_UNCLEAN and event.get("topic", "") in ("", topic):
                 steps[event["op"]].append(event["t_us"])
-        yield from ((times[0], times[-1] if len(times) > 1 else FOREVER) for times in steps.values())
+        for times_us in steps.values():
+            is_complete = len(times_us) > 1
+            yield times_us[0], times_us[-1] if is_complete else FOREVER
+
         yield from (fault.possible for fault in attempts(self._history) if not fault.declared)
         for event in self._history.of(WorkloadStarted, TestAction):
             if event.get("name") not in (PRODUCE, CONSUME, PROBE, ADMIN_CLIENT):

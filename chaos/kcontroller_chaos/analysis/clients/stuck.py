@@ -30,64 +30,101 @@ class LastOutage:
 def last_outage(history: History, who: str, sends: Sequence[Call], *, exit_gives_up: bool = False) -> LastOutage | None:
     """Returns the outage in which `sends` end. There is none in a run that did not record when its clients stopped."""
     stops = {event["workload"]: event for event in history.of(WorkloadStopping)}
-    acks = [one for one in sends if one.outcome == OK]
-    ok_us = max((one.end_us for one in acks), default=-FOREVER)
-    ok_start_us = max((one.start_us for one in acks), default=-FOREVER)
-    # An invoke without a completion is abandoned, and not hung, if a later one has succeeded.
-    failed = [
-        one
-        for one in sends
-        if one.outcome != OK and one.workload in stops and one.end_us > ok_us
-        if one.error != STOPPED or one.start_us >= ok_start_us
-    ]
+    acks = [send for send in sends if send.outcome == OK]
+    ok_us = max((ack.end_us for ack in acks), default=-FOREVER)
+    ok_start_us = max((ack.start_us for ack in acks), default=-FOREVER)
+
+    failed = []
+    for send in sends:
+        if send.outcome == OK or send.workload not in stops or send.end_us <= ok_us:
+            continue
+        # An invoke without a completion is abandoned, and not hung, if a later one has succeeded.
+        is_abandoned = send.error == STOPPED and send.start_us < ok_start_us
+        if not is_abandoned:
+            failed.append(send)
     if not failed:
         return None
-    from_us = max(ok_us, min(one.end_us if one.implied else one.start_us for one in failed))
-    stop_us = max(stops[one.workload]["t_us"] for one in failed)
-    to_us = last_us = max(one.end_us for one in failed)
+
+    # The outage lasts until the client is stopped, or until its last step if it has exited.
+    from_us = max(ok_us, min(_first_printed_us(send) for send in failed))
+    last_us = max(send.end_us for send in failed)
+    to_us = last_us
     gave_up = exit_gives_up
-    for one in failed:
-        if one.process % stops[one.workload]["copies"] not in stops[one.workload]["exited_copies"]:
-            to_us, gave_up = max(to_us, stops[one.workload]["t_us"]), False
+    for send in failed:
+        stop = stops[send.workload]
+        copy = send.process % stop["copies"]
+        if copy not in stop["exited_copies"]:
+            to_us = max(to_us, stop["t_us"])
+            gave_up = False
+
+    stop_us = max(stops[send.workload]["t_us"] for send in failed)
     calm = ALWAYS.without((fault.applied_us, fault.to_us) for fault in fault_periods(history)).spans
     chances = [(max(start, from_us), min(end, stop_us)) for start, end in calm]
-    if not any(one.implied for one in failed):  # it was not even trying, so no fault kept it from writing
+    if not any(send.implied for send in failed):  # it was not even trying, so no fault kept it from writing
         chances.append((last_us, stop_us))
-    usual_us = median_low([b - a for a, b in pairwise(sorted(one.end_us for one in acks))] or [0])
-    allowed_us = CLIENT_RECOVERY_STEPS * step_us(history) + 2 * usual_us
-    is_stuck = any(b - a - unstalled(history).delay_us(a, b) > allowed_us for a, b in chances if b - a > allowed_us)
+
+    is_stuck = _had_time_to_recover(history, acks, chances)
     doubt = f"{who} did not recover: no write succeeded from {seconds(from_us)} until the stop at {seconds(stop_us)}"
     return LastOutage((from_us, to_us), doubt if is_stuck or gave_up else "")
+
+
+def _first_printed_us(send: Call) -> int:
+    return send.end_us if send.implied else send.start_us
+
+
+def _had_time_to_recover(history: History, acks: Sequence[Call], chances: Sequence[Span]) -> bool:
+    """Whether one of the periods was long enough, without the time in which the host stalled."""
+    acks_us = sorted(ack.end_us for ack in acks)
+    intervals_us = [later - earlier for earlier, later in pairwise(acks_us)]
+    usual_us = median_low(intervals_us or [0])
+    allowed_us = CLIENT_RECOVERY_STEPS * step_us(history) + 2 * usual_us
+    for start, end in chances:
+        length_us = end - start
+        if length_us > allowed_us and length_us - unstalled(history).delay_us(start, end) > allowed_us:
+            return True
+    return False
 
 
 @lru_cache(maxsize=1)  # the figure, its limit and the verdict all use the same history
 def producer_outages(history: History) -> list[LastOutage]:
     """Returns the last outages of the commands that produce records. A send ends well if another delivers its message."""
     copies = {event["workload"]: event["copies"] for event in history.of(WorkloadStopping)}
-    steps = (one for one in (history.operations() if copies else ()) if one["f"] == CLIENT_PRODUCE)
-    sends = list(calls({**one, "value": (one["topic"], one["value"])} for one in steps if one["workload"] in copies))
-    delivered_us = {(one.workload, one.value): one.end_us for one in sends if one.outcome == OK}
+    if not copies:
+        return []
+    steps = (step for step in history.operations() if step["f"] == CLIENT_PRODUCE and step["workload"] in copies)
+    # Equal values in different topics are different messages.
+    sends = list(calls({**step, "value": (step["topic"], step["value"])} for step in steps))
+
+    delivered_us = {(send.workload, send.value): send.end_us for send in sends if send.outcome == OK}
     by_copy = defaultdict[tuple[str, int], list[Call]](list)
-    for one in sends:
-        failed_us = one.start_us if one.error == STOPPED else one.end_us
-        is_delivered = one.value[1] is not None and delivered_us.get((one.workload, one.value), -FOREVER) >= failed_us
-        if one.outcome == OK or not is_delivered:
-            by_copy[one.workload, one.process % copies[one.workload]].append(one)
-    return [
-        outage
-        for (workload, copy), own in by_copy.items()
-        for outage in _outages_of_copy(history, f"copy {copy} of the producer {workload}", own, copies[workload])
-    ]
+    for send in sends:
+        failed_us = send.start_us if send.error == STOPPED else send.end_us
+        _, value = send.value
+        is_delivered = value is not None and delivered_us.get((send.workload, send.value), -FOREVER) >= failed_us
+        if send.outcome == OK or not is_delivered:
+            copy = send.process % copies[send.workload]
+            by_copy[send.workload, copy].append(send)
+
+    outages = []
+    for (workload, copy), own in by_copy.items():
+        outages += _outages_of_copy(history, f"copy {copy} of the producer {workload}", own, copies[workload])
+    return outages
 
 
 def _outages_of_copy(history: History, who: str, sends: Sequence[Call], copies: int) -> list[LastOutage]:
     """As in Jepsen, a new thread may replace one that has failed."""
-    if (whole := last_outage(history, who, sends, exit_gives_up=True)) is not None and whole.doubt:
+    whole = last_outage(history, who, sends, exit_gives_up=True)
+    if whole is not None and whole.doubt:
         return [whole]
+
     threads = defaultdict[int, list[Call]](list)
-    for one in sends:
-        threads[one.process // copies].append(one)
-    newest_us = max(own[0].end_us if own[0].implied else own[0].start_us for own in threads.values())
-    current = ((thread, own) for thread, own in threads.items() if own[-1].end_us >= newest_us)
-    outages = (whole, *(last_outage(history, f"`process` {thread} in {who}", own) for thread, own in current))
+    for send in sends:
+        threads[send.process // copies].append(send)
+    newest_thread_us = max(_first_printed_us(own[0]) for own in threads.values())
+
+    outages = [whole]
+    for thread, own in threads.items():
+        is_replaced = own[-1].end_us < newest_thread_us
+        if not is_replaced:
+            outages.append(last_outage(history, f"`process` {thread} in {who}", own))
     return [outage for outage in outages if outage is not None]

@@ -54,7 +54,7 @@ class Term:
         """Whether the record was acknowledged with acks=1 by an earlier leader, and may never have reached this one."""
         if seen.committed or self.leader == seen.node or self.leader_epoch <= seen.leader_epoch:
             return False
-        return seen.t_us >= self.copied_until_us or any(one.can_have_destroyed(seen) for one in self.damages)
+        return seen.t_us >= self.copied_until_us or any(damage.can_have_destroyed(seen) for damage in self.damages)
 
     def reused(self, offset: int, leader_epoch: int) -> bool:
         """Whether this leader, which kept its epoch, can have written an offset that its followers already had."""
@@ -100,20 +100,30 @@ class Leadership:
         `replaced_in` is the leader epoch of the record that took its offset. The leader of that epoch already lacked the
         record, so later terms explain nothing. That does not follow if the other record is the older one.
         """
-        latest = self.epoch_at(seen)
-        bound = inf if replaced_in is None or replaced_in < latest else replaced_in
-        for other in self.rewinds:  # the log was too short for the record, even if a later loss hides that
-            is_later = other.sent_us > seen.t_us and (other.node == seen.node or other.leader_epoch >= latest)
-            if is_later and other.offset <= seen.offset:
-                bound = min(bound, self.epoch_at(other))
+        lost_by_epoch = self._lost_by_epoch(seen, replaced_in)
+        candidates = [term for term in self.terms if term.leader_epoch <= lost_by_epoch]
         known = (term.leader_epoch for term in self.terms if term.leader == seen.node and term.known_us < seen.sent_us)
         seen = replace(seen, leader_epoch=max(seen.leader_epoch, max(known, default=-1)))  # metadata can be old
-        candidates = [term for term in self.terms if term.leader_epoch <= bound]
-        if cause := next((term.cause for term in candidates if term.may_lack(seen)), None):
-            return cause
+
+        # The earliest cause counts, and acks=1 only if there is no other.
+        for term in candidates:
+            if term.cause and term.may_lack(seen):
+                return term.cause
         if any(term.reused(seen.offset, seen.leader_epoch) and self._moved_after(term) for term in self.diverged):
             return RESTART_DURING_FAILOVER
-        return ACKS_BELOW_ALL if any(term.may_not_have_copied(seen) for term in candidates) else UNEXPLAINED
+        if any(term.may_not_have_copied(seen) for term in candidates):
+            return ACKS_BELOW_ALL
+        return UNEXPLAINED
+
+    def _lost_by_epoch(self, seen: Sighting, replaced_in: int | None) -> float:
+        """Returns the first leader epoch in which the record is known to have been gone, or infinity."""
+        latest = self.epoch_at(seen)
+        epoch = inf if replaced_in is None or replaced_in < latest else replaced_in
+        for rewind in self.rewinds:  # the log was too short for the record, even if a later loss hides that
+            is_later = rewind.sent_us > seen.t_us and (rewind.node == seen.node or rewind.leader_epoch >= latest)
+            if is_later and rewind.offset <= seen.offset:
+                epoch = min(epoch, self.epoch_at(rewind))
+        return epoch
 
     def may_differ(self, one: Record, other: Record) -> bool:
         """Whether the protocol allows two replicas to have these records at one offset."""

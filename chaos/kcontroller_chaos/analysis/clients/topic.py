@@ -62,4 +62,4 @@ class Topic:
     def logs_of(self, report: Mention) -> dict[TopicPartition, Log]:
         """Returns the partitions that may have the record."""
         logs = self.logs.items()
-        return {TopicPartition(self.name, at): log for at, log in logs if report.partition in (None, at)}
+        return {TopicPartition(self.name, number): log for number, log in logs if report.partition in (None, number)}

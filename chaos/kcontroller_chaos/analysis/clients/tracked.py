@@ -90,25 +90,28 @@ class TopicCheck:
     def __init__(self, topic: Topic, history: History) -> None:
         self._topic = topic
         self._history = history
-        self._since_us = min([topic.began_us, *(one.t_us for one in topic.sent)])  # a wider fixture's records are older
+        # A wider fixture's records are older than the test.
+        self._since_us = min([topic.began_us, *(sent.t_us for sent in topic.sent)])
+
         ledgers = {TopicPartition(topic.name, number): PartitionLedger() for number in sorted(topic.logs)}
-        for number, one in enumerate(topic.sent):
-            if (ledger := ledgers.get(TopicPartition(topic.name, one.partition or 0))) is not None:
-                ledger.produced[str(number)] = _produced(one)
+        for number, sent in enumerate(topic.sent):
+            ledger = ledgers.get(TopicPartition(topic.name, sent.partition or 0))
+            if ledger is not None:
+                ledger.produced[str(number)] = _produced(sent)
         self._causes = Causes(history, ledgers)
         self._removals = Removals(topic, self._causes.settings)
         self._deleted_us = self._causes.deleted_topics.get(topic.name, -FOREVER)
-        self._at = {(one.partition, one.offset): one for log in topic.logs.values() for one in log.records}
-        epochs_us = {
-            (tp.partition, term.leader_epoch): term.t_us - CLOCK_SLACK_US
-            for tp in ledgers
-            for term in reversed(self._causes.of(tp).terms)
-        }
+        self._at = {(record.partition, record.offset): record for log in topic.logs.values() for record in log.records}
+
+        epochs_us: dict[tuple[int, int], int] = {}
+        for tp in ledgers:
+            for term in self._causes.of(tp).terms:
+                epochs_us.setdefault((tp.partition, term.leader_epoch), term.t_us - CLOCK_SLACK_US)
         self._messages = Messages(
             topic,
             epochs_us=epochs_us,
             deleted_us=self._deleted_us,
-            may_be_replaced=lambda one: one.acks is not None or self._cause(one) != UNEXPLAINED,
+            may_be_replaced=lambda sent: sent.acks is not None or self._cause(sent) != UNEXPLAINED,
         )
         self._aborted = self._messages.aborted
         self._processed = {name: self._messages.processed(name) for name in topic.consumers}
@@ -126,23 +129,29 @@ class TopicCheck:
             yield finding._replace(is_doubt=True) if doubts else finding
 
     def _check_messages(self) -> Iterator[Finding]:
-        topic = self._topic
-        messages = self._messages
-        if topic.expected is None and not topic.final and not any(one.must_arrive for one in messages.all):
-            text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
-            if not any(map(messages.due, topic.consumers)):
-                yield Finding(NOTHING_LOST, "idle", f"{text}; name its messages with `expect`", is_doubt=True)
-            if all(one.identity is None for one in messages.all):
-                yield Finding(NO_DUPLICATES, "idle", text, is_doubt=True)
-        elif topic.expected and not any(one.copies for one in messages.all):
-            yield Finding(NO_DUPLICATES, "idle", f"no expected message is in {topic.name!r}", is_doubt=True)
+        yield from self._check_idle()
         yield from self._check_final()
         yield from self._check_absent()
-        yield from () if topic.allow_duplicates else self._check_copies()
-        yield from () if topic.expected is None else self._check_expected()
+        if not self._topic.allow_duplicates:
+            yield from self._check_copies()
+        if self._topic.expected is not None:
+            yield from self._check_expected()
         for consumer, processed in self._processed.items():
             yield from self._check_progress(consumer, processed)
             yield from self._check_processed(consumer, processed)
+
+    def _check_idle(self) -> Iterator[Finding]:
+        """A check that has nothing to compare cannot hold."""
+        topic = self._topic
+        messages = self._messages
+        if topic.expected is None and not topic.final and not any(message.must_arrive for message in messages.all):
+            text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
+            if not any(map(messages.due, topic.consumers)):
+                yield Finding(NOTHING_LOST, "idle", f"{text}; name its messages with `expect`", is_doubt=True)
+            if all(message.identity is None for message in messages.all):
+                yield Finding(NO_DUPLICATES, "idle", text, is_doubt=True)
+        elif topic.expected and not any(message.copies for message in messages.all):
+            yield Finding(NO_DUPLICATES, "idle", f"no expected message is in {topic.name!r}", is_doubt=True)
 
     def notes(self, checks: Collection[str]) -> Iterator[str]:
         """Says what `checks` could not compare in this topic. Call it after `findings`."""
@@ -162,10 +171,11 @@ class TopicCheck:
             else:
                 why = "no two messages have the same key; for records without keys, set `order_without_keys`"
             yield f"`in_order` compared nothing in {name}: {why}"
-        if NO_DUPLICATES in checks and not self.can_find_duplicates:
-            yield f"`no_duplicates` compared nothing in {name}: it has no consumer, and its log may repeat a value"
-        elif NO_DUPLICATES in checks and (removal := self._removals.describe(ANYWHERE)):
-            yield f"`no_duplicates` did not see every record of {name}: {removal}"
+        if NO_DUPLICATES in checks:
+            if not self.can_find_duplicates:
+                yield f"`no_duplicates` compared nothing in {name}: it has no consumer, and its log may repeat a value"
+            elif removal := self._removals.describe(ANYWHERE):
+                yield f"`no_duplicates` did not see every record of {name}: {removal}"
         if FINAL_VALUES in checks and topic.expected and not self.final_keys:
             yield f"`final_values` compared nothing in {name}: no expected message has a key"
 
@@ -193,7 +203,8 @@ class TopicCheck:
         if not topic.final and not topic.expected:
             return
         if unread := list(self._unread(FINAL_VALUES)):
-            yield from (finding._replace(kind=DECLARED) if topic.final else finding for finding in unread)
+            for finding in unread:
+                yield finding._replace(kind=DECLARED) if topic.final else finding
             return
         self.final_keys = len(topic.final)
         for key, record in self._messages.wrong_final_values():
@@ -237,45 +248,52 @@ class TopicCheck:
         return f"{_describe(record.value, self._messages.identity_of(record))} {self._place(record)}"
 
     def _check_absent(self) -> Iterator[Finding]:
-        absent = [one for one in self._messages.all if one.must_arrive and not one.copies]
+        absent = [message for message in self._messages.all if message.must_arrive and not message.copies]
         delivered = set(absent) if self._processed else set[Message]()
         for processed in self._processed.values():
-            delivered &= {one.message for one in processed}
+            delivered &= {processing.message for processing in processed}
         for message in absent:
-            for one in message.sends:
-                yield from self._check_acknowledged(one, message.identity, is_delivered=message in delivered)
+            for sent in message.sends:
+                yield from self._check_acknowledged(sent, message.identity, is_delivered=message in delivered)
             if not message.sends:
                 yield self._not_arrived(message)
 
-    def _check_acknowledged(self, one: Sent, identity: Hashable, *, is_delivered: bool) -> Iterator[Finding]:
-        what = f"{_describe(one.value, identity)} was acknowledged {self._place(one)} by {seconds(one.t_us)}"
-        if one.t_us < self._deleted_us:
+    def _check_acknowledged(self, sent: Sent, identity: Hashable, *, is_delivered: bool) -> Iterator[Finding]:
+        what = f"{_describe(sent.value, identity)} was acknowledged {self._place(sent)} by {seconds(sent.t_us)}"
+        if sent.t_us < self._deleted_us:
             text = f"{what}, but the topic was deleted at {seconds(self._deleted_us)}"
             if not is_delivered:
                 yield Finding(NOTHING_LOST, "topic-deleted", text)
             yield Finding(NO_DUPLICATES, "topic-deleted", text, is_doubt=True)
-        elif doubt := self._doubt(one):
+        elif doubt := self._doubt(sent):
             yield Finding(NOTHING_LOST, "unread", f"{what}, but {doubt}", is_doubt=True)
-        elif one.offset is None and one.value in self._aborted_values:
+        elif sent.offset is None and sent.value in self._aborted_values:
             yield Finding(NOTHING_LOST, "transaction-aborted", f"{what}, but its transaction was aborted")
-        elif removal := self._removals.describe(one):
-            for check in (NO_DUPLICATES,) if is_delivered else (NOTHING_LOST, NO_DUPLICATES):
-                yield Finding(check, "removed", f"{what}, but {removal}", is_doubt=True)
+        elif removal := self._removals.describe(sent):
+            text = f"{what}, but {removal}"
+            if not is_delivered:
+                yield Finding(NOTHING_LOST, "removed", text, is_doubt=True)
+            yield Finding(NO_DUPLICATES, "removed", text, is_doubt=True)
         else:
-            found_there = self._found_at(one)
-            cause = self._cause(one)
-            has = "does not have it" if found_there is None else f"has {format_data(found_there.value)} there"
-            has += ", which was written later" if found_there and found_there.value == one.value else ""
-            text = f"{what}, but the log {has}; cause: {cause} ({_CAUSES[cause]})"
-            text += self._faults(one, cause)
-            may_be_resent = one.value is UNKNOWN and identity is None and self._has_identities
-            if not may_be_resent or cause == UNEXPLAINED:
-                yield Finding(NOTHING_LOST, cause, text)
-            elif self._topic.expected is not None:  # `expect` shows whether a message arrived, but not a tombstone
-                self._lost_without_value += 1
-            else:
-                text += "; report its value too, to show whether it was sent again"
-                yield Finding(NOTHING_LOST, cause, text, is_doubt=True)
+            yield from self._report_loss(sent, identity, what)
+
+    def _report_loss(self, sent: Sent, identity: Hashable, what: str) -> Iterator[Finding]:
+        found = self._found_at(sent)
+        has = "does not have it" if found is None else f"has {format_data(found.value)} there"
+        if found and found.value == sent.value:
+            has += ", which was written later"
+        cause = self._cause(sent)
+        text = f"{what}, but the log {has}; cause: {cause} ({_CAUSES[cause]})"
+        text += self._faults(sent, cause)
+
+        may_be_resent = sent.value is UNKNOWN and identity is None and self._has_identities
+        if not may_be_resent or cause == UNEXPLAINED:
+            yield Finding(NOTHING_LOST, cause, text)
+        elif self._topic.expected is not None:  # `expect` shows whether a message arrived, but not a tombstone
+            self._lost_without_value += 1
+        else:
+            text += "; report its value too, to show whether it was sent again"
+            yield Finding(NOTHING_LOST, cause, text, is_doubt=True)
 
     @cached_property
     def _has_identities(self) -> bool:
@@ -315,10 +333,12 @@ class TopicCheck:
                 text = f"{_name(message)} is {self._place(message.copies[0])} and again {self._place(again)}; cause: "
                 if message.identity is None:
                     text += "a producer sent it again, as one without idempotence does after a timeout"
-                    period = message.sends[0].sent_us, message.sends[0].t_us
+                    sent = message.sends[0]
+                    faults = self._during(sent.sent_us, sent.t_us)
                 else:
-                    text, period = f"{text}the application or its client sent it again", (0, FOREVER)
-                yield Finding(NO_DUPLICATES, "resent", f"{text}, {self._during(*period)}")
+                    text += "the application or its client sent it again"
+                    faults = self._during(0, FOREVER)
+                yield Finding(NO_DUPLICATES, "resent", f"{text}, {faults}")
 
     def _check_expected(self) -> Iterator[Finding]:
         yield from self._unread(NOTHING_UNEXPECTED)
@@ -329,13 +349,14 @@ class TopicCheck:
             if self._topic.baseline.includes(record, self._topic.logs[record.partition]):
                 text += "; it is older than this test, and counts for a wider fixture"
             yield Finding(NOTHING_UNEXPECTED, "written", text)
-        for first, second in self._successive(one for one in self._messages.all if one.expected):
-            one = first.copies[0]
-            other = second.copies[0]
-            if one.partition != other.partition or other.offset < one.offset:
-                text = f"{_name(first)} was expected before {_name(second)}, {_why_ordered(other)}, but is "
-                text += f"{self._place(one)}, and that one {self._place(other)}"
-                yield self._out_of_order("written", text, one, other)
+
+        for first, second in self._successive(message for message in self._messages.all if message.expected):
+            first_record = first.copies[0]
+            second_record = second.copies[0]
+            if first_record.partition != second_record.partition or second_record.offset < first_record.offset:
+                text = f"{_name(first)} was expected before {_name(second)}, {_why_ordered(second_record)}, but is "
+                text += f"{self._place(first_record)}, and that one {self._place(second_record)}"
+                yield self._out_of_order("written", text, first_record, second_record)
 
     def _out_of_order(self, kind: str, text: str, late: ConsumedRecord, early: ConsumedRecord) -> Finding:
         """If a record before `early` was removed, that may have been the first copy of `late`."""
@@ -356,16 +377,18 @@ class TopicCheck:
         progress = {number: Progress(steps[number]) for number in sorted(self._topic.logs)}
         for message in self._messages.missing(name):
             if not message.copies:
-                text = f"consumer {name!r} never processed {_name(message)}, which is not in {self._topic.name!r}"
-                yield from () if message.must_arrive else [Finding(NOTHING_LOST, f"expected by {name!r}", text)]
+                if not message.must_arrive:  # otherwise `_check_absent` reports it
+                    text = f"consumer {name!r} never processed {_name(message)}, which is not in {self._topic.name!r}"
+                    yield Finding(NOTHING_LOST, f"expected by {name!r}", text)
                 continue
             record = message.copies[0]
             what = f"the log has {_name(message)} {self._place(record)}, but consumer {name!r} never processed it"
-            if (skip := progress[record.partition].skip_of(record.offset)) is not None:
+            skip = progress[record.partition].skip_of(record.offset)
+            if skip is not None:
                 how = skip.describe(self._history, self._since_us)
                 yield Finding(NOTHING_LOST, f"skipped by {name!r}", f"{what}: {how}")
             else:
-                faults = self._during(min((one.sent_us for one in message.sends), default=0), FOREVER)
+                faults = self._during(min((sent.sent_us for sent in message.sends), default=0), FOREVER)
                 why = f"it has not got that far, {faults}; if it is only slow, increase `catch_up_s`"
                 yield Finding(NOTHING_LOST, f"not reached by {name!r}", f"{what}: {why}")
         if self._topic.identity is not None and name not in self._topic.expected_by:
@@ -384,17 +407,19 @@ class TopicCheck:
             if name in self._topic.expected_by and message.identity is not None and message not in due:
                 yield Finding(NOTHING_UNEXPECTED, f"processed by {name!r}", f"{what}, which is not in its `expect`")
             if len(times_us) > 1:
-                when = f"at {seconds(times_us[0])} and again at {seconds(times_us[1])} ({len(times_us)} times in all)"
-                why = "because the log has a duplicate" if message.copies[1:] else self._during(*times_us[:2])
+                first_us, again_us = times_us[:2]
+                when = f"at {seconds(first_us)} and again at {seconds(again_us)} ({len(times_us)} times in all)"
+                why = "because the log has a duplicate" if len(message.copies) > 1 else self._during(first_us, again_us)
                 yield Finding(NO_DUPLICATES, f"repeated by {name!r}", f"{what}, {when}, {why}")
-        yield from self._check_aborted_reads(name, [one.copies[0] for one in times if one.copies])
+        yield from self._check_aborted_reads(name, [message.copies[0] for message in times if message.copies])
+
         for first, second in self._successive(times):
-            one = first.copies[0]
-            other = second.copies[0]
-            if one.partition == other.partition and other.offset < one.offset:
-                text = f"consumer {name!r} processed {_name(first)} {self._place(one)} before {_name(second)} "
-                text += f"{self._place(other)}, {_why_ordered(other)}"
-                yield self._out_of_order(f"processed by {name!r}", text, one, other)
+            first_record = first.copies[0]
+            second_record = second.copies[0]
+            if first_record.partition == second_record.partition and second_record.offset < first_record.offset:
+                text = f"consumer {name!r} processed {_name(first)} {self._place(first_record)} before {_name(second)} "
+                text += f"{self._place(second_record)}, {_why_ordered(second_record)}"
+                yield self._out_of_order(f"processed by {name!r}", text, first_record, second_record)
 
     def _successive(self, messages: Iterable[Message]) -> list[tuple[Message, Message]]:
         """Pairs each message in the log with the next one that has its key. Records without a key need an opt-in."""
@@ -413,70 +438,89 @@ class TopicCheck:
         """`read` has the committed records that the consumer processed."""
         if not self._aborted:
             return
-        committed = {(one.key, one.value): one for one in read}
+        committed = {(record.key, record.value): record for record in read}
         reports = zip(self._topic.consumers[name], self._processed[name], strict=True)
         unmatched = [report for report, processing in reports if processing.record is None]
-        for at in sorted({at for at in match(unmatched, self._messages.mentions(self._aborted)) if at is not None}):
-            one = self._aborted[at]
-            what = f"consumer {name!r} processed {format_data(one.value)} {self._place(one)}, in an aborted transaction"
-            kind = f"aborted, read by {name!r}"
-            cause = "cause: its isolation level is not read_committed"
-            if (again := committed.get((one.key, one.value))) is not None:
+        indexes = match(unmatched, self._messages.mentions(self._aborted))
+
+        kind = f"aborted, read by {name!r}"
+        cause = "cause: its isolation level is not read_committed"
+        for index in sorted({index for index in indexes if index is not None}):
+            record = self._aborted[index]
+            value = format_data(record.value)
+            what = f"consumer {name!r} processed {value} {self._place(record)}, in an aborted transaction"
+            again = committed.get((record.key, record.value))
+            if again is not None:
                 yield Finding(NO_DUPLICATES, kind, f"{what}, and also {self._place(again)}; {cause}")
-            elif self._topic.expected is not None and self._messages.identity_of(one) not in self._topic.expected:
+            elif self._topic.expected is not None and self._messages.identity_of(record) not in self._topic.expected:
                 yield Finding(NOTHING_UNEXPECTED, kind, f"{what}; {cause}")
 
-    def _found_at(self, one: Mention) -> ConsumedRecord | None:
-        return None if one.partition is None or one.offset is None else self._at.get((one.partition, one.offset))
+    def _found_at(self, report: Mention) -> ConsumedRecord | None:
+        if report.partition is None or report.offset is None:
+            return None
+        return self._at.get((report.partition, report.offset))
 
-    def _doubt(self, one: Mention) -> str:
-        if not (logs := self._topic.logs_of(one)):
+    def _doubt(self, report: Mention) -> str:
+        """Returns why the logs cannot prove that the record is absent."""
+        logs = self._topic.logs_of(report)
+        if not logs:
             return "the cluster has no such partition" if self._topic.logs else "the cluster has no such topic"
-        return "" if self._found_at(one) else next((log.doubt for log in logs.values() if log.doubt), "")
+        if self._found_at(report):
+            return ""
+        return next((log.doubt for log in logs.values() if log.doubt), "")
 
-    def _cause(self, one: Sent) -> str:
+    def _cause(self, sent: Sent) -> str:
         """If the test does not report `acks`, a loss that only acks=1 explains suggests that setting."""
-        found = self._found_at(one)
-        produced = _produced(one)
-        leaderships = [self._causes.of(tp) for tp in self._topic.logs_of(one)]
-        for acks in (ACKS_ALL, 1) if one.acks is None else (one.acks,):
+        found = self._found_at(sent)
+        produced = _produced(sent)
+        leaderships = [self._causes.of(tp) for tp in self._topic.logs_of(sent)]
+        replaced_in = None if found is None else found.leader_epoch
+        possible_acks = (ACKS_ALL, 1) if sent.acks is None else (sent.acks,)
+        for acks in possible_acks:
             produced.acks = acks
             for leaders in leaderships:
-                seen = produced.acknowledgement if one.node is not None else leaders.locate(produced.acknowledgement)
-                if (cause := leaders.explain(seen, None if found is None else found.leader_epoch)) != UNEXPLAINED:
+                seen = produced.acknowledgement
+                if sent.node is None:
+                    seen = leaders.locate(seen)
+                cause = leaders.explain(seen, replaced_in)
+                if cause != UNEXPLAINED:
                     return cause
         return UNEXPLAINED
 
-    def _faults(self, one: Sent, cause: str) -> str:
+    def _faults(self, sent: Sent, cause: str) -> str:
         """Names the first leader change that fits the cause, and the faults up to it."""
-        terms = (
-            term for tp in self._topic.logs_of(one) for term in self._causes.of(tp).terms if term.t_us >= one.sent_us
-        )
-        fitting = [term for term in terms if term.cause == cause or (cause == ACKS_BELOW_ALL and term.leader_epoch)]
-        term = min(fitting, key=lambda term: (term.t_us < one.t_us, abs(term.t_us - one.t_us)), default=None)
-        if term is None:
-            return f"; {self._during(one.t_us, FOREVER)}"
-        faults = self._during(min(one.t_us, term.t_us), term.t_us)
+        fitting = []
+        for tp in self._topic.logs_of(sent):
+            for term in self._causes.of(tp).terms:
+                fits_cause = term.cause == cause or (cause == ACKS_BELOW_ALL and term.leader_epoch != 0)
+                if fits_cause and term.t_us >= sent.sent_us:
+                    fitting.append(term)
+        if not fitting:
+            return f"; {self._during(sent.t_us, FOREVER)}"
+
+        # The first one after the acknowledgement, or else the last one before it.
+        term = min(fitting, key=lambda term: (term.t_us < sent.t_us, abs(term.t_us - sent.t_us)))
+        faults = self._during(min(sent.t_us, term.t_us), term.t_us)
         return f"; broker {term.leader} became the leader at {seconds(term.t_us)}, {faults}"
 
     def _during(self, from_us: int, to_us: int) -> str:
         return describe_faults(self._history, from_us, to_us, self._since_us)
 
-    def _place(self, one: Mention | ConsumedRecord) -> str:
-        if one.partition is None:
+    def _place(self, record: Mention | ConsumedRecord) -> str:
+        if record.partition is None:
             return f"in {self._topic.name!r}"
-        tp = TopicPartition(self._topic.name, one.partition)
-        return f"in {tp}" if one.offset is None else f"at {tp} offset {one.offset}"
+        tp = TopicPartition(self._topic.name, record.partition)
+        return f"in {tp}" if record.offset is None else f"at {tp} offset {record.offset}"
 
 
-def _produced(one: Sent) -> Produced:
+def _produced(sent: Sent) -> Produced:
     return Produced(
-        sent_us=one.sent_us,
-        acks=ACKS_ALL if one.acks is None else one.acks,
+        sent_us=sent.sent_us,
+        acks=ACKS_ALL if sent.acks is None else sent.acks,
         idempotent=False,
-        outcome=OK if one.acknowledged and one.partition is not None else "info",
-        t_us=one.t_us,
-        offset=-1 if one.offset is None else one.offset,
-        node=one.node,
-        leader_epoch=one.leader_epoch,
+        outcome=OK if sent.acknowledged and sent.partition is not None else "info",
+        t_us=sent.t_us,
+        offset=-1 if sent.offset is None else sent.offset,
+        node=sent.node,
+        leader_epoch=sent.leader_epoch,
     )

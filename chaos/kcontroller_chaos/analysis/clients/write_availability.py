@@ -10,7 +10,7 @@ An outage is invisible while no client tries to write. The measurement is incomp
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from statistics import median
 
@@ -42,39 +42,52 @@ def write_availability(history: History) -> WriteAvailability | None:
     if not attempts:
         return None
     acks = write_analysis(history).acknowledged
-    acks_us = [one.end_us for one in acks]
+    acks_us = [ack.end_us for ack in acks]
     # Gap n is the time before acknowledgement n. The last gap ends with the last step, or with the last outage.
-    ends_us = [*acks_us, max(one.end_us for one in attempts)]
+    ends_us = [*acks_us, max(attempt.end_us for attempt in attempts)]
     waits_from_us = list(ends_us)
-    errors_us = list[int]()
-
-    def counts(attempt: Call, gap: int) -> bool:
-        nodes = [one.node for one in acks[max(0, gap - 1) : gap + 1]]
-        return not nodes or None in (attempt.node, *nodes) or attempt.node in nodes
+    errors_us: list[int] = []
 
     for attempt in attempts:
-        last = bisect_left(acks_us, attempt.end_us)
-        for gap in range(bisect_right(acks_us, attempt.start_us), last + 1):
-            if counts(attempt, gap):
-                waits_from_us[gap] = min(waits_from_us[gap], max(attempt.start_us, acks_us[gap - 1] if gap else 0))
-        if attempt.outcome != OK and counts(attempt, last):
+        first_gap = bisect_right(acks_us, attempt.start_us)
+        last_gap = bisect_left(acks_us, attempt.end_us)
+        for gap in range(first_gap, last_gap + 1):
+            if _shows_waiting(attempt, acks, gap):
+                gap_start_us = acks_us[gap - 1] if gap else 0
+                waits_from_us[gap] = min(waits_from_us[gap], max(attempt.start_us, gap_start_us))
+        if attempt.outcome != OK and _shows_waiting(attempt, acks, last_gap):
             errors_us.append(attempt.end_us)
-    waiting = [one for one in attempts if one.outcome == OK or counts(one, len(acks))]
-    if (outage := last_outage(history, "the clients", waiting)) is not None:
-        waits_from_us[-1], ends_us[-1] = min(waits_from_us[-1], outage.span[0]), max(ends_us[-1], outage.span[1])
-    waits_us = (end_us - from_us for from_us, end_us in zip(waits_from_us, ends_us, strict=True))
-    latencies = [(one.end_us, one.end_us - one.start_us) for one in acks]
-    observed = [*zip(waits_from_us, ends_us, strict=True), *((one.start_us, one.end_us) for one in attempts)]
-    unavailable_s = sum(us for us in waits_us if us > SLOW_ACK_US) / 1e6
-    clients = client_spans(latencies, errors_us)
-    stuck = "" if outage is None else outage.doubt
-    return WriteAvailability(unavailable_s, clients, _unobserved(history, observed), stuck)
+
+    waiting = [attempt for attempt in attempts if attempt.outcome == OK or _shows_waiting(attempt, acks, len(acks))]
+    outage = last_outage(history, "the clients", waiting)
+    if outage is not None:
+        start, end = outage.span
+        waits_from_us[-1] = min(waits_from_us[-1], start)
+        ends_us[-1] = max(ends_us[-1], end)
+
+    waits = list(zip(waits_from_us, ends_us, strict=True))
+    latencies = [(ack.end_us, ack.end_us - ack.start_us) for ack in acks]
+    observed = waits + [(attempt.start_us, attempt.end_us) for attempt in attempts]
+    return WriteAvailability(
+        unavailable_s=sum(end - start for start, end in waits if end - start > SLOW_ACK_US) / 1e6,
+        clients=client_spans(latencies, errors_us),
+        unobserved=_unobserved(history, observed),
+        stuck="" if outage is None else outage.doubt,
+    )
+
+
+def _shows_waiting(attempt: Call, acks: Sequence[Call], gap: int) -> bool:
+    """Whether the attempt may have gone to a node that acknowledged a write at either end of the gap."""
+    nodes = [ack.node for ack in acks[max(0, gap - 1) : gap + 1]]
+    return not nodes or None in (attempt.node, *nodes) or attempt.node in nodes
 
 
 def stuck_clients(history: History) -> str:
     """Describes the producers and the `write` clients that did not recover. Empty if there are none."""
     writes = write_availability(history) if history.of(WorkloadStopping) else None
-    doubts = (*(one.doubt for one in producer_outages(history)), "" if writes is None else writes.stuck)
+    doubts = [outage.doubt for outage in producer_outages(history)]
+    if writes is not None:
+        doubts.append(writes.stuck)
     return abridge([doubt for doubt in doubts if doubt], "; ")
 
 
@@ -86,9 +99,12 @@ def _unobserved(history: History, observed: Iterable[Span]) -> str:
     for fault in fault_periods(history):
         from_us = fault.applied_us
         to_us = fault.to_us
-        for start, end in long if to_us >= started_us else ():  # a test may inject faults before it starts a client
+        if to_us < started_us:  # a test may inject faults before it starts a client
+            continue
+        for start, end in long:
+            contains_fault = -FOREVER < start < from_us <= to_us < end
             missed_us = min(end, to_us) - max(start, from_us, started_us)
-            if -FOREVER < start < from_us <= to_us < end or missed_us > max(MAX_SILENCE_US, 2 * usual_us):
+            if contains_fault or missed_us > max(MAX_SILENCE_US, 2 * usual_us):
                 since = "" if start == -FOREVER else f" after {seconds(start)}"
                 until = "" if end == FOREVER else f" until {seconds(end)}"
                 return f"no client tried to write{since}{until}, so none observed {fault}"

@@ -39,7 +39,9 @@ class WriteAnalysis:
     """The writes of a run, compared with the final reads of their workloads."""
 
     def __init__(self, history: History) -> None:
-        steps = (one for one in history.operations() if one["f"] == WRITE or (one["f"] == READ and one.get("final")))
+        steps = (
+            step for step in history.operations() if step["f"] == WRITE or (step["f"] == READ and step.get("final"))
+        )
         ordered = sorted(calls(steps), key=lambda call: call.end_us)
         self.writes = tuple(call for call in ordered if call.f == WRITE)
         """All writes, by completion time."""
@@ -95,14 +97,17 @@ class WriteAnalysis:
                 f"the workload {workload} wrote the value {format_json(repeated.value)} more than once, so one write "
                 "can hide the loss of another; give each write, and each retry after `info`, a unique value"
             )
-        compared = set[Call]()
+        compared: set[Call] = set()
         for read in merged:
             stored = {identity(value) for value in read.value}
             if len(stored) < len(read.value):
-                self.overlapping_reads = f"the final reads{'' if read.node is None else f' of node {read.node}'}"
+                of_node = "" if read.node is None else f" of node {read.node}"
+                self.overlapping_reads = f"the final reads{of_node}"
+
             due = [write for write in writes if write.outcome == OK and write.end_us <= read.start_us]
             absent = [write for write in due if identity(write.value) not in stored]
-            if len(absent) == len(due) and (mismatch := _type_mismatch(absent, read)):
+            mismatch = _type_mismatch(absent, read) if len(absent) == len(due) else None
+            if mismatch:
                 self.mistyped = f"the workload {workload} {mismatch}; print both with the same JSON type"
                 self.doubts.append(self.mistyped)
                 continue
@@ -126,14 +131,15 @@ def calls(steps: Iterable[Operation]) -> Iterator[Call]:
     for step in steps:
         if step["type"] == INVOKE:
             invoked[step["id"]] = step
-        elif (invoke := invoked.pop(step["id"], None)) is not None:
-            yield _call(invoke, step)
+        elif step["id"] in invoked:
+            yield _call(invoked.pop(step["id"]), step)
     for invoke in invoked.values():
         yield _call(invoke, {**invoke, "type": INFO})
 
 
 def _call(invoke: Operation, completion: Operation) -> Call:
-    fields = {**invoke, **{name: value for name, value in completion.items() if value is not None}}
+    reported = {name: value for name, value in completion.items() if value is not None}
+    fields = {**invoke, **reported}
     return Call(
         f=fields["f"],
         workload=fields["workload"],
@@ -155,7 +161,12 @@ def _merged_by_node(reads: list[Call]) -> list[Call]:
     for read in sorted(reads, key=lambda read: read.start_us):
         if read.outcome == OK and isinstance(read.value, list):
             pages.setdefault(read.node, []).append(read)
-    return [replace(each[0], value=[value for page in each for value in page.value]) for each in pages.values()]
+
+    merged = []
+    for node_pages in pages.values():
+        values = [value for page in node_pages for value in page.value]
+        merged.append(replace(node_pages[0], value=values))
+    return merged
 
 
 def identity(value: Any) -> object:
@@ -165,10 +176,11 @@ def identity(value: Any) -> object:
 
 def _first_repeated(writes: list[Call]) -> Call | None:
     """Returns the first write whose value an earlier one may have stored. A failed write stored nothing."""
-    seen = set[object]()
+    seen: set[object] = set()
     for write in writes:
         if write.outcome != FAIL:
-            if (key := identity(write.value)) in seen:
+            key = identity(write.value)
+            if key in seen:
                 return write
             seen.add(key)
     return None
@@ -176,7 +188,11 @@ def _first_repeated(writes: list[Call]) -> Call | None:
 
 def _type_mismatch(absent: list[Call], read: Call) -> str | None:
     """Describes a value that was read as another type, such as "7" or the row [7] for 7."""
-    stored = {str(value[0] if isinstance(value, list) and value else value): value for value in read.value}
+    stored = {}
+    for value in read.value:
+        unwrapped = value[0] if isinstance(value, list) and value else value
+        stored[str(unwrapped)] = value
+
     for write in absent:
         if str(write.value) in stored:
             return f"wrote {format_json(write.value)} but read {format_json(stored[str(write.value)])}"
