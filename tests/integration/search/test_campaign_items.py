@@ -394,6 +394,13 @@ def test_failing_verdicts_become_failures_and_errors(pytester: pytest.Pytester) 
     assert len(list(pytester.path.glob("runs/*/*/campaign.log"))) == 4
 
 
+@pytest.mark.simulated
+def test_unknown_verdict_fails_the_test(pytester: pytest.Pytester) -> None:
+    result = run_in(pytester, *write_campaigns(pytester, unknown=HEAD))
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["unknown: *"])
+
+
 @pytest.mark.slow
 def test_unknown_verdict_can_be_a_warning(pytester: pytest.Pytester) -> None:
     result = run_in(pytester, *write_campaigns(pytester, unknown=HEAD), "--kc-unknown=warn")

@@ -7,7 +7,7 @@ from kcontroller_chaos.analysis.health.stalls import CAUSE, unstalled
 from kcontroller_chaos.analysis.judge import VIOLATED, WAIVED, Obligation, decide
 from kcontroller_chaos.analysis.tolerances import PROGRAM_WORK
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict
-from kcontroller_chaos.effects import LinkCut, ZooKeeperDown
+from kcontroller_chaos.effects import Exit, LinkCut, ZooKeeperDown
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.host_trouble import host_trouble
 from kcontroller_chaos.evaluation.limits import Measurements, check_limits
@@ -44,9 +44,17 @@ def stall(from_s, to_s, part="harness"):
         ([stall(16, 20), *fault(15, 19, CUT), EXPIRED], False),
         ([stall(16, 20), *fault(15, 19, CUT, node=2), EXPIRED], True),
         ([stall(16, 20), *fault(5, 9, CUT), EXPIRED], True),
+        ([stall(16, 20), *fault(21, 25, CUT), EXPIRED], True),
+        ([stall(16, 20), *fault(15, 19, LinkCut(link="data")), EXPIRED], True),
+        ([stall(16, 20), *fault(15, 19, ZooKeeperDown(), node=None), EXPIRED], False),
         ([EXITED], False),
         ([stall(16, 20), EXITED], True),
         ([stall(16, 20), EXITED | {"t_us": 15 * S}, EXPIRED], False),
+        ([stall(16, 20), EXITED | {"t_us": 15 * S, "node": 2}, EXPIRED], True),
+        ([stall(16, 20), EXITED | {"t_us": 13 * S}, EXPIRED], True),
+        ([stall(16, 20), *fault(19, 21, Exit(), ends_process=True), EXITED], False),
+        ([stall(16, 20), *fault(19, 21, Exit(), ends_process=True, node=2), EXITED], True),
+        ([stall(57, 61), EXITED | {"t_us": 61 * S}], False),  # the teardown
         ([FULL], True),
         ([at(62, "host.disk-full", directory="/tmp/x", since_us=61 * S)], False),
     ],
@@ -71,7 +79,8 @@ def test_a_stall_extends_a_deadline_by_its_length(done_s, ruling, resume_us):
 
 
 @pytest.mark.parametrize(
-    ("stalled", "verdict"), [((11, 13.5), "unknown"), ((11, 12), "violated"), ((1, 9), "violated")]
+    ("stalled", "verdict"),
+    [((11, 13.5), "unknown"), ((11, 12), "violated"), ((14, 20), "violated"), ((1, 9), "violated")],
 )
 def test_a_limit_is_unknown_if_a_stall_accounts_for_the_excess(stalled, verdict):
     failover = {"outcome": "unfinished", "elapsed_us": 4 * S, "start_us": 10 * S, "path": "/a", "node": 1}
@@ -79,6 +88,12 @@ def test_a_limit_is_unknown_if_a_stall_accounts_for_the_excess(stalled, verdict)
     measured = Measurements(history(STARTED, stall(*stalled)), {}, (), None, [failover])
     (entry,) = check_limits({"system": {"command": "x"}, "thresholds": {"max_failover_ms": 2000}}, measured)
     assert entry["verdict"] == verdict
+
+
+def test_a_stall_does_not_excuse_a_count():
+    measured = Measurements(history(STARTED, stall(10, 20), ENDED), {"respawns": 2}, ())
+    (entry,) = check_limits({"system": {"command": "x"}, "thresholds": {"max_respawns": 1}}, measured)
+    assert entry["verdict"] == "violated"
 
 
 def judged(events, witness, of_kind=LIVENESS, plan=None, run=None):

@@ -250,6 +250,23 @@ def test_the_terminal_counts_the_limits_that_do_not_fit() -> None:
     assert f"limits ({SHOWN_LIMITS - text.count('✓')} of {SHOWN_LIMITS} not shown)" in text
 
 
+@pytest.mark.parametrize(
+    ("conclusive", "returned", "past"),
+    [(True, None, True), (True, Revision("c" * 40, "2026-01-04"), False), (False, None, False)],
+    ids=["gone", "returned", "too few runs"],
+)
+def test_a_failure_is_past_only_if_it_stayed_away(conclusive: bool, returned: Revision | None, past: bool) -> None:
+    runs = (night(1, "violated"), night(2))
+    failure = failure_in(runs[0], "lost")
+    gone = Absence(runs[1].commit, "2026-01-03", 1, same_seeds=False, conclusive=conclusive)
+    origin = origin_of(failure, gone=gone, returned=returned)
+    history = History(origins=(origin,), commits=tuple(str(run.commit) for run in runs))
+
+    (shown,) = build_overview(summary(runs, (failure,), history=history)).failures
+
+    assert shown.past == past
+
+
 @pytest.mark.parametrize("state", ["new", "back again"])
 @pytest.mark.parametrize(("commit", "day", "news"), [(1, 1, True), (1, 2, False), (2, 1, False)])
 def test_only_a_failure_of_the_last_tested_night_is_news(state: str, commit: int, day: int, news: bool) -> None:
