@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM, SAME_AS, STALLED_CONTROLLER, related
@@ -46,6 +47,11 @@ class _Finding:
     """The invariant of the known failure, if this is that failure or follows from it."""
 
     @property
+    def labels(self) -> tuple[str, ...]:
+        """The names under which this can be the cause of other findings."""
+        return (_USER_RULE,) if self.by_user else (self.name, f"{self.name}:{self.violation.aspect}")
+
+    @property
     def follows_from(self) -> tuple[str, ...]:
         return related(FOLLOWS_FROM, self.name, self.violation)
 
@@ -66,45 +72,68 @@ def attribute(
     `entries` are those of the violated invariants. `known` are the invariants that the campaign expects to be violated,
     and `bugs` are the names of the mutants that the run enables.
     """
-    by_name = {one.name: one for one in invariants}
+    by_name = {invariant.name: invariant for invariant in invariants}
     violated = [entry for entry in entries if entry["name"] in by_name]
     if all(entry["name"] in known for entry in violated):
         return {}
-    findings = {
-        entry["name"]: list(_findings(history, by_name[entry["name"]], entry))
-        for entry in violated
-        if entry["name"] in known or not _is_user_rule(by_name[entry["name"]])
-    }
-    new = [finding for name in known for finding in findings.pop(name, ())]
-    for finding in new:
-        finding.known = finding.name
-    pending = [finding for own in findings.values() for finding in own if finding.follows_from or finding.same_as]
+
+    findings: dict[str, list[_Finding]] = {}
+    for entry in violated:
+        invariant = by_name[entry["name"]]
+        if invariant.name in known or not _is_user_rule(invariant):
+            findings[invariant.name] = list(_findings(history, invariant, entry))
+
+    roots = []
+    for name in known:
+        for finding in findings.pop(name, ()):
+            finding.known = name
+            roots.append(finding)
+
+    # A finding that directly shows an enabled bug is the known failure under another name.
     defects = {f"{name}:{bug}": name for name in known for bug in bugs}
-    for finding in pending:
+    pending = []
+    for finding in chain.from_iterable(findings.values()):
         finding.known = next((defects[label] for label in finding.same_as if label in defects), "")
-    new, pending = [*new, *(one for one in pending if one.known)], [one for one in pending if not one.known]
-    while new:
-        causes = _Causes(new)
+        if finding.known:
+            roots.append(finding)
+        elif finding.follows_from or finding.same_as:
+            pending.append(finding)
+    _propagate(roots, pending)
+
+    attributions = {}
+    for name, own in findings.items():
+        causes = [finding.known for finding in own if finding.known]
+        if causes:
+            unexplained = next((finding.violation for finding in own if not finding.known), None)
+            attributions[name] = Attribution(sorted(set(causes)), len(causes), unexplained)
+    return attributions
+
+
+def _propagate(roots: Sequence[_Finding], pending: Sequence[_Finding]) -> None:
+    """Sets `known` of each pending finding that follows from a root, directly or through other findings."""
+    newly_known = roots
+    while newly_known:
+        causes = _Causes(newly_known)
         for finding in pending:
             finding.known = next((cause.known for cause in causes.of(finding)), "")
-        new, pending = [one for one in pending if one.known], [one for one in pending if not one.known]
-    return {
-        name: Attribution(sorted(set(names)), len(names), next((one.violation for one in own if not one.known), None))
-        for name, own in findings.items()
-        if (names := [one.known for one in own if one.known])
-    }
+        newly_known = [finding for finding in pending if finding.known]
+        pending = [finding for finding in pending if not finding.known]
 
 
 def _findings(history: History, invariant: Invariant, entry: InvariantEntry) -> Iterator[_Finding]:
     """An entry has only the first violation, so the invariant is checked again."""
-    if by_user := _is_user_rule(invariant):
+    by_user = _is_user_rule(invariant)
+    if by_user:
         violations = list(_user_violations(history, invariant, entry))
     else:
         first = as_violation(invariant.check(history))
         violations = [first, *map(as_violation, first.others)]
+
     for violation in violations:
         witness = violation.witness or {}
-        zxid = int(zxid, 16) if isinstance(zxid := witness.get("zxid"), str) else zxid
+        zxid = witness.get("zxid")
+        if isinstance(zxid, str):
+            zxid = int(zxid, 16)
         txn = {} if zxid is None else facts_of(history).txns.get(zxid, {})
         start_us = witness.get("t_us") or txn.get("t_us", 0)
         subjects = subjects_of(violation, from_text=by_user)
@@ -121,21 +150,29 @@ def _user_violations(history: History, invariant: Invariant, entry: InvariantEnt
     for repeat in range(_MAX_CHECKS + 1):
         violation = Violation(seen=entry["seen"], where=entry["where"], witness=entry["witness"])
         subjects = subjects_of(violation, from_text=True)
-        partitions = {f"{one.topic}-{one.partition}" for one in subjects if one.partition is not None}
+        partitions = {f"{subject.topic}-{subject.partition}" for subject in subjects if subject.partition is not None}
         if repeat and partitions <= reported:
             return
         witness = violation.witness or {}
         if invariant.kind != SAFETY or any(witness.get(key) is not None for key in ("t_us", "zxid")):
             yield violation
+
+        # The rule reports only its first violation. To find the next, hide the reported partitions from it.
         reported |= partitions
-        if not partitions or (tree := history.tree) is None:
+        tree = history.tree
+        if not partitions or tree is None:
             return
         rest = {
             **tree,
-            "partitions": [one for one in tree["partitions"] if f"{one['topic']}-{one['partition']}" not in reported],
+            "partitions": [
+                partition
+                for partition in tree["partitions"]
+                if f"{partition['topic']}-{partition['partition']}" not in reported
+            ],
             "requested": [name for name in tree.get("requested", ()) if name not in reported],
         }
-        entry = invariant.evaluate(replace(history, events=tuple(rest if e is tree else e for e in history.events)))
+        events = tuple(rest if event is tree else event for event in history.events)
+        entry = invariant.evaluate(replace(history, events=events))
         if entry["verdict"] != Outcome.VIOLATED:
             return
 
@@ -144,13 +181,13 @@ class _Causes:
     """Findings by the names under which they can be declared, and by partition: a large cluster has very many."""
 
     def __init__(self, findings: Sequence[_Finding]) -> None:
-        self._stalls = [(one.violation.stall, one) for one in findings if one.violation.stall]
+        self._stalls = [(finding.violation.stall, finding) for finding in findings if finding.violation.stall]
         self._index: defaultdict[str, defaultdict[tuple[str | None, int | None], list[tuple[Subject, _Finding]]]]
         self._index = defaultdict(lambda: defaultdict(list))
-        for one in findings:
-            for label in (_USER_RULE,) if one.by_user else (one.name, f"{one.name}:{one.violation.aspect}"):
-                for subject in one.subjects:
-                    self._index[label][subject.topic, subject.partition].append((subject, one))
+        for finding in findings:
+            for label in finding.labels:
+                for subject in finding.subjects:
+                    self._index[label][subject.topic, subject.partition].append((subject, finding))
 
     def of(self, finding: _Finding) -> Iterator[_Finding]:
         """Yields the findings from which this one follows."""
@@ -162,14 +199,23 @@ class _Causes:
         if STALLED_CONTROLLER in declared:
             yield from (cause for stall, cause in self._stalls if _coincide(stall, onset))
         for label in (*declared, _USER_RULE):
-            places = self._index[label]
-            near = places if own.partition is None else [(own.topic, own.partition), (own.topic, None), (None, None)]
-            for subject, cause in (pair for place in near for pair in places.get(place, ())):
+            for subject, cause in self._near(label, own):
                 # Without a declaration, the cause must name the whole subject. With one, only a topic needs a link.
                 is_related = subject.covers(own) if cause.by_user else own.topic is None or subject.overlaps(own)
                 if is_related and not subject.conflicts_with(own) and _coincide(cause.span, onset):
                     yield cause
 
+    def _near(self, label: str, subject: Subject) -> Iterator[tuple[Subject, _Finding]]:
+        """Yields the findings with this label. For a partition: only those on it, on its topic, or on no topic."""
+        places = self._index[label]
+        if subject.partition is None:
+            yield from chain.from_iterable(places.values())
+            return
+        for place in ((subject.topic, subject.partition), (subject.topic, None), (None, None)):
+            yield from places.get(place, ())
 
-def _coincide(one: Span, other: Span) -> bool:
-    return one[0] <= other[1] and other[0] <= one[1]
+
+def _coincide(span: Span, other: Span) -> bool:
+    start_us, end_us = span
+    other_start_us, other_end_us = other
+    return start_us <= other_end_us and other_start_us <= end_us

@@ -43,8 +43,10 @@ def fault_states(
     placement = Placement()
     result: dict[FaultKey, list[str]] = {}
     for request in history.of(FaultAsked):
-        if (key := (request["fault"], request.get("node"))) not in applied:
+        key = (request["fault"], request.get("node"))
+        if key not in applied:
             continue
+
         states = ["another fault"] if any(_overlaps(fault, request) for fault in faults) else []
         if not program and history.log_error is None and "zxid" in request:
             # A transaction's time is too coarse to tell whether it preceded the fault, so its zxid decides.
@@ -83,7 +85,7 @@ def _states(placement: Placement, in_failover: bool) -> list[str]:
         "controller failover": placement.controller is not None and in_failover,
         "broker down": bool(placement.down),
         "offline partitions": placement.leaderless > 0,
-        "under-replicated": any(not live & set(partition.isr) >= set(partition.replicas) for partition in partitions),
+        "under-replicated": any(set(partition.replicas) - (live & set(partition.isr)) for partition in partitions),
         "reassigning": any(partition.reassigning for partition in partitions),
         "deleting a topic": bool(placement.deleting),
     }

@@ -14,11 +14,19 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import AdminFail, AdminInfo, AdminInvoke, AdminOk
 
-OK, FAIL, INFO, INVOKE = "ok", "fail", "info", "invoke"
-"""An operation's status, as in Jepsen: succeeded; rejected without effect; outcome unknown; still pending."""
+# An operation's statuses, named as in Jepsen.
+OK = "ok"
+"""It succeeded."""
+FAIL = "fail"
+"""It was rejected without effect."""
+INFO = "info"
+"""Its outcome is unknown."""
+INVOKE = "invoke"
+"""It is still pending."""
 _STATUSES = {AdminInvoke.kind: INVOKE, AdminOk.kind: OK, AdminFail.kind: FAIL, AdminInfo.kind: INFO}
 _LABELS = {FAIL: "rejected", INFO: "without a response", INVOKE: "still pending"}
 MAX_REASONS = 5
+_MAX_UNCHECKED = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +54,9 @@ class Plan:
             faults_applied=int(thresholds.get("faults_applied", 1)),
             operations_ok=int(thresholds.get("operations_ok", 1)),
             invariants_exercised=int(thresholds.get("invariants_exercised", 1)),
-            durations_us={one["id"]: one["duration_us"] for one in listed if type(one.get("duration_us")) is int},
+            durations_us={
+                action["id"]: action["duration_us"] for action in listed if type(action.get("duration_us")) is int
+            },
         )
 
 
@@ -61,12 +71,12 @@ def operations(history: History) -> list[Operation]:
 
 def fault_shortfall(faults: Sequence[FaultRecord], plan: Plan) -> str:
     """Explains why too few faults were applied. Returns an empty string if there were enough."""
-    if not (plan.faults or plan.operations or plan.no_fault_reason) and (
-        plan.faults_applied > 0 or plan.operations_ok > 0
-    ):
+    nothing_planned = not (plan.faults or plan.operations or plan.no_fault_reason)
+    if nothing_planned and (plan.faults_applied > 0 or plan.operations_ok > 0):
         return "the campaign has no faults and no operations, so nothing was tested"
     if not plan.faults:
         return plan.no_fault_reason if plan.faults_applied > 0 else ""
+
     applied = len({fault.id for fault in faults if fault.applied_us is not None})
     if applied >= plan.faults_applied:
         return ""
@@ -77,8 +87,12 @@ def fault_shortfall(faults: Sequence[FaultRecord], plan: Plan) -> str:
 
 def operation_shortfall(entries: Sequence[Operation], plan: Plan) -> str:
     """Explains why too few operations succeeded. Returns an empty string if there were enough."""
-    if plans := [entry for entry in entries if entry["action"] == EXECUTE_PLAN and entry["status"] != OK]:
-        return "; ".join(f"the plan of {one['id']} did not finish: {one['why'] or _LABELS[INVOKE]}" for one in plans)
+    unfinished = [entry for entry in entries if entry["action"] == EXECUTE_PLAN and entry["status"] != OK]
+    if unfinished:
+        return "; ".join(
+            f"the plan of {entry['id']} did not finish: {entry['why'] or _LABELS[INVOKE]}" for entry in unfinished
+        )
+
     succeeded = sum(entry["status"] == OK for entry in entries)
     if not plan.operations or succeeded >= plan.operations_ok:
         return ""
@@ -109,11 +123,14 @@ def unchecked_notes(entries: Iterable[InvariantEntry]) -> list[str]:
     for entry in entries:
         if unchecked := tuple(entry.get("unchecked", ())):
             names.setdefault(unchecked, []).append(entry["name"])
-    return [
-        f"not checked by {', '.join(invariants)}: {'; '.join(unchecked[:3])}"
-        + (f"; and {len(unchecked) - 3:,} more" if len(unchecked) > 3 else "")
-        for unchecked, invariants in names.items()
-    ]
+
+    notes = []
+    for unchecked, invariants in names.items():
+        note = f"not checked by {', '.join(invariants)}: {'; '.join(unchecked[:_MAX_UNCHECKED])}"
+        if len(unchecked) > _MAX_UNCHECKED:
+            note += f"; and {len(unchecked) - _MAX_UNCHECKED:,} more"
+        notes.append(note)
+    return notes
 
 
 def untested_reason(verdicts: Verdicts) -> str:
@@ -126,11 +143,12 @@ def untested_reason(verdicts: Verdicts) -> str:
 
 def describe_unsuccessful(entries: Sequence[Operation]) -> list[str]:
     """Returns one line per unsuccessful status, such as `2 rejected: 2 x too few brokers`."""
-    return [
-        _format_reasons(label, reasons)
-        for status, label in _LABELS.items()
-        if (reasons := [entry["why"] or "no reason was given" for entry in entries if entry["status"] == status])
-    ]
+    lines = []
+    for status, label in _LABELS.items():
+        reasons = [entry["why"] or "no reason was given" for entry in entries if entry["status"] == status]
+        if reasons:
+            lines.append(_format_reasons(label, reasons))
+    return lines
 
 
 def _skip_reason(fault: FaultRecord) -> str:

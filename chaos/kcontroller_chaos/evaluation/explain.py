@@ -20,6 +20,8 @@ from pytest_kcontroller.model.wording import inflect
 MAX_LOG_LINES = 20
 MAX_EVENTS = 20
 WIDTH = 180
+_LOG_RESOLUTION_US = 1000
+"""A log's timestamps are in whole milliseconds."""
 
 _TIME = re.compile(r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)[,.](\d{3})")
 _READY = '{"ready": true'
@@ -27,7 +29,9 @@ _READY = '{"ready": true'
 
 def by_importance(entries: Iterable[InvariantEntry]) -> list[InvariantEntry]:
     """Sorts violations: new, known, then what follows from those. Safety precedes liveness, which often depends on it."""
-    return sorted(entries, key=lambda one: (bool(one.get("known")), "follows_from" in one, one.get("kind") != SAFETY))
+    return sorted(
+        entries, key=lambda entry: (bool(entry.get("known")), "follows_from" in entry, entry.get("kind") != SAFETY)
+    )
 
 
 def failure_reason(verdicts: Verdicts) -> str:
@@ -71,7 +75,8 @@ def _nearest_events(events: Sequence[WindowEvent], limit: int) -> list[WindowEve
         weight = 1 if events[index]["writer"] == Writer.ENGINE.value else 4
         return min((at - index) * weight if index <= at else (index - at) * 24 for at in witnesses)
 
-    return [events[index] for index in sorted(sorted(range(len(events)), key=distance)[:limit])]
+    nearest = sorted(range(len(events)), key=distance)[:limit]
+    return [events[index] for index in sorted(nearest)]
 
 
 def format_failures(
@@ -89,12 +94,16 @@ def format_failures(
         *map(_fault_failure, filter(fault_failed, findings.get("faults", ()))),
         *map(_invariant_failure, entries[len(new) :]),
     ]
+
     by_subject = {(window["about"], window["name"]): window for window in windows}
+    detailed = failures if full else failures[:1]
+    max_events = None if full else MAX_EVENTS
     blocks = []
-    for failure in failures if full else failures[:1]:
-        window = by_subject.get(failure.subject)
-        events = format_window(window, None if full else MAX_EVENTS) if window else ""
-        blocks.append(failure.block + (events and f"\n  events around the failure:\n{events}"))
+    for failure in detailed:
+        block = failure.block
+        if window := by_subject.get(failure.subject):
+            block += f"\n  events around the failure:\n{format_window(window, max_events)}"
+        blocks.append(block)
     if full:
         return "\n\n".join(blocks)
     lines = [*blocks, *(f"also {failure.line}" for failure in failures[1:])]
@@ -120,7 +129,7 @@ class _Failure(NamedTuple):
 def _invariant_failure(entry: InvariantEntry, heading: str = "") -> _Failure:
     title = f"{entry['verdict']}: {plain_name(entry['name'])} ({entry['kind']})"
     keys = ("known", "expected", "seen", "where", "witness")
-    values = {key: _line(without_call(value)) for key in keys if (value := entry.get(key))}
+    values = {key: _line(without_call(entry.get(key))) for key in keys if entry.get(key)}
     fields = [f"{key}: {value}" for key, value in values.items()]
     unstated = [field for field in fields if field not in heading]
     block = "\n  ".join([title, *unstated, *call_lines(entry.get("witness"))])
@@ -158,7 +167,8 @@ def _between(lines: Sequence[str], times: WallClockConverter, from_us: int, to_u
     for line in lines:
         if match := _TIME.match(line):
             at = datetime.fromisoformat(f"{match[1]}T{match[2]}.{match[3]}").replace(tzinfo=UTC)
-            inside = any(from_us - 1000 <= t_us <= to_us + 1000 for t_us in times.of_log(round(at.timestamp() * 1000)))
+            times_us = times.of_log(round(at.timestamp() * 1000))
+            inside = any(from_us - _LOG_RESOLUTION_US <= t_us <= to_us + _LOG_RESOLUTION_US for t_us in times_us)
         if inside:
             yield line
 

@@ -115,8 +115,8 @@ def declared_figures(history: History, *, program: bool) -> Figures:
     """Measures the built-in figures that have a `measure`. A user's `program` has no placement."""
     if history.log_error is not None or not history.of(RunStarted):
         return {}
-    applicable = (one for one in FIGURES if not (program and isinstance(one, PlacementFigure)))
-    return {one.name: one.measure(history) for one in applicable if one.measure is not None}
+    applicable = (figure for figure in FIGURES if not (program and isinstance(figure, PlacementFigure)))
+    return {figure.name: figure.measure(history) for figure in applicable if figure.measure is not None}
 
 
 def record_figures(counts: Mapping[str, Any]) -> Figures:
@@ -135,8 +135,10 @@ def figures(history: History, recovery: Sequence[Recovery]) -> Figures:
         for name, level in _levels(placement):
             weighted[name] += level * duration_us
             measured_us[name] += duration_us
+
     for name, total in weighted.items():
-        result[name] = round(total / (1e6 if name == _LEADERLESS else measured_us[name]), 6)
+        divisor = 1e6 if name == _LEADERLESS else measured_us[name]  # a sum in seconds, or a mean over time
+        result[name] = round(total / divisor, 6)
     if weighted:
         result |= {"leader_moves": placement.leader_moves, "replicas_moved": placement.replicas_moved}
     return result | {"recovery_ms": _longest_recovery_ms(recovery)}
@@ -148,9 +150,11 @@ def leaderless_exceeded_us(history: History, limit_s: float) -> int | None:
     now_us = int(history.of(RunStarted)[0]["t_us"])
     left_us = round(limit_s * 1e6)
     for duration_us in replay(history, placement):
-        if (count := placement.leaderless) * duration_us > left_us:
-            return now_us + left_us // count
-        now_us, left_us = now_us + duration_us, left_us - count * duration_us
+        leaderless = placement.leaderless
+        if leaderless * duration_us > left_us:
+            return now_us + left_us // leaderless
+        now_us += duration_us
+        left_us -= leaderless * duration_us
     return None
 
 
@@ -174,5 +178,7 @@ def _levels(placement: Placement) -> Iterator[tuple[str, float]]:
 
 def _longest_recovery_ms(recovery: Sequence[Recovery]) -> float | None:
     """Returns None if the end of a recovery was not seen, because that recovery may have been the longest."""
-    times_us = [t_us for entry in recovery if (t_us := entry["recovery_us"]) is not None]
-    return max(times_us) / 1000 if times_us and all(entry["recovered"] != "no" for entry in recovery) else None
+    if any(entry["recovered"] == "no" for entry in recovery):
+        return None
+    times_us = [entry["recovery_us"] for entry in recovery if entry["recovery_us"] is not None]
+    return max(times_us) / 1000 if times_us else None

@@ -26,15 +26,18 @@ class FinalImbalance:
 
     def over(self, brokers: Sequence[FinalBroker], paired: Sequence[FinalBroker] = ()) -> float | None:
         """Returns the imbalance of `brokers`. `paired` are the brokers of the other run of a pair."""
-        counted = {one["id"] for one in (*brokers, *paired) if self._counts(one)}
+        counted = {broker["id"] for broker in (*brokers, *paired) if self._counts(broker)}
         totals = Counter[object]()
-        for one in brokers:
-            if one["id"] in counted and (group := one["rack"] if self.by_rack else one["id"]) is not None:
-                totals[group] += one[self.of]
+        for broker in brokers:
+            group = broker["rack"] if self.by_rack else broker["id"]
+            if broker["id"] in counted and group is not None:
+                totals[group] += broker[self.of]
         return round(excess(totals.values()), 6) if totals else None
 
     def _counts(self, broker: FinalBroker) -> bool:
-        return not broker["drained"] if broker["live"] else self.of != "leaders" and broker["replicas"] > 0
+        if broker["live"]:
+            return not broker["drained"]
+        return self.of != "leaders" and broker["replicas"] > 0
 
 
 def excess(counts: Collection[int]) -> float:
@@ -47,7 +50,10 @@ def final_brokers(history: History) -> tuple[FinalBroker, ...]:
     if history.log_error is not None or not history.of(RunStarted) or not history.of(RunEnded):
         return ()
     placement = Placement()
-    deque(replay(history, placement), maxlen=0)
+    deque(replay(history, placement), maxlen=0)  # replays the whole run
+    if not placement.partitions:
+        return ()
+
     preferred = Counter(broker for partition in placement.each_partition() for broker in partition.replicas[:1])
     return tuple(
         FinalBroker(
@@ -60,5 +66,4 @@ def final_brokers(history: History) -> tuple[FinalBroker, ...]:
             replicas=placement.replicas[broker],
         )
         for broker, rack in sorted(placement.racks.items())
-        if placement.partitions
     )

@@ -16,7 +16,10 @@ from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import HostDiskFull, HostOverload, HostStalled, ProcessExited, RunEnded
 
 _DATED = {"due_us", "from_us", "status"}
-"""A witness with one of these keys has the time of a missed deadline or of an exit, when the violation was complete."""
+"""A witness with one of these keys has the time of a missed deadline or of an exit, when the violation was complete.
+
+The key names decide, not an explicit field, because the witnesses of plugins and of stored runs have no such field.
+"""
 
 
 class Trouble(NamedTuple):
@@ -42,7 +45,9 @@ def host_trouble(history: History, entries: Iterable[InvariantEntry] = ()) -> li
         found.append(Trouble(0, what, str(event["session"])))
     if not history.of(HostStalled):
         return found
+
     found += _harmful_stalls(history, ended_us)
+
     last_us = min(ended_us, end_us(history))
     stalled_us = unstalled(history).delay_us(last_us - FINAL_WAIT_US, last_us)
     if stalled_us > FINAL_WAIT_US / 2 and any(entry["verdict"] == Outcome.VIOLATED for entry in entries):
@@ -54,48 +59,58 @@ def host_trouble(history: History, entries: Iterable[InvariantEntry] = ()) -> li
 def unrelated_violations(entries: Iterable[InvariantEntry], troubles: Sequence[Trouble]) -> list[str]:
     """Names the violations that the troubles cannot explain: those of safety, and those that were complete before."""
     since_us = min(trouble.since_us for trouble in troubles)
-    return [
-        entry["name"]
-        for entry in entries
-        if entry["verdict"] == Outcome.VIOLATED and (witness := entry["witness"])
-        if entry["kind"] == SAFETY or (witness.keys() & _DATED and witness.get("t_us", FOREVER) < since_us)
-    ]
+    names = []
+    for entry in entries:
+        witness = entry["witness"]
+        if entry["verdict"] != Outcome.VIOLATED or not witness:
+            continue
+        is_dated = not _DATED.isdisjoint(witness)
+        if entry["kind"] == SAFETY or (is_dated and witness.get("t_us", FOREVER) < since_us):
+            names.append(entry["name"])
+    return names
 
 
 def describe_troubles(troubles: Sequence[Trouble]) -> str:
-    return troubles[0].what + (f" (and {len(troubles) - 1} more)" if troubles[1:] else "")
+    first, *others = troubles
+    return f"{first.what} (and {len(others)} more)" if others else first.what
 
 
 def _harmful_stalls(history: History, ended_us: int) -> Iterator[Trouble]:
     time = unstalled(history)
-    nodes = nodes_of_sessions(history)
-    expiries = [txn for txn in history.txns if txn["type"] == "close-session" and txn["cxid"] == 0]
-    losses = [(nodes[txn["session"]], txn) for txn in expiries if txn["session"] in nodes]
-    losses += [(event["node"], event) for event in history.of(ProcessExited)]
-    for node, loss in losses:
+    for node, loss in _losses(history):
+        if loss["t_us"] >= ended_us:
+            continue
         timeout_us = session_timeout_us(history, node) or history.of(HostStalled)[0]["timeout_ms"] * 1000
         from_us = loss["t_us"] - AFTERMATH_TIMEOUTS * timeout_us
-        t_us = loss["t_us"]
-        stalled_us = time.delay_us(from_us, t_us)
-        if (
-            t_us < ended_us
-            and stalled_us >= HARMFUL_STALL_SHARE * timeout_us
-            and not _caused(history, node, loss, timeout_us)
-        ):
-            session = loss.get("session")
-            what = f"ZooKeeper expired {session}, which no fault targeted" if session else f"node {node} exited"
-            since_us = min(stall.start_us for stall in time.slowdowns if stall.end_us > from_us)
-            yield Trouble(
-                since_us, f"the host was overloaded: it stalled for {seconds(stalled_us)}, and {what}", session
-            )
+        stalled_us = time.delay_us(from_us, loss["t_us"])
+        if stalled_us < HARMFUL_STALL_SHARE * timeout_us or _caused(history, node, loss, timeout_us):
+            continue
+
+        session = loss.get("session")
+        what = f"ZooKeeper expired {session}, which no fault targeted" if session else f"node {node} exited"
+        since_us = min(stall.start_us for stall in time.slowdowns if stall.end_us > from_us)
+        yield Trouble(since_us, f"the host was overloaded: it stalled for {seconds(stalled_us)}, and {what}", session)
+
+
+def _losses(history: History) -> Iterator[tuple[int, Event]]:
+    """Yields each expiry of a node's session, then each exit, with the node."""
+    nodes = nodes_of_sessions(history)
+    for txn in history.txns:
+        expired = txn["type"] == "close-session" and txn["cxid"] == 0  # no client requested the close
+        if expired and txn["session"] in nodes:
+            yield nodes[txn["session"]], txn
+    for event in history.of(ProcessExited):
+        yield event["node"], event
 
 
 def _caused(history: History, node: int, loss: Event, timeout_us: int) -> bool:
     """Whether the run itself accounts for an exit or an expiry. An expiry after an exit is judged with that exit."""
     if loss["kind"] == ProcessExited.kind:
         return bool(exit_cause(history, loss))
-    faults = (one for one in fault_periods(history) if one.stops(node) or not one.nodes)
+
+    faults = (fault for fault in fault_periods(history) if fault.stops(node) or not fault.nodes)
+    if any(fault.reaches(loss["t_us"], timeout_us) for fault in faults):
+        return True
+
     exits_us = (event["t_us"] for event in history.of(ProcessExited) if event["node"] == node)
-    return any(one.reaches(loss["t_us"], timeout_us) for one in faults) or any(
-        0 <= loss["t_us"] - t_us <= AFTERMATH_TIMEOUTS * timeout_us for t_us in exits_us
-    )
+    return any(0 <= loss["t_us"] - exit_us <= AFTERMATH_TIMEOUTS * timeout_us for exit_us in exits_us)

@@ -31,18 +31,22 @@ def mark_known(
     applied = {fault["kind"] for fault in verdicts["faults"] if fault["applied_us"] is not None}
     matching: list[KnownFailure] = [known for known in run.get("expected", ()) if applied.issuperset(known["faults"])]
     valid = [known for known in matching if today <= known["until"]]
-    reasons = {known["invariant"]: _reason(known) for known in reversed(valid)}
+    reasons = {known["invariant"]: _reason(known) for known in reversed(valid)}  # the first of an invariant wins
+
     violated = [entry for entry in verdicts["invariants"] if entry["verdict"] == Outcome.VIOLATED]
     for entry in violated:
         entry["known"] = reasons.get(entry["name"], "")
     if history is not None and reasons:
-        bugs = [*run.get("kafka_compat", ()), *filter(None, [run.get("mutant")])]
+        bugs = list(run.get("kafka_compat", ()))
+        if run.get("mutant"):
+            bugs.append(run["mutant"])
         _mark_consequences(verdicts, reasons, history, attribute(history, invariants, violated, reasons, bugs))
+
     if shortfall and violated and all(entry.get("known") for entry in violated):
         verdicts["parts"]["invariants"].update({"verdict": Outcome.UNKNOWN, "detail": shortfall})
-    verdicts["unexpected"] = overall_verdict(
-        verdicts, ignore=[entry["name"] for entry in violated if entry.get("known")]
-    )
+    known_names = [entry["name"] for entry in violated if entry.get("known")]
+    verdicts["unexpected"] = overall_verdict(verdicts, ignore=known_names)
+
     occurred = sorted({name for entry in violated for name in (entry["name"], *entry.get("follows_from", ()))})
     passed = verdicts["unexpected"] == Outcome.HELD
     verdicts["expected"] = [f"{name}: {reasons[name]}" for name in occurred if passed and name in reasons]
@@ -55,21 +59,26 @@ def _mark_consequences(
 ) -> None:
     """Marks an invariant as known if all its violations are attributed. Otherwise its entry shows one that is not."""
     for entry in verdicts["invariants"]:
-        if (attribution := attributions.get(name := entry["name"])) is None:
+        name = entry["name"]
+        attribution = attributions.get(name)
+        if attribution is None:
             continue
         causes = "; ".join(f"{cause}: {reasons[cause]}" for cause in attribution.known)
-        if (new := attribution.unexplained) is None:
-            entry["known"], entry["follows_from"] = f"follows from {causes}", attribution.known
+        new = attribution.unexplained
+        if new is None:
+            entry["known"] = f"follows from {causes}"
+            entry["follows_from"] = attribution.known
             continue
+
         part = verdicts["parts"]["invariants"]
         part["detail"] = part["detail"].replace(f"{name}: {entry['seen']}", f"{name}: {new.seen}")
         entry.update({"seen": new.seen, "where": new.where, "witness": new.witness})
         entry["began_us"] = violation_start_us(history, entry)
-        count = (
-            "1 other violation that follows"
-            if attribution.explained == 1
-            else f"{attribution.explained:,} other violations that follow"
-        )
+
+        if attribution.explained == 1:
+            count = "1 other violation that follows"
+        else:
+            count = f"{attribution.explained:,} other violations that follow"
         verdicts["notes"].append(f"{name} has {count} from the known failure {causes}")
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from kcontroller_chaos.analysis.facts.changes import RegistrationChange, StateChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
@@ -18,8 +19,11 @@ _PLANNED = ("new", ElectionReason.PREFERRED, ElectionReason.REASSIGNED)
 """The reasons of elections that no fault causes."""
 
 _Partition = tuple[str, int]
-_Step = tuple[int, int]
-"""The run time and the leader epoch of an event."""
+
+
+class _Step(NamedTuple):
+    t_us: int
+    leader_epoch: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,51 +55,68 @@ def leader_changes(history: History, waits: Waits) -> Iterator[LeaderChange]:
         writes[partition].append(write)
     responses = _steps(history.rows(LeaderAnswered))
     takeovers = _steps(history.rows(BrokerBecomeLeader))
+
     for row in history.rows(LeaderElected):
+        if row["reason"] in _PLANNED:
+            continue
         partition = (row["topic"], row["partition"])
         epoch = row["leader_epoch"]
         t_us = row["t_us"]
-        # A topic that is deleted and created again repeats its leader epochs, so times tell the two apart.
-        found = [(abs(one.txn["t_us"] - t_us), n) for n, one in enumerate(writes[partition]) if one.epoch == epoch]
-        if row["reason"] in _PLANNED or not found:
+        index = _nearest_write(writes[partition], epoch, t_us)
+        if index is None:
             continue
-        write, *later = writes[partition][(index := min(found)[1]) :]
-        answered_us = _answered_us(_first(responses[partition], t_us, epoch), _first(takeovers[partition], t_us, epoch))
+        write, *later = writes[partition][index:]
+
+        response = _first(responses[partition], t_us, epoch)
+        takeover = _first(takeovers[partition], t_us, epoch)
+        answered_us = _answered_us(response, takeover)
+
         waited = [*waits.for_controller(0, t_us), *_leader_waits(write, later, waits, answered_us or t_us)]
-        if row["reason"] == ElectionReason.CONTROLLED_SHUTDOWN and index:
-            waited += waits.for_shutdown(writes[partition][index - 1].leader, write.txn["t_us"])
+        if row["reason"] == ElectionReason.CONTROLLED_SHUTDOWN and index > 0:
+            former_leader = writes[partition][index - 1].leader
+            waited += waits.for_shutdown(former_leader, write.txn["t_us"])
+
         if row["reason"] == ElectionReason.OFFLINE:
             yield LeaderChange(write.loss, write.returned_us, t_us, answered_us, waited)
         else:
             yield LeaderChange(write.txn, None, t_us, answered_us, waited)
 
 
+def _nearest_write(writes: Sequence[_LeaderWrite], epoch: int, t_us: int) -> int | None:
+    """Returns the index of the write of this leader epoch. A recreated topic repeats its epochs, so the time decides."""
+    indexes = [index for index, write in enumerate(writes) if write.epoch == epoch]
+    return min(indexes, key=lambda index: abs(writes[index].txn["t_us"] - t_us), default=None)
+
+
 def _leader_waits(write: _LeaderWrite, later: Sequence[_LeaderWrite], waits: Waits, until_us: int) -> Iterator[Span]:
     """Yields when the leader of this write or a later one was unreachable, or had yet to register or be elected."""
-    for one in (one for one in later if one.txn["t_us"] <= until_us):
-        yield from waits.for_controller(one.loss["t_us"], one.txn["t_us"])
-    for one, end_us in zip((write, *later), (*(one.txn["t_us"] for one in later), FOREVER), strict=True):
-        if one.returned_us is not None:
-            yield one.loss["t_us"], one.returned_us
-        yield from waits.for_leader(one.leader, one.txn["t_us"], min(end_us, until_us))
+    for successor in later:
+        if successor.txn["t_us"] <= until_us:
+            yield from waits.for_controller(successor.loss["t_us"], successor.txn["t_us"])
+
+    ends_us = [successor.txn["t_us"] for successor in later] + [FOREVER]
+    for term, end_us in zip((write, *later), ends_us, strict=True):
+        if term.returned_us is not None:
+            yield term.loss["t_us"], term.returned_us
+        yield from waits.for_leader(term.leader, term.txn["t_us"], min(end_us, until_us))
 
 
 def _steps(rows: Iterable[Event]) -> Mapping[_Partition, list[_Step]]:
     steps = defaultdict[_Partition, list[_Step]](list)
     for row in rows:
-        steps[row["topic"], row["partition"]].append((row["t_us"], row["leader_epoch"]))
+        steps[row["topic"], row["partition"]].append(_Step(row["t_us"], row["leader_epoch"]))
     return steps
 
 
 def _first(steps: Sequence[_Step], from_us: int, from_epoch: int) -> _Step | None:
-    return min(((t_us, epoch) for t_us, epoch in steps if t_us >= from_us and epoch >= from_epoch), default=None)
+    return min((step for step in steps if step.t_us >= from_us and step.leader_epoch >= from_epoch), default=None)
 
 
 def _answered_us(response: _Step | None, takeover: _Step | None) -> int | None:
     """Prefers the response. If the controller stopped before receiving it, the broker's own record stands in."""
-    if takeover is not None and (response is None or response[1] > takeover[1]):
-        return takeover[0]
-    return None if response is None else response[0]
+    if takeover is not None and (response is None or response.leader_epoch > takeover.leader_epoch):
+        return takeover.t_us
+    return None if response is None else response.t_us
 
 
 def _leader_writes(history: History) -> Iterator[tuple[_Partition, _LeaderWrite]]:
@@ -112,14 +133,16 @@ def _leader_writes(history: History) -> Iterator[tuple[_Partition, _LeaderWrite]
             registrations.pop(change.broker, None)
             lost |= {partition: txn for partition, (leader, _) in leaders.items() if leader == change.broker}
         elif isinstance(change, StateChange):
-            if (state := change.state) is None:
+            state = change.state
+            if state is None:
                 leaders.pop(change.tp, None)
                 lost.pop(change.tp, None)
             elif leaders.get(change.tp) != (state.leader, state.leader_epoch):
                 leaders[change.tp] = state.leader, state.leader_epoch
                 loss = lost.setdefault(change.tp, txn)
                 returned_us = None
-                if (registration := registrations.get(state.leader)) is not None:
+                registration = registrations.get(state.leader)
+                if registration is not None:  # the new leader is live
                     del lost[change.tp]
                     returned_us = registration["t_us"] if registration["zxid"] > loss["zxid"] else None
                 yield change.tp, _LeaderWrite(txn, state.leader_epoch, state.leader, loss, returned_us)

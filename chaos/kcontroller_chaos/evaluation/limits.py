@@ -54,7 +54,9 @@ def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[Invaria
     entries: list[InvariantEntry] = []
     for limit, maximum in limits_in(run.get("thresholds") or {}).items():
         if problem := limit.key.check(maximum):
-            raise UsageError(problem[0], where=f"`thresholds.{limit.name}`", hint=problem[1])
+            message, hint = problem
+            raise UsageError(message, where=f"`thresholds.{limit.name}`", hint=hint)
+
         if run.get("system") and limit.system is False:
             verdict = Verdict.unknown("a [system] run does not have this figure")
         elif not measured.history.of(RunStarted):
@@ -83,7 +85,8 @@ class ClientLimit(Invariant):
         self._limit = usable[name]
         self._maximum = maximum
         if problem := self._limit.key.check(maximum):
-            raise UsageError(problem[0], where=f"`{name}`", hint=problem[1])
+            message, hint = problem
+            raise UsageError(message, where=f"`{name}`", hint=hint)
 
     def check(self, history: History) -> Verdict:
         measured = Measurements(history, unmeasured() | write_figures(history), ())
@@ -99,20 +102,29 @@ def _doubt(figure: str, history: History) -> tuple[float, str]:
     """Returns a lower bound for a figure of a user's client that has no value, and why it has none."""
     if figure in ANOMALIES:
         return 0, read_anomalies(history)[figure].doubt
-    if figure == "client_unavailable_s" and (availability := write_availability(history)) is not None:
-        return availability.unavailable_s, availability.unobserved
+    if figure == "client_unavailable_s":
+        availability = write_availability(history)
+        if availability is not None:
+            return availability.unavailable_s, availability.unobserved
     return 0, "; ".join(write_analysis(history).doubts) or _NO_FINAL_READ
 
 
 def _check(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     """A limit on a time is unknown if stalls of the host can account for the excess."""
-    verdict = _CHECKS.get(limit.figure, _check_figure)(limit, maximum, measured)
-    if (witness := verdict.witness) is None or limit.unit not in _TIME_UNITS:
+    check = _CHECKS.get(limit.figure, _check_figure)
+    verdict = check(limit, maximum, measured)
+    witness = verdict.witness
+    if witness is None or limit.unit not in _TIME_UNITS:
         return verdict
-    is_period = limit.figure in _CHECKS  # the other figures are sums over the run
+
     unit_us = 1000 if limit.unit == "ms" else 1_000_000
-    span = (witness["t_us"], witness["t_us"] + round(witness["value"] * unit_us)) if is_period else (0, FOREVER)
+    if limit.figure in _CHECKS:  # the length of one period
+        span = (witness["t_us"], witness["t_us"] + round(witness["value"] * unit_us))
+    else:  # a sum over the run
+        span = (0, FOREVER)
     stalled_us = unstalled(measured.history).delay_us(*span)
+
+    # The time without a leader is a sum over the partitions, and a stall can delay all of them.
     weight = Health(measured.history).partitions if limit.figure == "leaderless_partition_s" else 1
     if witness["value"] - stalled_us * weight / unit_us > maximum:
         return verdict
@@ -121,30 +133,44 @@ def _check(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
 
 def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     value = measured.figures[limit.figure]
-    causes = _causes(limit, measured.records)
-    if value is None and causes is not None and measured.figures["records_lost"] is None:
-        return Verdict.unknown("no record was acknowledged, or a final read is missing or incomplete")
-    if value is None and limit.figure in _DUPLICATES and _DUPLICATES[limit.figure] in (measured.records or ()):
-        return Verdict.unknown("no record was produced or processed, or a final read is missing or incomplete")
-    if value is None and limit.figure in _CLIENT_FIGURES and measured.figures["writes_acknowledged"] is not None:
-        value, doubt = _doubt(limit.figure, measured.history)
-        if value <= maximum:
-            return Verdict.unknown(doubt)
     if value is None:
-        return Verdict.of(0, f"the run has no value for {limit.figure}")
-    if value <= maximum and limit.figure == "client_unavailable_s" and (stuck := stuck_clients(measured.history)):
-        return Verdict.unknown(stuck)
-    if value <= maximum:
-        unread = write_analysis(measured.history).unread if limit.figure == "writes_lost" else ()
-        ended = has_ended(measured.history)
-        return Verdict.of(1).except_for(unread) if ended else Verdict.unknown("the run did not finish")
+        return _check_unmeasured(limit, maximum, measured)
+    if value > maximum:
+        return _exceeded(limit, maximum, value, measured)
+
+    if limit.figure == "client_unavailable_s":
+        stuck = stuck_clients(measured.history)
+        if stuck:
+            return Verdict.unknown(stuck)
+    if not has_ended(measured.history):
+        return Verdict.unknown("the run did not finish")
+    unread = write_analysis(measured.history).unread if limit.figure == "writes_lost" else ()
+    return Verdict.of(1).except_for(unread)
+
+
+def _check_unmeasured(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
+    """A figure without a value is unknown if its workload ran, unless a lower bound already exceeds the limit."""
+    if _causes(limit, measured.records) is not None and measured.figures["records_lost"] is None:
+        return Verdict.unknown("no record was acknowledged, or a final read is missing or incomplete")
+    if limit.figure in _DUPLICATES and _DUPLICATES[limit.figure] in (measured.records or ()):
+        return Verdict.unknown("no record was produced or processed, or a final read is missing or incomplete")
+    if limit.figure in _CLIENT_FIGURES and measured.figures["writes_acknowledged"] is not None:
+        lower_bound, doubt = _doubt(limit.figure, measured.history)
+        if lower_bound > maximum:
+            return _exceeded(limit, maximum, lower_bound, measured)
+        return Verdict.unknown(doubt)
+    return Verdict.of(0, f"the run has no value for {limit.figure}")
+
+
+def _exceeded(limit: Limit, maximum: float, value: float, measured: Measurements) -> Verdict:
     witness: dict[str, Any] = {"figure": limit.figure, "value": value, "limit": maximum}
-    if (exceeded_us := _EXCEEDED_US.get(limit.figure)) is not None:
-        witness["t_us"] = exceeded_us(measured.history, maximum)
+    if limit.figure in _EXCEEDED_US:
+        witness["t_us"] = _EXCEEDED_US[limit.figure](measured.history, maximum)
+
     seen = f"{limit.figure} is {_amount(value, limit)}; the limit is {_amount(maximum, limit)}"
     if limit.figure in ANOMALIES:
         seen += f"; {read_anomalies(measured.history)[limit.figure].example}"
-    if causes:
+    if causes := _causes(limit, measured.records):
         witness["causes"] = causes
         seen += f" ({', '.join(f'{cause}: {count}' for cause, count in causes.items())})"
     return Verdict.violated(1, seen=seen, where=f"figures.{limit.figure}", witness=witness)
@@ -162,7 +188,8 @@ def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> V
     """Checks each recovery. The figure would not do, because it is null as soon as one recovery has no end."""
     recoveries = [entry for entry in measured.recovery if entry["recovered"] != "nothing to recover"]
     slowest = max(recoveries, key=elapsed_us, default=None)
-    if slowest is not None and (value := elapsed_us(slowest) / 1000) > maximum:
+    if slowest is not None and elapsed_us(slowest) / 1000 > maximum:
+        value = elapsed_us(slowest) / 1000
         took = f"{'' if slowest['recovered'] == 'yes' else 'at least '}{_amount(value, limit)}"
         return Verdict.violated(
             len(recoveries),
@@ -170,6 +197,7 @@ def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> V
             where=f"fault {slowest['fault']}",
             witness={"fault": slowest["fault"], "value": value, "limit": maximum, "t_us": slowest["effect_us"]},
         )
+
     if endless := [_label(entry) for entry in recoveries if entry["recovered"] == "no"]:
         return Verdict.unknown(f"the end of the recovery from {', '.join(endless)} was not seen")
     return Verdict.of(len(recoveries), "no fault caused an election")
@@ -192,12 +220,15 @@ def _check_failovers(limit: Limit, maximum: float, measured: Measurements) -> Ve
             where=f"fault {slowest['fault']}" if slowest["fault"] else f"{seconds(slowest['start_us'])} into the run",
             witness={**witness, "value": value, "limit": maximum, "t_us": slowest["start_us"]},
         )
+
     if unfinished := [_cause(entry) for entry in entries if entry["outcome"] == "unfinished"]:
         return Verdict.unknown(
             f"the run ended before the failover after {', '.join(unfinished)} finished: {RUN_LONGER}"
         )
     if not entries:
         return Verdict.of(0, "no fault cost a node a znode that `owner-of:` or an ownership invariant names")
+
+    # A failover that is still over the limit passed only because part of its time is excused.
     why = "no other node could lead for as long as the limit"
     waived = [entry for entry in entries if entry["elapsed_us"] / 1000 > maximum]
     verdict = Verdict.of(len(entries) - len(waived), why)

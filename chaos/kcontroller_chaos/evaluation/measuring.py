@@ -29,7 +29,6 @@ def measure_plugin_figures(history: History, figures: Iterable[Figure]) -> tuple
     notes = []
     for figure in figures:
         values[figure.name] = None
-        problem = ""
         if history.log_error is not None or not history.of(RunStarted):
             continue
         try:
@@ -52,7 +51,8 @@ def _measure(figure: Figure, history: History) -> tuple[float | None, str]:
         return None, f"it returned {safe_repr(value)}, which is not a finite number"
     if abs(float(value)) > MAX_VALUE:
         return None, f"it returned {float(value):g}, which is beyond {MAX_VALUE:g}"
-    return int(value) if isinstance(value, Integral) else float(value), ""
+    number = int(value) if isinstance(value, Integral) else float(value)
+    return number, ""
 
 
 def describe_figure(figure: Figure) -> FigureDescription:

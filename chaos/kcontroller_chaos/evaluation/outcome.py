@@ -48,12 +48,16 @@ def overall_verdict(verdicts: Verdicts, *, ignore: Collection[str] = ()) -> Outc
 
     A safety violation with a witness counts whatever else failed. Otherwise a run that did not finish is unknown.
     """
-    entries = [e for e in verdicts["invariants"] if e["verdict"] != Outcome.VIOLATED or e["name"] not in ignore]
+    entries = [
+        entry for entry in verdicts["invariants"] if entry["verdict"] != Outcome.VIOLATED or entry["name"] not in ignore
+    ]
     violated = [entry for entry in entries if entry["verdict"] == Outcome.VIOLATED]
     if any(entry["kind"] == SAFETY and entry["witness"] for entry in violated):
         return Outcome.VIOLATED
     if not verdicts["ended"]:
         return Outcome.UNKNOWN
+
+    # A failure of the environment decides, unless there is a violation that it cannot explain.
     parts = verdicts["parts"].values()
     names = {entry["name"] for entry in violated}
     if any(part["verdict"] == Outcome.ENVIRONMENT and names.isdisjoint(part.get("outranked_by", ())) for part in parts):

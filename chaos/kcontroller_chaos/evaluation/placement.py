@@ -108,7 +108,10 @@ class Placement:
 
     def _mark(self, topic: str, *, deleting: bool) -> None:
         self._count(topic, -1)
-        (self.deleting.add if deleting else self.deleting.discard)(topic)
+        if deleting:
+            self.deleting.add(topic)
+        else:
+            self.deleting.discard(topic)
         self._count(topic, 1)
 
     def _assign(self, change: TopicChange) -> None:
@@ -116,9 +119,11 @@ class Placement:
             return
         topic = change.name
         self._count(topic, -1)
-        before, after = self._topics.get(topic, {}), dict[int, Partition]()
+        before = self._topics.get(topic, {})
+        after: dict[int, Partition] = {}
         for number, assignment in change.partitions.items():
-            partition = after[number] = before.get(number) or Partition(assignment.replicas)
+            partition = before.get(number) or Partition(assignment.replicas)
+            after[number] = partition
             partition.reassigning = assignment.reassigning
             if partition.replicas != assignment.replicas:
                 self.replicas_moved += len(set(assignment.replicas) - set(partition.replicas))
@@ -133,13 +138,16 @@ class Placement:
         partition = self._topics.get(tp.topic, {}).get(tp.partition)
         if partition is None or (state is None and not change.deleted):
             return
-        leader, partition.isr = (_NO_LEADER, ()) if state is None else (state.leader, state.isr)
+
+        partition.isr = () if state is None else state.isr
+        leader = _NO_LEADER if state is None else state.leader
         if leader == partition.leader:
             return
         if tp.topic not in self.deleting:
             self.leaders[partition.leader] -= 1
             self.leaders[leader] += 1
-            self.leader_moves += leader >= 0 and partition.last_leader not in (_NO_LEADER, leader)
+            if leader >= 0 and partition.last_leader not in (_NO_LEADER, leader):
+                self.leader_moves += 1
         partition.leader = leader
         if leader >= 0:
             partition.last_leader = leader
@@ -160,7 +168,8 @@ def replay(history: History, placement: Placement) -> Iterator[int]:
     now_us = int(history.of(RunStarted)[0]["t_us"])
     end_us = int((history.of(RunEnded) or history.events)[-1]["t_us"])
     for step in by_time(facts_of(history).changes, history.of(ProcessExited)):
-        if (t_us := _time_us(step)) > end_us:
+        t_us = _time_us(step)
+        if t_us > end_us:
             break  # the harness is stopping the cluster
         if t_us > now_us:
             yield t_us - now_us

@@ -64,7 +64,9 @@ def fault_records(history: History) -> list[FaultRecord]:
         node = event.get("node")
         new = FaultRecord(name, event["fault_kind"], event.get("mode"), event.get("target"), node)
         record = records.setdefault((name, node), new)
-        record.status = step = event["kind"].removeprefix("fault.")
+
+        step = event["kind"].removeprefix("fault.")
+        record.status = step
         if step in ("asked", "applied", "observed", "healed"):
             setattr(record, f"{step}_us", event["t_us"])
         if step == "applied":
@@ -86,10 +88,17 @@ def fault_failed(fault: FaultSpan) -> bool:
 
 def elections(history: History) -> list[Election]:
     """Returns the controller elections in ZooKeeper's log, each with the failover time that its winner recorded."""
-    failovers = {(e["epoch"], e["writer"].partition(".")[0]): e["t_us"] for e in history.of(ControllerFailover)}
+    failovers = {}
+    for event in history.of(ControllerFailover):
+        node_name, _, _ = event["writer"].partition(".")
+        failovers[event["epoch"], node_name] = event["t_us"]
+
     facts = facts_of(history)
-    result = list[Election]()
-    for write in (change.write for change in facts.changes if isinstance(change, ControllerChange)):
+    result: list[Election] = []
+    for change in facts.changes:
+        if not isinstance(change, ControllerChange):
+            continue
+        write = change.write
         epoch = facts.epochs.get(write.zxid)
         node = controller_id(write.data)
         if epoch is None or node is None:
@@ -116,6 +125,7 @@ def recoveries(
     waits = Waits(history)
 
     def repairs_after(cause: Event, done_us: int, waited: Sequence[Span], returned_us: int | None = None) -> _Repairs:
+        """Returns the repairs of the effect behind `cause`. If no fault caused it, they belong to no recovery."""
         effect = _effect_behind(cause, effects) if cause["t_us"] <= end_us else None
         if effect is None:
             return _Repairs()
@@ -126,14 +136,18 @@ def recoveries(
 
     for index, election in enumerate(elected):
         cause: Event = {"type": "election", "zxid": election["zxid"], "t_us": election["elected_us"]}
-        if index and (close := closes.get(elected[index - 1]["session"])) and close["zxid"] < election["zxid"]:
+        close = closes.get(elected[index - 1]["session"]) if index > 0 else None
+        if close and close["zxid"] < election["zxid"]:
             cause = close
         ends_us = (later["failover_us"] for later in elected[index:])  # a successor finishes an interrupted failover
         done_us = next((t_us for t_us in ends_us if t_us is not None), None)
-        repairs_after(cause, done_us or 0, waits.for_controller(0, done_us or 0)).failovers_us.append(done_us)
+        waited = waits.for_controller(0, done_us or 0)
+        repairs_after(cause, done_us or 0, waited).failovers_us.append(done_us)
+
     for change in leader_changes(history, waits):
         done_us = change.answered_us or change.published_us
         repairs_after(change.cause, done_us, change.waits, change.returned_us).leaders.append(change)
+
     observed = [fault for fault in faults if fault.begun_us is not None and fault.observed_us is not None]
     return [
         _recovery(fault, repairs[fault.id, fault.node], converged=converged)
@@ -186,7 +200,8 @@ def _recovery(fault: FaultRecord, repairs: Mapping[_Effect, _Repairs], *, conver
     if not repairs:
         longest["recovered"] = "nothing to recover" if converged else "no"
     elif all(caused.finished for caused in repairs.values()):
-        longest["recovered"], longest["recovery_us"] = "yes", elapsed_us(longest)
+        longest["recovered"] = "yes"
+        longest["recovery_us"] = elapsed_us(longest)
     return longest
 
 
@@ -200,19 +215,24 @@ def _effects(history: History, faults: Sequence[FaultRecord], closes: Mapping[st
     nodes = facts_of(history).nodes
     txns = facts_of(history).txns
     for fault in faults:
-        if fault.begun_us is None or (request := requests.get(key := (fault.id, fault.node))) is None:
+        key = (fault.id, fault.node)
+        request = requests.get(key)
+        if fault.begun_us is None or request is None:
             continue
+
         seq = int(request["seq"])
         zxid = (fault.evidence or {}).get("zxid")
-        yield _Effect(int(request["zxid"]), True, seq, _effect_us(fault) if zxid is None else fault.begun_us, key)
+        injected_us = _effect_us(fault) if zxid is None else fault.begun_us
+        yield _Effect(int(request["zxid"]), after=True, request_seq=seq, t_us=injected_us, fault=key)
+
         caused = [txns[zxid]] if isinstance(zxid, int) and zxid in txns else []
         for session, txn in closes.items():
             active = fault.healed_us is not None and txn["t_us"] <= fault.healed_us
             if session in request["sessions"] or (active and nodes.get(session) in request.get("nodes", ())):
                 caused.append(txn)
-        yield from (
-            _Effect(txn["zxid"], False, seq, txn["t_us"], key) for txn in caused if txn["zxid"] > request["zxid"]
-        )
+        for txn in caused:
+            if txn["zxid"] > request["zxid"]:
+                yield _Effect(txn["zxid"], after=False, request_seq=seq, t_us=txn["t_us"], fault=key)
 
 
 def _effect_behind(cause: Event, effects: Sequence[_Effect]) -> _Effect | None:

@@ -19,7 +19,8 @@ def refusal_notes(history: History, since_us: int = 0) -> list[str]:
         if event["t_us"] >= since_us:
             first.setdefault(event["why"], event["t_us"])
     lines = [f"rejected request at {time_us / 1e6:.3f} s: {why}" for why, time_us in reversed(first.items())]
-    if (more := len(lines) - MAX_LISTED) > 0:
+    more = len(lines) - MAX_LISTED
+    if more > 0:
         lines[MAX_LISTED:] = [f"the history has {more} more reasons, as {NodeRefusedRequest.kind}"]
     if earlier := {event["why"] for event in history.of(NodeRefusedRequest)} - first.keys():
         count = pluralize(len(earlier), "reason")

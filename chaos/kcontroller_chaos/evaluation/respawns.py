@@ -24,13 +24,14 @@ def respawns(history: History, system: Mapping[str, Any]) -> list[Respawn]:
     """
     peers = bool(system.get("templates")) or any(name in json.dumps(system) for name in ("{port", "{peer", "{advert"))
     faults = applied_faults(history)
-    result = list[Respawn]()
+    result: list[Respawn] = []
     exits = {}
     for event in history.of(ProcessExited, NodeRespawned):
         node = event["node"]
         if event["kind"] == ProcessExited.kind:
             exits[node] = event
-        elif (exited := exits.pop(node, None)) is not None:
+        elif node in exits:
+            exited = exits.pop(node)
             timeout_us = session_timeout_us(history, node)
             active = [fault for fault in faults if fault.reaches(exited["t_us"], timeout_us)]
             active = [fault for fault in active if _affects(history, fault, node, peers=peers)]
@@ -41,24 +42,31 @@ def respawns(history: History, system: Mapping[str, Any]) -> list[Respawn]:
 
 
 def _affects(history: History, fault: FaultPeriod, node: int, *, peers: bool) -> bool:
-    if not peers and (exposed := exposure(history, fault)):
-        return bool(exposed.get(node))
-    return not fault.declared or fault.has(ZooKeeperDown) or (bool(fault.effects) and (peers or node in fault.nodes))
+    if not peers:
+        exposed = exposure(history, fault)
+        if exposed:
+            return bool(exposed.get(node))
+    if not fault.declared or fault.has(ZooKeeperDown):
+        return True
+    return bool(fault.effects) and (peers or node in fault.nodes)
 
 
 def respawn_notes(entries: Sequence[Respawn]) -> Iterator[str]:
     """Yields a line for each node that was respawned."""
-    for node in sorted({one["node"] for one in entries}):
-        own = [one for one in entries if one["node"] == node]
-        counts = Counter(one["status"] for one in own)
-        statuses = ", ".join(f"{_times(count)} with status {status}" for status, count in counts.items())
-        statuses = statuses if len(counts) > 1 else f"exit status {own[0]['status']}"
+    for node in sorted({respawn["node"] for respawn in entries}):
+        own = [respawn for respawn in entries if respawn["node"] == node]
+        counts = Counter(respawn["status"] for respawn in own)
+        if len(counts) > 1:
+            statuses = ", ".join(f"{_times(count)} with status {status}" for status, count in counts.items())
+        else:
+            statuses = f"exit status {own[0]['status']}"
+
         line = f"node {node} exited by itself and was restarted {_times(len(own))} ({statuses}); "
-        if unexplained := [one for one in own if one["fault"] is None]:
+        if unexplained := [respawn for respawn in own if respawn["fault"] is None]:
             which = "the exit" if len(unexplained) == 1 else f"{len(unexplained)} of the exits, the first"
             yield f"{line}no fault explains {which} at {unexplained[0]['exited_us'] / 1e6:.3f} s"
         else:
-            yield f"{line}explained by {', '.join(dict.fromkeys(str(one['fault']) for one in own))}"
+            yield f"{line}explained by {', '.join(dict.fromkeys(str(respawn['fault']) for respawn in own))}"
 
 
 def _times(count: int) -> str:

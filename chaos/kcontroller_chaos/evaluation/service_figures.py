@@ -56,8 +56,14 @@ def write_notes(history: History, figures: Figures) -> Iterator[str]:
     if figures["writes_acknowledged"] is None:
         return
     for figure in FIGURES:
-        if figure.name in ANOMALIES and (anomaly := read_anomalies(history)[figure.name]).found:
+        if figure.name not in ANOMALIES:
+            continue
+        anomaly = read_anomalies(history)[figure.name]
+        if anomaly.found:
             count = "unknown" if anomaly.doubt else f"{anomaly.count:,}"
             yield f"{figure.label}: {count}; {anomaly.doubt or anomaly.example}"
-    if figures["client_unavailable_s"] is None and (availability := write_availability(history)) is not None:
-        yield f"the time unavailable to clients is unknown: {availability.unobserved}"
+
+    if figures["client_unavailable_s"] is None:
+        availability = write_availability(history)
+        if availability is not None:
+            yield f"the time unavailable to clients is unknown: {availability.unobserved}"

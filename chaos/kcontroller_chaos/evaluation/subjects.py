@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.violations import Violation
 
-_PARTITION = re.compile(r"([\w.-]+)-(\d{1,9})\b")
+_PARTITION = re.compile(r"(?P<topic>[\w.-]+)-(?P<number>\d{1,9})\b")
 _NODE = re.compile(r"(?:node-)?(\d{1,10})(?:\.\d+)?")
 _TOPIC_PATH = re.compile(r"/(?:brokers/topics|admin/delete_topics|config/topics)/([^/]+)(?:/partitions/(\d{1,9}))?")
 
@@ -48,16 +48,30 @@ def subjects_of(violation: Violation, *, from_text: bool) -> list[Subject]:
     number = witness.get("partition")
     if isinstance(topic, str) and (type(number) is int or number is None):
         return [Subject(topic, number, involved)]
-    listed = witness["partitions"] if isinstance(witness.get("partitions"), list) else [number or witness.get("what")]
-    found = [match for name in listed if isinstance(name, str) and (match := _PARTITION.fullmatch(name))]
-    if not found and (match := _TOPIC_PATH.match(path or "")):
-        return [Subject(match[1], None if match[2] is None else int(match[2]), involved)]
-    if not found and from_text:
-        texts = (violation.where, violation.seen)
-        found = next(
-            filter(None, ([one for one in _PARTITION.finditer(text) if one[1] != "node"] for text in texts)), []
-        )
-    return [Subject(one[1], int(one[2]), involved) for one in found] or [Subject(node_set=involved, path=path)]
+
+    partitions = _partitions_in_witness(witness)
+    if not partitions:
+        if match := _TOPIC_PATH.match(path or ""):
+            topic, number = match.groups()
+            return [Subject(topic, None if number is None else int(number), involved)]
+        if from_text:
+            partitions = _partitions_in_text(violation.where) or _partitions_in_text(violation.seen)
+    if not partitions:
+        return [Subject(node_set=involved, path=path)]
+    return [Subject(topic, number, involved) for topic, number in partitions]
+
+
+def _partitions_in_witness(witness: Mapping[str, Any]) -> list[tuple[str, int]]:
+    names = witness.get("partitions")
+    if not isinstance(names, list):
+        names = [witness.get("partition") or witness.get("what")]
+    matches = [_PARTITION.fullmatch(name) for name in names if isinstance(name, str)]
+    return [(match["topic"], int(match["number"])) for match in matches if match]
+
+
+def _partitions_in_text(text: str) -> list[tuple[str, int]]:
+    """`node-1` looks like a partition, but is none."""
+    return [(topic, int(number)) for topic, number in _PARTITION.findall(text) if topic != "node"]
 
 
 def _nodes(witness: Mapping[str, Any]) -> Iterator[int]:

@@ -67,8 +67,10 @@ def timeline(history: History, findings: Findings) -> Timeline:
 def _controllers_by_zookeeper(history: History) -> list[ControllerSpan]:
     """Returns one span per value of /controller. It ends when the znode changes or its owner's session closes."""
     facts = facts_of(history)
-    spans = list[ControllerSpan]()
-    for change in (one for one in facts.changes if isinstance(one, ControllerChange)):
+    spans: list[ControllerSpan] = []
+    for change in facts.changes:
+        if not isinstance(change, ControllerChange):
+            continue
         write = change.write
         if spans and spans[-1]["to_us"] is None:
             spans[-1]["to_us"] = write.t_us
@@ -94,21 +96,23 @@ def _leader_znodes(findings: Findings) -> list[Pattern]:
     """Returns the paths of the `one_owner` invariants, and those of the failovers that they do not cover."""
     patterns = [Pattern(path) for path in owned_paths(findings["invariants"])]
     paths = dict.fromkeys(failover["path"] for failover in findings.get("failovers", ()))
-    return patterns + [Pattern(path) for path in paths if not any(one.matches(path) for one in patterns)]
+    return patterns + [Pattern(path) for path in paths if not any(pattern.matches(path) for pattern in patterns)]
 
 
 def _owners(history: History, patterns: list[Pattern]) -> Iterator[OwnerSpan]:
     """Yields the owners of these znodes according to ZooKeeper's log, then according to the programs' own claims."""
-    for owner in (owner for pattern in patterns for owner in ownerships(history, pattern)):
-        yield OwnerSpan(
-            view="zookeeper", path=owner.lock, node=owner.node, epoch=None, session=owner.session,
-            from_us=owner.from_us, to_us=owner.to_us,
-        )  # fmt: skip
-    for claim in (claim for pattern in patterns for claim in claims(history, pattern)):
-        yield OwnerSpan(
-            view="program", path=claim.lock, node=claim.node, epoch=claim.epoch, session=None,
-            from_us=claim.from_us, to_us=claim.to_us,
-        )  # fmt: skip
+    for pattern in patterns:
+        for owner in ownerships(history, pattern):
+            yield OwnerSpan(
+                view="zookeeper", path=owner.lock, node=owner.node, epoch=None, session=owner.session,
+                from_us=owner.from_us, to_us=owner.to_us,
+            )  # fmt: skip
+    for pattern in patterns:
+        for claim in claims(history, pattern):
+            yield OwnerSpan(
+                view="program", path=claim.lock, node=claim.node, epoch=claim.epoch, session=None,
+                from_us=claim.from_us, to_us=claim.to_us,
+            )  # fmt: skip
 
 
 def _leaders(history: History) -> list[LeaderSpan]:
@@ -116,17 +120,20 @@ def _leaders(history: History) -> list[LeaderSpan]:
     spans: dict[tuple[str, int], list[LeaderSpan]] = {}
 
     def begin(topic: str, partition: int, t_us: int, state: Mapping[str, Any]) -> None:
-        leader, leader_epoch, controller_epoch = (
-            value if type(value := state.get(key)) is int else None
-            for key in ("leader", "leader_epoch", "controller_epoch")
-        )
+        leader = _integer(state.get("leader"))
         span = LeaderSpan(
-            topic=topic, partition=partition, leader=None if leader is None or leader < 0 else leader,
-            leader_epoch=leader_epoch, controller_epoch=controller_epoch, from_us=t_us, to_us=None,
-        )  # fmt: skip
-        if earlier := spans.setdefault((topic, partition), []):
+            topic=topic,
+            partition=partition,
+            leader=None if leader is None or leader < 0 else leader,
+            leader_epoch=_integer(state.get("leader_epoch")),
+            controller_epoch=_integer(state.get("controller_epoch")),
+            from_us=t_us,
+            to_us=None,
+        )
+        earlier = spans.setdefault((topic, partition), [])
+        if earlier:
             if {**earlier[-1], "from_us": t_us} == span:
-                return
+                return  # the write changed neither the leader nor an epoch
             earlier[-1]["to_us"] = t_us
         earlier.append(span)
 
@@ -135,9 +142,15 @@ def _leaders(history: History) -> list[LeaderSpan]:
             for number in change.partitions:
                 if (change.name, number) not in spans:
                     begin(change.name, number, change.write.t_us, {})
-        elif isinstance(change, StateChange) and isinstance(value := change.write.json, dict):
-            begin(*change.tp, change.write.t_us, value)  # shows as much of an unreadable state as it can
+        elif isinstance(change, StateChange):
+            state = change.write.json
+            if isinstance(state, dict):  # shows as much of an unreadable state as it can
+                begin(*change.tp, change.write.t_us, state)
     return [span for key in sorted(spans) for span in spans[key]]
+
+
+def _integer(value: object) -> int | None:
+    return value if type(value) is int else None
 
 
 def _sessions_by_zookeeper(history: History, nodes: Mapping[str, int]) -> list[SessionSpan]:
@@ -153,7 +166,8 @@ def _sessions_by_zookeeper(history: History, nodes: Mapping[str, int]) -> list[S
             spans[session].update({"to_us": txn["t_us"], "ended": "closed" if txn.get("cxid") else "expired"})
         elif txn["type"] == WIPE:
             for span in spans.values():
-                span["to_us"] = txn["t_us"] if span["to_us"] is None else span["to_us"]
+                if span["to_us"] is None:
+                    span["to_us"] = txn["t_us"]
     return list(spans.values())
 
 
@@ -174,13 +188,11 @@ def _end_us(history: History, event: Event, enders: Iterable[Event]) -> int | No
     """
     node = node_of(event)
     ends = [other for other in enders if other["writer"] == event["writer"] and other["seq"] > event["seq"]]
-    ends += [
-        other
-        for other in history.of(NodeStopping, ProcessExited, NodeStarted)
-        if other.get("node") == node
-        and other["t_us"] > event["t_us"]
-        and (other["kind"] != NodeStarted.kind or other["writer"] != event["writer"])
-    ]
+    for other in history.of(NodeStopping, ProcessExited, NodeStarted):
+        if other.get("node") == node and other["t_us"] > event["t_us"]:
+            own_start = other["kind"] == NodeStarted.kind and other["writer"] == event["writer"]
+            if not own_start:
+                ends.append(other)
     return min((int(other["t_us"]) for other in ends), default=None)
 
 

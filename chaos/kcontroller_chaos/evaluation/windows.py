@@ -12,7 +12,7 @@ from typing import Any
 
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.checking import InvariantEntry, Outcome, node_of
-from kcontroller_chaos.evaluation.documents import FailureWindow, Findings, Window
+from kcontroller_chaos.evaluation.documents import FailureWindow, FaultEntry, Findings, Window
 from kcontroller_chaos.evaluation.recovery import fault_failed
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
@@ -37,35 +37,45 @@ MAX_NODES = 4
 _NO_EVENT = {"due_us", "from_us", "operation", "offset", "writes"}
 
 Witness = Mapping[str, Any]
+_ParsedEvent = tuple[Event, HistoryEvent | None]
 
 
 def failure_windows(history: History, findings: Findings, nodes: Mapping[str, int]) -> list[FailureWindow]:
     """Returns one window per violated invariant, then one per failed fault. `nodes` maps sessions to nodes."""
-    result: list[FailureWindow] = []
-    for entry in findings["invariants"]:
-        if entry["verdict"] == Outcome.VIOLATED:
-            witness = entry.get("witness") or {}
-            path = None if witness.get("path") is None else str(witness["path"])
-            partition = _partition(witness)
-            affected = _nodes(witness, nodes)
-            located, at_us = _locate(history, witness)
-            focus = Focus(nodes, partition, path=path)
-            named = _named(history, witness)
-            window = _window(history, focus, named, at_us, affected, context=located)
-            name = entry["name"]
-            result.append({"about": "invariant", "name": name, "partition": partition, "nodes": affected, **window})
-    for fault in filter(fault_failed, findings["faults"]):
-        failures = history.of(FaultNotApplied, FaultNotObserved, FaultNotLasting, FaultNotHealed)
-        first = [e for e in failures if e["fault"] == fault["id"] and e.get("node") == fault["node"]][:1]
-        affected = _nodes(fault, nodes)
-        window = _window(history, Focus(nodes), first, int(first[0]["t_us"]) if first else _end_us(history), affected)
-        result.append({"about": "fault", "name": fault["id"], "partition": None, "nodes": affected, **window})
-    return result
+    violated = [entry for entry in findings["invariants"] if entry["verdict"] == Outcome.VIOLATED]
+    windows = [_invariant_window(history, entry, nodes) for entry in violated]
+    windows += [_fault_window(history, fault, nodes) for fault in findings["faults"] if fault_failed(fault)]
+    return windows
+
+
+def _invariant_window(history: History, entry: InvariantEntry, nodes: Mapping[str, int]) -> FailureWindow:
+    witness = entry.get("witness") or {}
+    path = None if witness.get("path") is None else str(witness["path"])
+    partition = _partition(witness)
+    focus = Focus(nodes, partition, path=path)
+
+    affected = _nodes(witness, nodes)
+    located, at_us = _locate(history, witness)
+    window = _window(history, focus, _named(history, witness), at_us, affected, context=located)
+    return {"about": "invariant", "name": entry["name"], "partition": partition, "nodes": affected, **window}
+
+
+def _fault_window(history: History, fault: FaultEntry, nodes: Mapping[str, int]) -> FailureWindow:
+    failures = history.of(FaultNotApplied, FaultNotObserved, FaultNotLasting, FaultNotHealed)
+    own = [event for event in failures if event["fault"] == fault["id"] and event.get("node") == fault["node"]]
+    at_us = int(own[0]["t_us"]) if own else _end_us(history)
+
+    affected = _nodes(fault, nodes)
+    window = _window(history, Focus(nodes), own[:1], at_us, affected)
+    return {"about": "fault", "name": fault["id"], "partition": None, "nodes": affected, **window}
 
 
 def violation_start_us(history: History, entry: InvariantEntry) -> int | None:
     """Returns the run time at which the violation began, or None if the invariant is not violated."""
-    return _locate(history, entry.get("witness") or {})[1] if entry["verdict"] == Outcome.VIOLATED else None
+    if entry["verdict"] != Outcome.VIOLATED:
+        return None
+    _, at_us = _locate(history, entry.get("witness") or {})
+    return at_us
 
 
 def final_window(history: History, nodes: Mapping[str, int]) -> Window:
@@ -103,20 +113,34 @@ def _named(history: History, witness: Witness) -> list[Event]:
     result += [txn for txn in _transaction(history, witness.get("zxid")) if _concerns(txn, witness)]
     if witness.get("t_us") is None or witness.keys() & _NO_EVENT:
         return result
-    matches: dict[int, list[Event]] = {}  # by the number of fields that agree with the witness
-    for event in (event for event in history.events if event["t_us"] == witness["t_us"]):
+
+    best = _best_matches(history, witness)
+    if len(best) == 1 and best[0] not in result:
+        result += best
+    return result
+
+
+def _best_matches(history: History, witness: Witness) -> list[Event]:
+    """Returns the events at a witness's time that contradict none of its fields, and share the most with it."""
+    by_shared_fields: dict[int, list[Event]] = {}
+    for event in history.events:
+        if event["t_us"] != witness["t_us"]:
+            continue
         shared = [key for key in witness if key in event and not isinstance(witness[key], (list, tuple, Mapping))]
-        same = all(event[key] == witness[key] for key in shared) and ("node" in event or witness.get("node") is None)
-        if same and ("zxid" not in event or _concerns(event, witness)):
-            matches.setdefault(len(shared), []).append(event)
-    best = matches[max(matches)] if matches else []
-    return result + [event for event in best if len(best) == 1 and event not in result]
+        if any(event[key] != witness[key] for key in shared):
+            continue
+        if witness.get("node") is not None and "node" not in event:
+            continue
+        if "zxid" not in event or _concerns(event, witness):
+            by_shared_fields.setdefault(len(shared), []).append(event)
+    return by_shared_fields[max(by_shared_fields)] if by_shared_fields else []
 
 
 def _concerns(txn: Event, witness: Witness) -> bool:
     """Returns whether a transaction changes the znode or partition of a witness, if the witness has one."""
     paths = [op["path"] for op in txn.get("ops", ()) if op["type"] != "check" and "path" in op]
-    if (partition := _partition(witness)) is not None:
+    partition = _partition(witness)
+    if partition is not None:
         topic = f"/brokers/topics/{partition.rpartition('-')[0]}"
         return any(path in (topic, witness.get("path")) or str(parse_state_path(path)) == partition for path in paths)
     names = [f"{witness[key]}/" for key in ("path", "owner_znode") if witness.get(key) is not None]
@@ -126,26 +150,31 @@ def _concerns(txn: Event, witness: Witness) -> bool:
 def _claim_events(history: History, witness: Witness) -> list[Event]:
     """Returns the lines that began the leadership claims in a witness. They may lie long before the window."""
     claims = witness.get("believed")
-    starts = [(claim.get("node"), claim.get("from_us")) for claim in (claims if isinstance(claims, list) else ())]
-    return [
-        event
-        for event in history.of(ProgramSaid)
-        if (event["node"], event["t_us"] if event.get("at_us") is None else event["at_us"]) in starts
-        and "leads" in event["said"]
-    ]
+    if not isinstance(claims, list):
+        return []
+
+    starts = [(claim.get("node"), claim.get("from_us")) for claim in claims]
+    events = []
+    for event in history.of(ProgramSaid):
+        said_us = event["t_us"] if event.get("at_us") is None else event["at_us"]
+        if (event["node"], said_us) in starts and "leads" in event["said"]:
+            events.append(event)
+    return events
 
 
 def _last_change(history: History, partition: str, *, of_leader: bool) -> list[Event]:
     """Returns the last write of a partition's state or, with `of_leader`, the last write that changed its leader."""
     facts = facts_of(history)
-    result = list[Event]()
-    previous: Any = None
-    for write in (change.write for change in facts.states if str(change.tp) == partition):
-        state = write.json
-        current = (state.get("leader") if isinstance(state, dict) else None) if of_leader else write.zxid
-        if not result or current != previous:
-            result = [facts.txns[write.zxid]]
-            previous = current
+    result: list[Event] = []
+    previous_leader = None
+    for change in facts.states:
+        if str(change.tp) != partition:
+            continue
+        state = change.write.json
+        leader = state.get("leader") if isinstance(state, dict) else None
+        if not of_leader or not result or leader != previous_leader:
+            result = [facts.txns[change.write.zxid]]
+            previous_leader = leader
     return result
 
 
@@ -153,7 +182,8 @@ def _nodes(witness: Witness, nodes: Mapping[str, int]) -> list[int]:
     """Returns the nodes that a witness names, the most relevant first."""
     values = [witness.get("node"), witness.get("broker"), nodes.get(str(witness.get("session"))), witness.get("leader")]
     for key in ("nodes", "missing", "active", "dead", "isr"):
-        values += several if isinstance(several := witness.get(key), list) else []
+        if isinstance(witness.get(key), list):
+            values += witness[key]
     ids = [node for node in values if isinstance(node, int) and not isinstance(node, bool) and node >= 0]
     return list(dict.fromkeys(ids))[:MAX_NODES]
 
@@ -176,45 +206,79 @@ def _window(
     history: History, focus: Focus, witnesses: list[Event], at_us: int, nodes: list[int], context: Sequence[Event] = ()
 ) -> Window:
     """Marks `witnesses`. They and the events of `context` are always included."""
-
-    def distance(event: Event) -> int:
-        return abs(int(event["t_us"]) - at_us)
-
     marked = {id(event) for event in witnesses}
     proof = marked | {id(event) for event in context}
+    first_us = at_us - RADIUS_US
     ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=at_us + RADIUS_US)
     last_us = max(at_us, min(at_us + RADIUS_US, ended_us))  # leave out the teardown
-    near = [(e, parsed(e)) for e in history.events if at_us - RADIUS_US <= int(e["t_us"]) <= last_us or id(e) in proof]
-    relevant = [(e, value) for e, value in near if id(e) in proof or _rank(value) < Rank.HIDDEN]
-    of_partition = [e for e, value in relevant if focus.partition and value and value.concerns(focus.partition)]
-    preferred = {id(event) for event in sorted(of_partition, key=distance)[:MAX_PARTITION_EVENTS]}
 
-    def priority(pair: tuple[Event, HistoryEvent | None]) -> tuple[bool, Rank, bool, int]:
-        event, value = pair
-        return id(event) not in preferred, _rank(value), bool(nodes) and _node(event) not in nodes, distance(event)
+    relevant: list[_ParsedEvent] = []
+    for event in history.events:
+        if id(event) in proof:
+            relevant.append((event, parsed(event)))
+        elif first_us <= int(event["t_us"]) <= last_us:
+            value = parsed(event)
+            if _rank(value) < Rank.HIDDEN:
+                relevant.append((event, value))
 
-    ordered = [(event, value) for event, value in sorted(relevant, key=priority) if id(event) not in proof]
-    # Routine events, such as a request that is rejected ten times a second, must not crowd out the others.
-    excess = set([id(event) for event, value in ordered if _rank(value) >= Rank.ROUTINE][MAX_ROUTINE_EVENTS:])
-    kept = proof | set(
-        [id(event) for event, _ in ordered if id(event) not in excess][: max(0, MAX_EVENTS - len(proof))]
-    )
+    kept = _fill(proof, _by_priority(relevant, focus.partition, at_us, nodes))
     return {
         "at_us": at_us,
-        "from_us": max(0, at_us - RADIUS_US),
+        "from_us": max(0, first_us),
         "to_us": last_us,
         "left_out": len(relevant) - len(kept),
         "events": [
-            {"t_us": e["t_us"], "writer": e["writer"], "text": _describe(e, value, focus), "witness": id(e) in marked}
-            for e, value in relevant
-            if id(e) in kept
+            {
+                "t_us": event["t_us"],
+                "writer": event["writer"],
+                "text": _describe(event, value, focus),
+                "witness": id(event) in marked,
+            }
+            for event, value in relevant
+            if id(event) in kept
         ],
     }
 
 
+def _by_priority(
+    events: Sequence[_ParsedEvent], partition: str | None, at_us: int, nodes: list[int]
+) -> list[_ParsedEvent]:
+    def distance(event: Event) -> int:
+        return abs(int(event["t_us"]) - at_us)
+
+    of_partition = [event for event, value in events if partition and value and value.concerns(partition)]
+    preferred = {id(event) for event in sorted(of_partition, key=distance)[:MAX_PARTITION_EVENTS]}
+
+    def priority(pair: _ParsedEvent) -> tuple[bool, Rank, bool, int]:
+        event, value = pair
+        of_other_node = bool(nodes) and _node(event) not in nodes
+        return id(event) not in preferred, _rank(value), of_other_node, distance(event)
+
+    return sorted(events, key=priority)
+
+
+def _fill(proof: set[int], candidates: Sequence[_ParsedEvent]) -> set[int]:
+    """Returns the ids of the events to show: those in `proof`, and the first candidates that fit."""
+    kept = set(proof)
+    routine = 0
+    for event, value in candidates:
+        if len(kept) >= MAX_EVENTS:
+            break
+        if id(event) in proof:
+            continue
+        # Routine events, such as a request that is rejected ten times a second, must not crowd out the others.
+        if _rank(value) >= Rank.ROUTINE:
+            routine += 1
+            if routine > MAX_ROUTINE_EVENTS:
+                continue
+        kept.add(id(event))
+    return kept
+
+
 def _node(event: Event) -> int | None:
     """Returns the node that an event names, or else the node that wrote it."""
-    return node if isinstance(node := event.get("node"), int) else node_of(event)
+    node = event.get("node")
+    return node if isinstance(node, int) else node_of(event)
 
 
 def _rank(value: HistoryEvent | None) -> Rank:
@@ -225,5 +289,5 @@ def _describe(event: Event, value: HistoryEvent | None, focus: Focus) -> str:
     """Describes an event. Names from the system under test are left for the displaying code to escape."""
     if value is not None:
         return value.describe(focus)
-    fields = {name: item for name, item in event.items() if name not in ("writer", "seq", "t_us", "kind")}
+    fields = {name: event[name] for name in event if name not in ("writer", "seq", "t_us", "kind")}
     return f"{event['kind']} {format_value(fields)}"

@@ -19,8 +19,12 @@ def completed_work(history: History) -> Work:
     completed = _completed(history)
     temporary = completed.admin_topics
     tree = history.tree or {}
-    partitions = [one for one in tree.get("partitions", ()) if one["topic"] not in temporary]
-    moving = {f"{one['topic']}-{one['partition']}" for one in partitions if one.get("adding") or one.get("removing")}
+    partitions = [partition for partition in tree.get("partitions", ()) if partition["topic"] not in temporary]
+    moving = {
+        f"{partition['topic']}-{partition['partition']}"
+        for partition in partitions
+        if partition.get("adding") or partition.get("removing")
+    }
     work = Work(
         partitions=len(partitions),
         unfinished={
@@ -31,7 +35,9 @@ def completed_work(history: History) -> Work:
         clients=dict(sorted(completed.counts.items())),
         balance_us=_balance_us(history),
     )
-    if outages_us := [duration_us for duration_us in _offline_us(history) if duration_us > ORDINARY_OFFLINE_US]:
+
+    outages_us = [duration_us for duration_us in _offline_us(history) if duration_us > ORDINARY_OFFLINE_US]
+    if outages_us:
         work["outages"] = Outages(count=len(outages_us), total_us=sum(outages_us))
     return work
 
@@ -57,7 +63,7 @@ def _offline_us(history: History) -> Iterator[int]:
         return
     placement = Placement()
     now_us = 0
-    since_us = list[int]()
+    since_us: list[int] = []
     for duration_us in replay(history, placement):
         while len(since_us) > placement.offline:
             yield now_us - since_us.pop()
