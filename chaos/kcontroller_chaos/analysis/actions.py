@@ -46,8 +46,16 @@ def disruptive_actions(calls: Sequence[Event]) -> Iterator[Action]:
                 yield from (_on_link(call, link, calls[at:]) for link in _links(call))
         elif (found := _on_node(call)) is not None:
             effect, enders = found
-            ends = (one["t_us"] for one in calls[at:] if one["action"] in enders and one["targets"] == call["targets"])
-            yield Action(call, (int(call["targets"][0]),), effect, next(ends, FOREVER) if enders else call["t_us"])
+            end_us = _next_action_us(calls[at:], enders, call["targets"]) if enders else call["t_us"]
+            node = int(call["targets"][0])
+            yield Action(call, (node,), effect, end_us)
+
+
+def _next_action_us(calls: Sequence[Event], actions: Sequence[str], targets: Sequence[str]) -> int:
+    for call in calls:
+        if call["action"] in actions and call["targets"] == targets:
+            return int(call["t_us"])
+    return FOREVER
 
 
 def _on_node(call: Event) -> tuple[Effect, tuple[str, ...]] | None:
@@ -64,11 +72,15 @@ def _on_node(call: Event) -> tuple[Effect, tuple[str, ...]] | None:
 
 
 def _links(call: Event) -> list[_Link]:
-    a, b = call["targets"]
+    source, target = call["targets"]
     for outside in (ZOOKEEPER, CLIENT):
-        if outside in (a, b):
-            return [_Link(outside, b if a == outside else a, outside)]
-    pairs = [(a, b), (b, a)] if call["options"].get("direction", "both") == "both" else [(a, b)]
+        if outside in (source, target):
+            node = target if source == outside else source
+            return [_Link(outside, node, outside)]
+
+    pairs = [(source, target)]
+    if call["options"].get("direction", "both") == "both":
+        pairs.append((target, source))
     planes = [plane for plane in (CONTROL, DATA) if call["options"].get("plane", plane) == plane]
     return [_Link(plane, *pair) for plane in planes for pair in pairs]
 
@@ -76,7 +88,7 @@ def _links(call: Event) -> list[_Link]:
 def _on_link(call: Event, link: _Link, later: Sequence[Event]) -> Action:
     peer = int(link.target) if link.target.isdigit() else -1
     nodes = (int(link.source),)
-    end_us = next((one["t_us"] for one in later if _ends(one, call, link)), FOREVER)
+    end_us = next((event["t_us"] for event in later if _ends(event, call, link)), FOREVER)
     if call["action"] == "net.reset":
         return Action(call, nodes, LinkReset(link=link.plane, peer=peer, connections="outbound"), call["t_us"])
     if call["action"] == "net.cut":

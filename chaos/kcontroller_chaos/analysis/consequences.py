@@ -23,8 +23,14 @@ _ELECTIONS = "preferred-elections-end"
 _DELETED = "deleted-topics-are-gone"
 _REMOVED = "removed-replicas-are-gone"
 WRONG_WRITES = (
-    *("isr-keeps-a-replica", "isr-keeps-last-member", "leader-in-isr", "relieved-stay-out-of-isr"),
-    *("no-stale-epoch-write", "one-writer-per-epoch", "state-epochs-grow", "topic-ids-stay"),
+    "isr-keeps-a-replica",
+    "isr-keeps-last-member",
+    "leader-in-isr",
+    "relieved-stay-out-of-isr",
+    "no-stale-epoch-write",
+    "one-writer-per-epoch",
+    "state-epochs-grow",
+    "topic-ids-stay",
 )
 """The invariants whose violation is a write that can leave its partition in a state that no controller repairs."""
 _OUT_OF_SYNC = (
@@ -43,8 +49,15 @@ _LEADER_AUDITS = (
     "leaders-work-in-time",
 )
 _LEADER_DAMAGE = (
-    *(*_LOSSES, "monotonic-reads", "no-duplicate-records", "only-produced-records", "reads-below-high-watermark"),
-    *(_REASSIGNMENTS, "due-work-is-done", "cluster-recovers", *WRONG_WRITES),
+    *_LOSSES,
+    "monotonic-reads",
+    "no-duplicate-records",
+    "only-produced-records",
+    "reads-below-high-watermark",
+    _REASSIGNMENTS,
+    "due-work-is-done",
+    "cluster-recovers",
+    *WRONG_WRITES,
 )
 _LEADER_BUGS = ("DOUBLE-APPEND", "KAFKA-6361", "KAFKA-6880", "KAFKA-7128", "KAFKA-9672-broker", "STUCK-FOLLOWERS")
 _TRUNCATION_BUGS = ("EMPTIED-LOGS", "KAFKA-6361", "KAFKA-6880")
@@ -140,5 +153,7 @@ NAME:BUG applies if the run enables that bug and expects NAME, even if the clust
 
 def related(table: Mapping[str, tuple[str, ...]], invariant: str, violation: Violation) -> tuple[str, ...]:
     """Returns what one of the two tables has for a violation of this invariant."""
-    keys = (invariant, *(f"{invariant}:{code}" for code in (violation.aspect, *violation.signs)))
-    return tuple(name for key in keys for name in table.get(key, ()))
+    names = table.get(invariant, ())
+    for code in (violation.aspect, *violation.signs):
+        names += table.get(f"{invariant}:{code}", ())
+    return names

@@ -77,7 +77,8 @@ class FaultPeriod:
         """The period in which it was certainly in effect. It may end before it begins."""
         if self.fault is None:
             return self.applied_us + RECORD_SLACK_US, self.to_us
-        return self.applied_us, self.to_us - RECORD_SLACK_US * (self.end_us < FOREVER)
+        slack_us = RECORD_SLACK_US if self.end_us < FOREVER else 0
+        return self.applied_us, self.to_us - slack_us
 
     @property
     def possible(self) -> Span:
@@ -93,7 +94,9 @@ class FaultPeriod:
     @property
     def affects_only_clients(self) -> bool:
         """Whether it leaves the nodes, the links between them and ZooKeeper alone."""
-        return bool(self.effects) and all(isinstance(one, LinkEffect) and one.link == CLIENT for one in self.effects)
+        if not self.effects:
+            return False
+        return all(isinstance(effect, LinkEffect) and effect.link == CLIENT for effect in self.effects)
 
     def cuts_off(self, node: int) -> bool:
         """Whether it leaves the node without responses from ZooKeeper."""
@@ -111,7 +114,9 @@ class FaultPeriod:
     def kind(self) -> str:
         """KIND or KIND:MODE of a fault, or the test's method. It is meant for display."""
         request = self.request
-        return str(request.get("action") or ":".join(filter(None, (request["fault_kind"], request.get("mode")))))
+        if request.get("action"):
+            return str(request["action"])
+        return ":".join(filter(None, (request["fault_kind"], request.get("mode"))))
 
     @property
     def name(self) -> str:
@@ -156,12 +161,16 @@ def describe_faults(history: History, from_us: int, to_us: int, since_us: int = 
 
     Those that began before `since_us` belong to earlier tests of a shared cluster, and are left out.
     """
-    every = [one for one in fault_periods(history) if one.asked_us <= to_us]
-    if not (begun := [one for one in every if one.asked_us >= since_us]):
-        return "before any fault of this test" if every else "before any fault"
-    if active := list(dict.fromkeys(str(one) for one in begun if one.to_us >= from_us)):
-        return f"during {abridge(active, ' and ', limit=3)}"
-    return f"after {max(begun, key=lambda one: one.to_us)}"
+    begun = [fault for fault in fault_periods(history) if fault.asked_us <= to_us]
+    of_this_test = [fault for fault in begun if fault.asked_us >= since_us]
+    if not of_this_test:
+        return "before any fault of this test" if begun else "before any fault"
+
+    active = dict.fromkeys(str(fault) for fault in of_this_test if fault.to_us >= from_us)
+    if active:
+        return f"during {abridge(list(active), ' and ', limit=3)}"
+    last = max(of_this_test, key=lambda fault: fault.to_us)
+    return f"after {last}"
 
 
 def _of_action(action: Action, last_us: int) -> FaultPeriod:
@@ -190,18 +199,22 @@ def _lifecycles(history: History) -> Iterator[_Steps]:
         key = (event["fault"], event.get("node"))
         if event["kind"] == FaultAsked.kind and key in current:
             yield current.pop(key)
-        current.setdefault(key, _Steps(event, {})).by_kind.setdefault(event["kind"], event)
+        steps = current.setdefault(key, _Steps(event, {}))
+        steps.by_kind.setdefault(event["kind"], event)
     yield from current.values()
 
 
 def _of_fault(steps: _Steps, last_us: int) -> FaultPeriod:
     request = steps.first
-    effects = _effects(steps.first)
+    nodes = request.get("nodes") or []
+    if not nodes and request.get("node") is not None:
+        nodes = [request["node"]]
+    effects = _effects(request)
     ended_us = steps.time_us(FaultHealed.kind, FaultNotApplied.kind, FaultSkipped.kind)
     evidence = steps.by_kind.get(FaultObserved.kind, {}).get("evidence")
     return FaultPeriod(
         request=request,
-        nodes=tuple(request.get("nodes") or (() if request.get("node") is None else (request["node"],))),
+        nodes=tuple(nodes),
         effects=tuple(_as_observed(effects or (), evidence or {})),
         declared=effects is not None,
         applied_us=steps.time_us(FaultApplied.kind, FaultNotApplied.kind, FaultSkipped.kind),
@@ -229,13 +242,13 @@ def _effects(request: Event) -> Sequence[Effect] | None:
         return None if request["effects"] is None else [decode_effect(entry) for entry in request["effects"]]
     from kcontroller_chaos.faults import kcontroller_faults  # a higher layer
 
-    kinds = [fault for fault in kcontroller_faults() if fault.kind == request.get("fault_kind")]
-    for fault in [one for one in kinds if one.mode == request.get("mode")] or kinds[:1]:
-        stored = request.get("parameters") or {}
-        try:
-            return fault(
-                **{one.name: stored[one.name] for one in fields(fault) if one.name in stored}
-            ).declared_effects()
-        except (TypeError, ValueError):  # a plugin's fault, whose name a later release gave to a built-in one
-            return None
-    return None
+    of_kind = [fault for fault in kcontroller_faults() if fault.kind == request.get("fault_kind")]
+    if not of_kind:
+        return None
+    fault_class = next((fault for fault in of_kind if fault.mode == request.get("mode")), of_kind[0])
+    stored = request.get("parameters") or {}
+    try:
+        parameters = {field.name: stored[field.name] for field in fields(fault_class) if field.name in stored}
+        return fault_class(**parameters).declared_effects()
+    except (TypeError, ValueError):  # a plugin's fault, whose name a later release gave to a built-in one
+        return None

@@ -26,7 +26,8 @@ def merged(periods: Iterable[Span]) -> list[Span]:
     result: list[Span] = []
     for from_us, to_us in sorted(periods):
         if result and from_us <= result[-1][1]:
-            result[-1] = result[-1][0], max(result[-1][1], to_us)
+            last_from_us, last_to_us = result[-1]
+            result[-1] = (last_from_us, max(last_to_us, to_us))
         else:
             result.append((from_us, to_us))
     return result
@@ -53,6 +54,10 @@ class Block(NamedTuple):
     aftermath_us: int = 0
     """For how long afterwards it can still be the reason."""
 
+    def reaches(self, from_us: int, to_us: int) -> bool:
+        """Whether it can be the reason at some time in this period."""
+        return self.start_us <= to_us and from_us <= self.end_us + self.aftermath_us
+
 
 class Overdue(NamedTuple):
     """Work that nothing hindered from `start_us` on, and that was not done by `deadline_us`."""
@@ -73,24 +78,29 @@ class Stretches:
     @classmethod
     def joined(cls, parts: Iterable[Stretches]) -> Stretches:
         """Joins stretches that do not overlap. A slowdown applies only within the part that it came with."""
-        parts = list(parts)
-        slowdowns = [
-            Slowdown(max(start, part.spans[0][0]), min(end, part.spans[-1][1]), extra, cause)
-            for part in parts
-            if part.spans
-            for start, end, extra, cause in part.slowdowns
-        ]
-        spans = sorted(span for part in parts for span in part.spans)
-        blocks = tuple(dict.fromkeys(block for part in parts for block in part.blocks))
-        return cls(tuple(spans), tuple(one for one in slowdowns if one.start_us < one.end_us), blocks)
+        spans: list[Span] = []
+        slowdowns: list[Slowdown] = []
+        blocks: list[Block] = []
+        for part in parts:
+            blocks += part.blocks
+            if not part.spans:
+                continue
+            spans += part.spans
+            first_us, _ = part.spans[0]
+            _, last_us = part.spans[-1]
+            for slowdown in part.slowdowns:
+                from_us = max(slowdown.start_us, first_us)
+                to_us = min(slowdown.end_us, last_us)
+                if from_us < to_us:
+                    slowdowns.append(Slowdown(from_us, to_us, slowdown.extra_us, slowdown.cause))
+        return cls(tuple(sorted(spans)), tuple(slowdowns), tuple(dict.fromkeys(blocks)))
 
     def __and__(self, other: Stretches) -> Stretches:
-        spans = [
-            (max(start, other_start), min(end, other_end))
-            for start, end in self.spans
-            for other_start, other_end in other.spans
-            if other_start < end and start < other_end
-        ]
+        spans = []
+        for start, end in self.spans:
+            for other_start, other_end in other.spans:
+                if other_start < end and start < other_end:
+                    spans.append((max(start, other_start), min(end, other_end)))
         return Stretches(
             tuple(spans),
             tuple(dict.fromkeys(self.slowdowns + other.slowdowns)),
@@ -99,11 +109,11 @@ class Stretches:
 
     def within(self, spans: Iterable[Span]) -> Stretches:
         """Returns the parts that lie in `spans`, which must be disjoint."""
-        return self & Stretches(tuple(sorted(span for span in spans if span[0] < span[1])))
+        return self & Stretches(tuple(sorted((start, end) for start, end in spans if start < end)))
 
     def without(self, spans: Iterable[Span]) -> Stretches:
         """Returns the parts outside `spans`, which may overlap. A span of no length splits a stretch."""
-        gaps = list[Span]()
+        gaps: list[Span] = []
         at = -FOREVER
         for start, end in sorted(spans):
             gaps.append((at, start))
@@ -113,7 +123,8 @@ class Stretches:
     def blocked(self, blocks: Iterable[Block]) -> Stretches:
         """Like `without`, for spans that have a cause."""
         added = tuple(blocks)
-        return replace(self.without(block[:2] for block in added), blocks=self.blocks + added)
+        remaining = self.without((block.start_us, block.end_us) for block in added)
+        return replace(remaining, blocks=self.blocks + added)
 
     def covers(self, at_us: int, or_within_us: int = 0) -> bool:
         return any(start - or_within_us <= at_us < end for start, end in self.spans)
@@ -127,32 +138,60 @@ class Stretches:
         if until_us - since_us <= bound_us:
             return None
         for start_us, end_us in self._parts(since_us, until_us):
-            if resume_us is None:
-                deadline_us = self._deadline(start_us, bound_us) if end_us - start_us > bound_us else FOREVER
+            if resume_us is not None:
+                least_us = resume_us if start_us > since_us else 0
+                deadline_us = max(since_us + bound_us, start_us + least_us) + self._extra_us(since_us, until_us)
+            elif end_us - start_us > bound_us:
+                deadline_us = self._deadline(start_us, bound_us)
             else:
-                deadline_us = max(since_us + bound_us, start_us + resume_us * (start_us > since_us))
-                deadline_us += sum(
-                    end - start if extra == FOREVER else extra
-                    for start, end, extra, _ in self._slowdowns(since_us, until_us)
-                )
+                deadline_us = FOREVER
             if deadline_us < end_us:
                 return Overdue(start_us, deadline_us)
         return None
 
     def _slowdowns(self, since_us: int, until_us: int) -> list[Slowdown]:
-        return [one for one in self.slowdowns if one.start_us <= until_us and since_us <= one.end_us]
+        return [slow for slow in self.slowdowns if slow.start_us <= until_us and since_us <= slow.end_us]
+
+    def _extra_us(self, since_us: int, until_us: int) -> int:
+        """Returns the whole extra time of the slowdowns that touch this period."""
+        total_us = 0
+        for slowdown in self._slowdowns(since_us, until_us):
+            if slowdown.extra_us == FOREVER:
+                total_us += slowdown.end_us - slowdown.start_us
+            else:
+                total_us += slowdown.extra_us
+        return total_us
 
     def hindrance(self, since_us: int, until_us: int) -> str:
         """Names the fault that covers most of the longest gap that has any, or else the largest slowdown."""
-        ends = sorted({since_us, *(end_us for _, end_us in self._parts(since_us, until_us) if end_us < until_us)})
-        resumptions = [*(start_us for start_us, _ in self._parts(since_us, until_us)), until_us]
-        pauses = [(t_us, min(start_us for start_us in resumptions if start_us >= t_us)) for t_us in ends]
-        for from_us, to_us in sorted(pauses, key=lambda pause: pause[0] - pause[1]):
-            found = [one for one in self.blocks if one.start_us <= to_us and from_us <= one.end_us + one.aftermath_us]
-            if found and (from_us < to_us or from_us > since_us):
-                return max((min(one.end_us, to_us) - max(one.start_us, from_us), one) for one in found)[1].cause
-        slow = self._slowdowns(since_us, until_us)
-        return max(slow, key=lambda one: one.extra_us).cause if slow else ""
+        for from_us, to_us in sorted(self._gaps(since_us, until_us), key=_length_us, reverse=True):
+            overlaps = []
+            for block in self.blocks:
+                if block.reaches(from_us, to_us):
+                    overlap_us = min(block.end_us, to_us) - max(block.start_us, from_us)
+                    overlaps.append((overlap_us, block))
+            if overlaps:
+                _, longest = max(overlaps)
+                return longest.cause
+
+        slowdowns = self._slowdowns(since_us, until_us)
+        if not slowdowns:
+            return ""
+        return max(slowdowns, key=lambda slowdown: slowdown.extra_us).cause
+
+    def _gaps(self, since_us: int, until_us: int) -> Iterator[Span]:
+        """Yields the interruptions in this period. The one between two spans that touch has no length."""
+        stops_us = {since_us}
+        resumptions_us = [until_us]
+        for start, end in self._parts(since_us, until_us):
+            resumptions_us.append(start)
+            if end < until_us:
+                stops_us.add(end)
+
+        for from_us in sorted(stops_us):
+            to_us = min(t_us for t_us in resumptions_us if t_us >= from_us)
+            if to_us > since_us:
+                yield from_us, to_us
 
     def done_by(self, begun_us: int, work_us: int) -> int:
         """Returns the time by which work that began at `begun_us` has had `work_us` without interruption."""
@@ -161,17 +200,21 @@ class Stretches:
 
     def begun_by(self, from_us: int, to_us: int, work_us: int) -> int | None:
         """Returns the latest start of work that takes `work_us` and was complete within this period, if any."""
-        return max(
-            (end - work_us for start, end in self._parts(from_us, to_us) if end - start >= work_us), default=None
-        )
+        parts = self._parts(from_us, to_us)
+        return max((end - work_us for start, end in parts if end - start >= work_us), default=None)
 
     def delay_us(self, from_us: int, to_us: int) -> int:
         """Returns how much of this period the slowdowns can have taken."""
-        return sum(max(0, min(extra, min(end, to_us) - max(start, from_us))) for start, end, extra, _ in self.slowdowns)
+        total_us = 0
+        for slowdown in self.slowdowns:
+            overlap_us = min(slowdown.end_us, to_us) - max(slowdown.start_us, from_us)
+            total_us += max(0, min(slowdown.extra_us, overlap_us))
+        return total_us
 
     def free_us(self, from_us: int, to_us: int) -> int:
         """Returns how much of this period was certainly available for work, in all stretches together."""
-        return max(0, sum(end - start for start, end in self._parts(from_us, to_us)) - self.delay_us(from_us, to_us))
+        unblocked_us = sum(end - start for start, end in self._parts(from_us, to_us))
+        return max(0, unblocked_us - self.delay_us(from_us, to_us))
 
     def _parts(self, since_us: int, until_us: int) -> Iterator[Span]:
         for start, end in self.spans:
@@ -180,19 +223,29 @@ class Stretches:
 
     def _deadline(self, start_us: int, bound_us: int) -> int:
         """While slowdowns are active, work advances as if its bound were longer by their `extra_us`."""
-        edges = sorted({edge for one in self.slowdowns for edge in one[:2] if edge > start_us})
+        edges_us: set[int] = set()
+        for slowdown in self.slowdowns:
+            edges_us.update((slowdown.start_us, slowdown.end_us))
+
         at_us = start_us
         left_us = bound_us
-        for edge_us in edges:
-            stretched_us = bound_us + sum(extra for start, end, extra, _ in self.slowdowns if start <= at_us < end)
+        for edge_us in sorted(t_us for t_us in edges_us if t_us > start_us):
+            extra_us = sum(slow.extra_us for slow in self.slowdowns if slow.start_us <= at_us < slow.end_us)
+            stretched_us = bound_us + extra_us
             done_us = (edge_us - at_us) * bound_us // stretched_us
             if done_us >= left_us:
                 return at_us + left_us * stretched_us // bound_us
-            at_us, left_us = edge_us, left_us - done_us
+            at_us = edge_us
+            left_us -= done_us
         return at_us + left_us
 
 
 ALWAYS = Stretches(((-FOREVER, FOREVER),))
+
+
+def _length_us(span: Span) -> int:
+    start, end = span
+    return end - start
 
 
 def seconds(t_us: int) -> str:

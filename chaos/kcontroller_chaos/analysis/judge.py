@@ -59,15 +59,20 @@ def decide(obligation: Obligation, end_us: int = FOREVER) -> Ruling:
     Work that outlasted its bound is waived if a fault interrupted or slowed what it needs. It is undecided if the run
     ended first, or if it could not be done for another reason.
     """
-    (since_us, until_us), needs, bound_us = obligation[:3]
+    since_us, until_us = obligation.span
+    bound_us = obligation.bound_us
     if until_us - since_us <= bound_us:
         return _MET
     if (missed := _missed(obligation, end_us)) is not None:
         return Ruling(VIOLATED, missed=missed)
+
     # Health is a cautious estimate, so work is often done just before a stretch begins.
-    done = until_us <= end_us and needs.covers(until_us - 1, bound_us)
-    if min(until_us, end_us) - since_us > bound_us and (fault := needs.hindrance(since_us, min(until_us, end_us))):
-        return Ruling(WAIVED, fault, enforced=done)
+    done = until_us <= end_us and obligation.needs.covers(until_us - 1, bound_us)
+    observed_until_us = min(until_us, end_us)
+    if observed_until_us - since_us > bound_us:
+        fault = obligation.needs.hindrance(since_us, observed_until_us)
+        if fault:
+            return Ruling(WAIVED, fault, enforced=done)
     return _MET if done else _UNDECIDED
 
 
@@ -88,29 +93,37 @@ def worst(rulings: Iterable[Ruling]) -> Ruling:
 
 def count(rulings: Iterable[Ruling]) -> ObligationCounts:
     """Returns the key `obligations` of an invariant's entry."""
-    found = Counter(ruling[:2] for ruling in rulings)
+    found = Counter((ruling.status, ruling.fault) for ruling in rulings)
     waived = {fault: number for (status, fault), number in sorted(found.items()) if status == WAIVED}
     return {"met": found[MET, ""], "violated": found[VIOLATED, ""], "undecided": found[UNDECIDED, ""], "waived": waived}
 
 
 def judge(obligations: Iterable[Obligation], end_us: int) -> Verdict:
     """Returns the verdict of an invariant with these obligations. It reports the earliest deadline that was missed."""
-    rulings = list[Ruling]()
-    missed = list[tuple[int, Obligation, Overdue]]()
+    rulings: list[Ruling] = []
+    missed: list[tuple[int, Obligation, Overdue]] = []
     for obligation in obligations:
-        rulings.append(ruling := decide(obligation, end_us))
+        ruling = decide(obligation, end_us)
+        rulings.append(ruling)
         if ruling.missed is not None:
             missed.append((ruling.missed.deadline_us, obligation, ruling.missed))
+    missed.sort(key=itemgetter(0))  # by deadline
+
     checks = sum(ruling.enforced for ruling in rulings)
-    violations = [_violation(one, overdue, checks) for _, one, overdue in sorted(missed, key=itemgetter(0))]
+    violations = [_violation(obligation, overdue, checks) for _, obligation, overdue in missed]
     why = "faults or the end of the run suspended every deadline" if rulings else ""
     return replace(first_of(violations, checks, why), obligations=count(rulings))
 
 
 def _violation(obligation: Obligation, missed: Overdue, checks: int) -> Violation:
-    (since_us, until_us) = obligation.span
-    (start_us, deadline_us) = missed
-    stalls = (span for span in obligation.stalls if span[0] <= deadline_us < span[1])
+    since_us, until_us = obligation.span
+    start_us, deadline_us = missed
+    stall = None
+    for start, end in obligation.stalls:
+        if start <= deadline_us < end:
+            stall = (max(since_us, start), min(until_us, end))
+            break
+
     when = f"at {seconds(deadline_us)}, although no fault had prevented progress since {seconds(start_us)}"
     return Violation(
         checks=checks,
@@ -122,5 +135,5 @@ def _violation(obligation: Obligation, missed: Overdue, checks: int) -> Violatio
         nodes=obligation.nodes,
         span=(start_us, until_us),
         onset=missed,
-        stall=next(((max(since_us, start), min(until_us, end)) for start, end in stalls), None),
+        stall=stall,
     )

@@ -85,6 +85,8 @@ RECORD_SLACK_US = 100_000
 """How long after its record a test action can take effect, and how long before its record a healing can."""
 CLOCK_SLACK_US = 50_000
 """How far the time of a transaction may be off, compared with the time of a client operation."""
+LOG_RESOLUTION_US = 1000
+"""ZooKeeper logs times in whole milliseconds."""
 CLAIM_SKEW_US = 20_000
 """How far a time in ZooKeeper's log can be from the clock that times the claims."""
 EVENT_ORDER_SLACK_US = 50_000
