@@ -72,7 +72,8 @@ class Life:
         since_us = None
         for phase in self.phases:
             if holds(phase):
-                since_us = phase.start_us if since_us is None else since_us
+                if since_us is None:
+                    since_us = phase.start_us
             elif since_us is not None:
                 yield since_us, phase.start_us
                 since_us = None
@@ -131,7 +132,9 @@ class _Topic:
     ended: bool = False
 
     def end(self, t_us: int) -> None:
-        for life in () if self.ended else self.lives.values():
+        if self.ended:
+            return
+        for life in self.lives.values():
             life.end_us = t_us
         self.ended = True
 
@@ -159,12 +162,7 @@ class _Builder:
                 topic.end(t_us)
             self._update(change.tp, t_us)
         elif isinstance(change, TopicChange):
-            self._assignments[change.name] = change.partitions
-            (self._delete_topic if change.deleted else self._write_topic)(change, by_node=by_node)
-            for number in {**change.before, **change.partitions}:
-                self._update(TopicPartition(change.name, number), t_us)
-            for number, assignment in change.partitions.items():
-                self._hosts[TopicPartition(change.name, number)].update(assignment.replicas)
+            self._change_topic(change, by_node=by_node)
         elif isinstance(change, MarkerChange):
             self._mark(change)
         elif isinstance(change, PlanChange):
@@ -172,25 +170,39 @@ class _Builder:
             for tp in {**change.before, **change.targets}:
                 self._update(tp, t_us)
         elif isinstance(change, EpochChange):
-            edited, self._edited = sorted(self._edited), set()
+            edited = sorted(self._edited)
+            self._edited = set()
             for name in edited:
                 self._update_topic(name, t_us)
+
+    def _change_topic(self, change: TopicChange, *, by_node: bool) -> None:
+        self._assignments[change.name] = change.partitions
+        if change.deleted:
+            self._delete_topic(change, by_node=by_node)
+        else:
+            self._write_topic(change, by_node=by_node)
+
+        for number in {**change.before, **change.partitions}:
+            self._update(TopicPartition(change.name, number), change.write.t_us)
+        for number, assignment in change.partitions.items():
+            self._hosts[TopicPartition(change.name, number)].update(assignment.replicas)
 
     def _write_topic(self, change: TopicChange, *, by_node: bool) -> None:
         name = change.name
         t_us = change.write.t_us
-        after = change.partitions
         topic = self._topics.setdefault(name, _Topic(ended=self._deletes and name in self._marked))
         if change.topic is None:
             topic.end(t_us)
             return
-        topic.last_readable = after
-        if any(
-            n not in after or not (by_node or after[n].replicas == one.replicas) for n, one in change.before.items()
-        ):
-            topic.end(t_us)
-        if change.write.own is None and any(after.get(number) != one for number, one in change.before.items()):
-            self._edited.add(name)
+
+        topic.last_readable = change.partitions
+        for number, before in change.before.items():
+            after = change.topic.partitions.get(number)
+            if after is None or (not by_node and after.replicas != before.replicas):
+                topic.end(t_us)
+            if change.write.own is None and after != before:
+                self._edited.add(name)
+
         if change.last_id is not None and change.topic_id not in (None, change.last_id):
             self.result.new_ids.add(name)
             topic.new_id_us = min(topic.new_id_us, t_us)
@@ -200,21 +212,32 @@ class _Builder:
         t_us = change.write.t_us
         for number, last in change.before.items():
             tp = TopicPartition(name, number)
-            ever = {node for one in self.result.partitions[tp] if one.assignment for node in one.assignment.replicas}
-            for node in sorted(ever.difference(last.replicas)):
+            ever_assigned: set[int] = set()
+            for period in self.result.partitions[tp]:
+                if period.assignment:
+                    ever_assigned.update(period.assignment.replicas)
+            for node in sorted(ever_assigned.difference(last.replicas)):
                 self.result.orphans.setdefault((node, tp), t_us)
-        if name in self._topics:
-            self._topics[name].end(t_us)
-            for number, last in self._topics.pop(name).last_readable.items() if by_node else ():
+
+        topic = self._topics.get(name)
+        if topic is None:
+            return
+        topic.end(t_us)
+        if by_node:
+            del self._topics[name]
+            for number, last in topic.last_readable.items():
                 self._hosts[TopicPartition(name, number)].difference_update(last.replicas)
 
     def _mark(self, change: MarkerChange) -> None:
         name = change.name
-        (self._marked.discard if change.deleted else self._marked.add)(name)
-        if change.deleted and change.write.own is None:  # the controller may have queued the deletion already
-            self._edited.add(name)
-        if self._deletes and not change.deleted and name in self._topics:
-            self._topics[name].end(change.write.t_us)
+        if change.deleted:
+            self._marked.discard(name)
+            if change.write.own is None:  # the controller may have queued the deletion already
+                self._edited.add(name)
+        else:
+            self._marked.add(name)
+            if self._deletes and name in self._topics:
+                self._topics[name].end(change.write.t_us)
         self._update_topic(name, change.write.t_us)
 
     def _update_topic(self, name: str, t_us: int) -> None:
@@ -227,8 +250,9 @@ class _Builder:
         written = self._states.get(tp)
         assignment = self._assignments.get(name, {}).get(tp.partition)
         state = written.state if written else None
-        if assignment is not None and not (topic := self._topics[name]).ended:
-            self._continue_life(topic, tp, Phase(t_us, assignment, state))
+        if assignment is not None and not self._topics[name].ended:
+            self._continue_life(self._topics[name], tp, Phase(t_us, assignment, state))
+
         # No controller watches states, so it does not know of one that another client has changed.
         unknown = written is not None and (written.write.own is None or (state is None and not written.deleted))
         now = PartitionPeriod(
@@ -239,6 +263,7 @@ class _Builder:
             requested=self._requested.get(tp),
             exempt=unknown or name in self._marked or name in self._edited or name in self.result.new_ids,
         )
+
         earlier = self.result.partitions.setdefault(tp, [])
         if earlier:
             if earlier[-1].state is now.state and replace(earlier[-1], start_us=t_us) == now:
@@ -249,8 +274,10 @@ class _Builder:
         earlier.append(now)
 
     def _continue_life(self, topic: _Topic, tp: TopicPartition, phase: Phase) -> None:
-        if (life := topic.lives.get(tp.partition)) is None:
-            life = topic.lives[tp.partition] = Life(tp, [phase], leftovers=set(self._hosts[tp]))
+        life = topic.lives.get(tp.partition)
+        if life is None:
+            life = Life(tp, [phase], leftovers=set(self._hosts[tp]))
+            topic.lives[tp.partition] = life
             self.result.lives.append(life)
         elif life.phases[-1].state is not phase.state or life.phases[-1].assignment != phase.assignment:
             life.phases.append(phase)

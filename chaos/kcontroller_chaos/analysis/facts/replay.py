@@ -68,8 +68,9 @@ class Facts:
 
     def configs_for(self, topic: str) -> list[ConfigChange]:
         """Returns the changes of the topic's config and of the brokers' configs."""
-        paths = config_path(TOPIC_CONFIGS, topic), BROKER_CONFIG_PREFIX
-        return list(merge(*(self.configs.get(path, ()) for path in paths), key=attrgetter("position")))
+        of_topic = self.configs.get(config_path(TOPIC_CONFIGS, topic), ())
+        of_brokers = self.configs.get(BROKER_CONFIG_PREFIX, ())
+        return list(merge(of_topic, of_brokers, key=attrgetter("position")))
 
 
 @lru_cache(maxsize=1)  # most invariants and figures read the same history
@@ -117,16 +118,21 @@ class _Replay:
         """Applies a write, and returns its change if it has one."""
         path = write.path
         parent, _, name = path.rpartition("/")
-        if name == "state" and (tp := znodes.parse_state_path(path)) is not None:
-            return self._state(write, tp)
+        if name == "state":
+            tp = znodes.parse_state_path(path)
+            if tp is not None:
+                return self._state(write, tp)
         if parent == znodes.TOPICS:
             return self._topic(write, name)
-        if parent == znodes.BROKER_IDS and (broker := znodes.broker_of(name)) is not None:
-            return self._tenure(RegistrationChange(write, broker), self.facts.brokers.setdefault(broker, []))
+        if parent == znodes.BROKER_IDS:
+            broker = znodes.broker_of(name)
+            if broker is not None:
+                return self._tenure(RegistrationChange(write, broker), self.facts.brokers.setdefault(broker, []))
         if path == znodes.CONTROLLER:
             return self._tenure(ControllerChange(write), self.facts.controllers)
         if is_request_znode(path):
             return self._request(write, parent, name)
+
         tampers = path == znodes.CONTROLLER_EPOCH or (write.type == "delete" and path in znodes.PERSISTENT_PATHS)
         if tampers and write.session not in self.facts.nodes:
             self.facts.tampered_us = min(self.facts.tampered_us, write.t_us)
@@ -137,19 +143,26 @@ class _Replay:
     def _state(self, write: Write, tp: TopicPartition) -> Change:
         state = decoded(write, lambda data: znodes.decode_state(tp, data, write.version or 0))
         last = self._states.pop(tp, None)
-        topic = self.facts.last_topics.get(tp.topic)
         before = None if last is None else last.state
-        readable = last.last_readable if last is not None and before is None else last
-        change = StateChange(write, tp, state, before, readable, {} if topic is None else topic.partitions)
+        last_readable = last
+        if last is not None and last.state is None:
+            last_readable = last.last_readable
+        topic = self.facts.last_topics.get(tp.topic)
+        assignments = {} if topic is None else topic.partitions
+
+        change = StateChange(write, tp, state, before, last_readable, assignments)
         if not change.deleted:
             self._states[tp] = change
         self.facts.states.append(change)
         return change
 
     def _topic(self, write: Write, name: str) -> Change:
-        change = TopicChange(write, name, decoded(write, lambda data: znodes.decode_topic(name, data)), {}, None)
-        if (last := self.facts.last_topics.get(name)) is not None and not last.deleted:
-            change.before, change.last_id = last.partitions, last.topic_id or last.last_id
+        topic = decoded(write, lambda data: znodes.decode_topic(name, data))
+        change = TopicChange(write, name, topic, before={}, last_id=None)
+        last = self.facts.last_topics.get(name)
+        if last is not None and not last.deleted:
+            change.before = last.partitions
+            change.last_id = last.topic_id or last.last_id
         self.facts.last_topics[name] = change
         self.facts.topics.append(change)
         return change
@@ -169,11 +182,14 @@ class _Replay:
 
     def _end_tenure(self, deletion: Write) -> None:
         tenure, _ = self._owned.pop(deletion.path)
-        tenure.end_us, tenure.end_zxid = deletion.t_us, deletion.zxid
+        tenure.end_us = deletion.t_us
+        tenure.end_zxid = deletion.zxid
 
     def _epoch(self, write: Write) -> Change:
-        epoch = self.facts.epochs[write.zxid] = int_or_none(write.data)
-        for term in self.facts.controllers[-1:]:
+        epoch = int_or_none(write.data)
+        self.facts.epochs[write.zxid] = epoch
+        if self.facts.controllers:
+            term = self.facts.controllers[-1]
             if term.zxid == write.zxid and term.node is not None:
                 term.epoch = epoch
         return EpochChange(write)
@@ -183,22 +199,29 @@ class _Replay:
             earlier.end_us = write.t_us
             earlier.closed = write
         if write.type in WRITES:
-            self._requests[write.path] = period = RequestPeriod(opened=write, start_us=write.t_us)
+            period = RequestPeriod(opened=write, start_us=write.t_us)
+            self._requests[write.path] = period
             self.facts.requests.append(period)
+
         if write.path == znodes.REASSIGN_PARTITIONS:
-            before, self._plan = self._plan, decoded(write, znodes.decode_reassignments) or {}
+            before = self._plan
+            self._plan = decoded(write, znodes.decode_reassignments) or {}
             return PlanChange(write, self._plan, before)
         return MarkerChange(write, name) if parent == znodes.DELETE_TOPICS else None
 
     def _config(self, write: Write) -> Change | None:
         path = write.path
         notified = write.path.startswith(f"{CONFIG_CHANGES}/")
-        if not notified:
-            self._configs[path] = decoded(write, lambda data: decode_config(data, path)) if write.type in WRITES else {}
-        elif entity := decoded(write, lambda data: decode_config_change(data, path)):
+        if notified:
+            entity = decoded(write, lambda data: decode_config_change(data, path))
+            if not entity:
+                return None
             path = config_path(*entity)
+        elif write.type in WRITES:
+            self._configs[path] = decoded(write, lambda data: decode_config(data, path))
         else:
-            return None
+            self._configs[path] = {}
+
         change = ConfigChange(write, path, self._configs.get(path, {}), notified, len(self.facts.changes))
         key = BROKER_CONFIG_PREFIX if path.startswith(BROKER_CONFIG_PREFIX) else path
         self.facts.configs.setdefault(key, []).append(change)
