@@ -9,8 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
-from functools import cached_property, lru_cache, reduce, wraps
-from operator import and_
+from functools import cached_property, lru_cache, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
 from kcontroller_chaos.analysis.facts.periods import Tenure
@@ -50,7 +49,8 @@ _Method = TypeVar("_Method", bound=Callable[..., Stretches])
 def _cached(method: _Method) -> _Method:
     @wraps(method)
     def cached(self: ClusterHealth, *nodes: int) -> Stretches:
-        if (key := (method.__name__, *nodes)) not in self.cache:
+        key = (method.__name__, *nodes)
+        if key not in self.cache:
             self.cache[key] = method(self, *nodes)
         return self.cache[key]
 
@@ -70,21 +70,25 @@ class ClusterHealth(Health):
 
     def __init__(self, history: History) -> None:
         timing = history.of(RunTiming)[-1]
-        owned = facts_of(history)
+        facts = facts_of(history)
         super().__init__(history, timing["session_timeout_ms"])
-        self._opened = owned.opened
+        self._opened = facts.opened
         self.cache: dict[tuple[object, ...], Stretches] = {}
         self.bound_us: int = timing["bound_us"]
         """The time that a healthy cluster gets for one step, such as an election."""
         self.scale: float = timing["scale"]
         self.config: Mapping[str, Any] = timing["config"]
-        self.tampered_us = owned.tampered_us
-        self.end_us = min(_end_us(history), owned.tampered_us)
+        self.tampered_us = facts.tampered_us
+        self.end_us = min(_end_us(history), facts.tampered_us)
         self.nodes = sorted({int(event["node"]) for event in history.of(NodeStarted)})
-        self.controllers, self.brokers = owned.controllers, owned.brokers
-        """Every tenure of /controller and of each broker id, whoever owned it."""
-        self.terms = [term for term in owned.controllers if term.node is not None]
-        self.registrations = {n: [one for one in owned.brokers.get(n, ()) if one.node == n] for n in self.nodes}
+        self.controllers = facts.controllers
+        """Every tenure of /controller, whoever owned it."""
+        self.brokers = facts.brokers
+        """Every tenure of each broker id, whoever owned it."""
+        self.terms = [term for term in facts.controllers if term.node is not None]
+        self.registrations: dict[int, list[Tenure]] = {}
+        for node in self.nodes:
+            self.registrations[node] = [tenure for tenure in facts.brokers.get(node, ()) if tenure.node == node]
         self.processes = {node: list(_processes(history, node)) for node in self.nodes}
 
     # --- nodes
@@ -113,61 +117,80 @@ class ClusterHealth(Health):
 
     def eligible_for(self, node: int, tp: TopicPartition) -> Stretches:
         """Like `eligible`, but a failed log directory does not count if the replica is known to be in another one."""
-        if not (failed := self._without_a_log_dir(node)).spans:
+        failed = self._without_a_log_dir(node)
+        if not failed.spans:
             return self.eligible(node)
         spared = [span for process in self.processes[node] for span in self._outside_failed_log_dirs(process, tp)]
         return self._not_shutting_down(node).without(failed.without(spared).spans)
 
     def _outside_failed_log_dirs(self, process: Process, tp: TopicPartition) -> list[Span]:
         """The process had the replica when a directory first failed, and no failure has taken it offline."""
-        failures = [one for one in self.history.of(BrokerLogDirOffline) if one["writer"] == process.writer]
-        if not failures or any(str(tp) in one["partitions"] for one in failures):
+        failures = [event for event in self.history.of(BrokerLogDirOffline) if event["writer"] == process.writer]
+        if not failures or any(str(tp) in failure["partitions"] for failure in failures):
             return []
-        own = self._role_changes.get((process.writer, tp), [])
-        stopped_us = min((row["t_us"] for row in own if row["kind"] == BrokerStopReplica.kind), default=FOREVER)
-        had = bool(own) and own[0]["seq"] < failures[0]["seq"] and failures[0]["t_us"] < stopped_us
-        return [(own[0]["t_us"], min(stopped_us, process.end_us))] if had else []
+
+        roles = self._role_changes.get((process.writer, tp), [])
+        if not roles or roles[0]["seq"] >= failures[0]["seq"]:
+            return []
+        stopped_us = min((row["t_us"] for row in roles if row["kind"] == BrokerStopReplica.kind), default=FOREVER)
+        if stopped_us <= failures[0]["t_us"]:
+            return []
+        return [(roles[0]["t_us"], min(stopped_us, process.end_us))]
 
     @cached_property
     def _role_changes(self) -> dict[tuple[str, TopicPartition], list[Event]]:
         changes: dict[tuple[str, TopicPartition], list[Event]] = {}
         for row in self.history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica):
-            changes.setdefault((row["writer"], TopicPartition(row["topic"], row["partition"])), []).append(row)
+            tp = TopicPartition(row["topic"], row["partition"])
+            changes.setdefault((row["writer"], tp), []).append(row)
         return changes
 
     @_cached
     def _not_shutting_down(self, node: int) -> Stretches:
-        shutdowns = [e["t_us"] for e in self.history.of(ControllerControlledShutdown) if e["broker"] == node]
-        stopping = ((t_us, self._next_registration_us(node, t_us)) for t_us in shutdowns)
+        stopping = []
+        for event in self.history.of(ControllerControlledShutdown):
+            if event["broker"] == node:
+                stopping.append((event["t_us"], self._next_registration_us(node, event["t_us"])))
         return self.registered(node).without(stopping) & self.suspects(node, Part.LOG_DIR)
 
     @_cached
     def _without_a_log_dir(self, node: int) -> Stretches:
-        unusable = list[Span]()
+        failures: list[Span] = []
+        for event in self.history.of(BrokerLogDirOffline):
+            if node_of(event) == node:
+                failures.append((event["t_us"], event["t_us"]))
+        for impairment in self.impairments(Part.LOG_DIR):
+            if impairment.node == node:
+                failures.append((impairment.start_us, impairment.end_us))
+
         # A failed directory stays offline until the node restarts, and the controller learns that from the registration.
-        failures = [(e["t_us"], e["t_us"]) for e in self.history.of(BrokerLogDirOffline) if node_of(e) == node]
-        for start_us, end_us in (*failures, *(one[3:5] for one in self.impairments(Part.LOG_DIR) if one.node == node)):
-            restart_us = next((one.start_us for one in self.processes[node] if one.start_us > start_us), FOREVER)
+        unusable: list[Span] = []
+        for start_us, end_us in failures:
+            restarts_us = (process.start_us for process in self.processes[node] if process.start_us > start_us)
+            restart_us = next(restarts_us, FOREVER)
             unusable.append((start_us, max(end_us, self._next_registration_us(node, restart_us))))
         return Stretches(tuple(merged(unusable)))
 
     @_cached
     def absent(self, broker: int) -> Stretches:
         """The broker id has no registration, from a node or from any other client."""
-        return ALWAYS.without((one.start_us, one.end_us) for one in self.brokers.get(broker, ()))
+        return ALWAYS.without((tenure.start_us, tenure.end_us) for tenure in self.brokers.get(broker, ()))
 
     def held(self, tenure: Tenure) -> Span:
         """Returns the part of a tenure in which the process that created the znode still used that session."""
         node = -1 if tenure.node is None else tenure.node
-        start_us = tenure.start_us
         opened = self._opened.get(node, [])
-        opened_us = next((t_us for t_us, session in opened if session == tenure.session), start_us)
-        ends = [t_us for t_us, _ in opened if t_us > opened_us]
-        ends += [process.end_us for process in self.processes.get(node, ()) if process.start_us <= opened_us][-1:]
-        return start_us, min(tenure.end_us, tenure.edited_us, *ends)
+        opened_us = next((t_us for t_us, session in opened if session == tenure.session), tenure.start_us)
+        later_sessions_us = [t_us for t_us, _ in opened if t_us > opened_us]
+        end_us = min(tenure.end_us, tenure.edited_us, *later_sessions_us)
+
+        started = [process for process in self.processes.get(node, ()) if process.start_us <= opened_us]
+        if started:
+            end_us = min(end_us, started[-1].end_us)
+        return tenure.start_us, end_us
 
     def _next_registration_us(self, node: int, after_us: int) -> int:
-        return next((one.start_us for one in self.registrations[node] if one.start_us > after_us), FOREVER)
+        return next((tenure.start_us for tenure in self.registrations[node] if tenure.start_us > after_us), FOREVER)
 
     # --- the controller
 
@@ -179,9 +202,7 @@ class ClusterHealth(Health):
     def in_term(self, term: Tenure) -> Stretches:
         assert term.node is not None
         able = self.responsive(term.node).within([self.held(term)]) & self.suspects(term.node, *_LOSES_SESSION)
-        during = (
-            one for one in able.blocks if one.start_us <= term.end_us and term.start_us <= one.end_us + one.aftermath_us
-        )
+        during = (block for block in able.blocks if block.reaches(term.start_us, term.end_us))
         return replace(able, blocks=tuple(during))
 
     @_cached
@@ -192,7 +213,8 @@ class ClusterHealth(Health):
             return stretches
         for broker, registrations in self.brokers.items():
             answers = self._answering(broker) & self._working(Part.CONTROL, controller, broker)
-            silent = ALWAYS.within((one.start_us, one.end_us) for one in registrations).without(answers.spans)
+            registered = ALWAYS.within((tenure.start_us, tenure.end_us) for tenure in registrations)
+            silent = registered.without(answers.spans)
             waits = [(start_us, end_us + LOG_ENDS_TIMEOUT_US) for start_us, end_us in silent.spans]
             stretches = (stretches & replace(answers, spans=ALWAYS.spans)).without(waits)
         return stretches
@@ -205,22 +227,20 @@ class ClusterHealth(Health):
     @_cached
     def to_broker(self, node: int) -> Stretches:
         """The controller is healthy, and the registered node receives and answers its requests."""
-        links = self._per_term(
-            lambda controller: (
-                self._working(Part.CONTROL, controller, node) & self._working(Part.TO_BROKER, controller, node)
-            )
-        )
-        return links & self._answering(node)
+
+        def link(controller: int) -> Stretches:
+            return self._working(Part.CONTROL, controller, node) & self._working(Part.TO_BROKER, controller, node)
+
+        return self._per_term(link) & self._answering(node)
 
     @_cached
     def from_broker(self, node: int) -> Stretches:
         """The controller is healthy, and receives and answers the requests of the registered node."""
-        links = self._per_term(
-            lambda controller: (
-                self._working(Part.CONTROL, node, controller) & self._working(Part.TO_CONTROLLER, node, controller)
-            )
-        )
-        return links & self._answering(node)
+
+        def link(controller: int) -> Stretches:
+            return self._working(Part.CONTROL, node, controller) & self._working(Part.TO_CONTROLLER, node, controller)
+
+        return self._per_term(link) & self._answering(node)
 
     @_cached
     def electable(self, node: int) -> Stretches:
@@ -230,8 +250,10 @@ class ClusterHealth(Health):
     @_cached
     def serving(self, *nodes: int) -> Stretches:
         """The controller is healthy, and these nodes are eligible and in touch with it."""
-        each = (self.electable(node) & self.to_broker(node) & self.from_broker(node) for node in nodes)
-        return reduce(and_, each, self.controller)
+        stretches = self.controller
+        for node in nodes:
+            stretches &= self.electable(node) & self.to_broker(node) & self.from_broker(node)
+        return stretches
 
     @_cached
     def replication(self, follower: int, leader: int) -> Stretches:
@@ -252,8 +274,10 @@ class ClusterHealth(Health):
     @_cached
     def catching_up(self, follower: int, leader: int) -> Stretches:
         """The follower can store records, and no rate limit keeps it from copying them faster than they arrive."""
-        links = self.impairments(Part.DATA, node=follower, peer=leader)
-        throttles = (Block(one.start_us, one.end_us, one.cause) for one in links if one.delay and one.delay.rate_kb_s)
+        throttles = []
+        for impairment in self.impairments(Part.DATA, node=follower, peer=leader):
+            if impairment.delay and impairment.delay.rate_kb_s:
+                throttles.append(Block(impairment.start_us, impairment.end_us, impairment.cause))
         return self._working(Part.APPENDS, follower).blocked(throttles)
 
     def _working(self, part: Part, node: int, peer: int | None = None) -> Stretches:
@@ -282,20 +306,22 @@ def _end_us(history: History) -> int:
     if history.tree is not None:
         return int(history.tree["t_us"])
     teardown = (ProcessExited.kind, RunFailed.kind, MutantCounts.kind)
-    observed = (e for e in reversed(history.events) if e["writer"] == "engine" and e["kind"] not in teardown)
-    return next((int(event["t_us"]) for event in observed), 0)
+    for event in reversed(history.events):
+        if event["writer"] == "engine" and event["kind"] not in teardown:
+            return int(event["t_us"])
+    return 0
 
 
 def _processes(history: History, node: int) -> Iterator[Process]:
     starts = [event for event in history.of(NodeStarted) if event["node"] == node]
-    stops = [
-        period.asked_us
-        for period in attempts(history)
-        for effect in period.effects_of(Exit)
-        if node in period.nodes and (effect.graceful or period.fault is None)
-    ]
-    stops += [e["t_us"] for kind in (ProcessExited, NodeStopping) for e in history.of(kind) if e["node"] == node]
-    stops += [event["t_us"] for event in starts]
+    stops_us = [event["t_us"] for event in starts]  # a start shows that the previous process has ended
+    for kind in (ProcessExited, NodeStopping):
+        stops_us += [event["t_us"] for event in history.of(kind) if event["node"] == node]
+    for period in attempts(history):
+        for effect in period.effects_of(Exit):
+            if node in period.nodes and (effect.graceful or period.fault is None):
+                stops_us.append(period.asked_us)
+
     for start in starts:
-        end_us = min((t_us for t_us in stops if t_us > start["t_us"]), default=FOREVER)
+        end_us = min((t_us for t_us in stops_us if t_us > start["t_us"]), default=FOREVER)
         yield Process(start["writer"], start["t_us"], end_us)

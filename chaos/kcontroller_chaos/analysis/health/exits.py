@@ -29,8 +29,10 @@ def exit_cause(history: History, exited: Event) -> str:
     """Names what explains this `process.exited` event, or returns an empty string."""
     if _ended_by_test(history, exited):
         return "the test"
-    faults = (period.name for period in terminating_faults(history) if _explains(history, period, exited))
-    return next(faults, "`respawn`" if _respawned(history, exited) else "")
+    for period in terminating_faults(history):
+        if _explains(history, period, exited):
+            return period.name
+    return "`respawn`" if _respawned(history, exited) else ""
 
 
 def is_builtin(history: History, node: int) -> bool:
@@ -43,38 +45,38 @@ def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
     A disk fault explains only a halt while it is active. A built-in broker must also have recorded the loss of its last
     log directory.
     """
-    request = period.request
-    if (
-        exited["node"] not in period.nodes
-        or _order(exited) < _order(request)
-        or exited["status"] not in (_statuses(request) or [exited["status"]])
-    ):
+    if exited["node"] not in period.nodes or _order(exited) < _order(period.request):
         return False
+    statuses = _statuses(period.request)
+    if statuses and exited["status"] not in statuses:
+        return False
+
     if not period.has(Halt):
         return _in_reach(history, period, exited)
     if exited["status"] != HALT_STATUS or not is_builtin(history, exited["node"]):
         return bool(exited["t_us"] <= period.end_us)
+
     began_us = _previous_exit_us(history, exited)
-    return any(
-        began_us < failed["t_us"] <= exited["t_us"] and period.asked_us <= failed["t_us"] <= period.end_us
-        for failed in history.of(BrokerLogDirFailed)
-        if node_of(failed) == exited["node"]
-    )
+    failures_us = (event["t_us"] for event in history.of(BrokerLogDirFailed) if node_of(event) == exited["node"])
+    return any(began_us < t_us <= exited["t_us"] and period.asked_us <= t_us <= period.end_us for t_us in failures_us)
 
 
 def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
     """A request to stop explains one exit. Another fault explains any while it lasts, and the first one soon after."""
-    first = not any(
-        other["node"] == exited["node"] and _order(period.request) < _order(other) < _order(exited)
-        for other in history.of(ProcessExited)
-    )
-    if not period.fired and exited["t_us"] > period.end_us:
+    is_active = exited["t_us"] <= period.end_us
+    if not period.fired and not is_active:
         return False
+
+    exits = (event for event in history.of(ProcessExited) if event["node"] == exited["node"])
+    is_first = not any(_order(period.request) < _order(other) < _order(exited) for other in exits)
     if any(effect.graceful for effect in period.effects_of(Exit)):
-        return first
-    timeouts_us = [one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == exited["node"]]
-    soon = period.reaches(exited["t_us"], max(timeouts_us, default=DEFAULT_SESSION_TIMEOUT_US))
-    return bool(exited["t_us"] <= period.end_us) or (first and soon)
+        return is_first
+    if is_active:
+        return True
+
+    grants = (grant for grant in history.of(SessionGranted) if grant["node"] == exited["node"])
+    timeout_us = max((grant["timeout_ms"] * 1000 for grant in grants), default=DEFAULT_SESSION_TIMEOUT_US)
+    return is_first and period.reaches(exited["t_us"], timeout_us)
 
 
 def _order(event: Event) -> tuple[int, int]:
@@ -84,7 +86,8 @@ def _order(event: Event) -> tuple[int, int]:
 
 def terminating_faults(history: History) -> list[FaultPeriod]:
     """Returns the faults that may end a process."""
-    return [one for one in attempts(history) if one.fault and one.request.get("ends_process", one.kind == KILL)]
+    faults = (period for period in attempts(history) if period.fault)
+    return [fault for fault in faults if fault.request.get("ends_process", fault.kind == KILL)]
 
 
 def _respawned(history: History, exited: Event) -> bool:
@@ -102,9 +105,8 @@ def _ended_by_test(history: History, exited: Event) -> bool:
 
 def _previous_exit_us(history: History, exited: Event) -> int:
     """Returns the time at which the node's previous process exited, or -1."""
-    exits = history.of(ProcessExited)
-    before = [int(e["t_us"]) for e in exits if e["node"] == exited["node"] and e["t_us"] < exited["t_us"]]
-    return max(before, default=-1)
+    exits_us = (int(event["t_us"]) for event in history.of(ProcessExited) if event["node"] == exited["node"])
+    return max((t_us for t_us in exits_us if t_us < exited["t_us"]), default=-1)
 
 
 def _statuses(request: Event) -> Sequence[int]:

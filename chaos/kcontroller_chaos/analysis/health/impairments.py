@@ -93,11 +93,13 @@ def fault_impairments(history: History, session_timeout_us: int) -> Iterator[Imp
         everywhere = whole._replace(end_us=period.end_us + session_timeout_us)
         if not period.declared:
             yield from (everywhere._replace(part=part) for part in Part)
+
         exposed = exposure(history, period)
         if exposed:
             yield from _of_server(period, exposed, session_timeout_us)
         elif period.has(ZooKeeperDown):
             yield everywhere._replace(part=Part.ZOOKEEPER)
+
         for node in period.nodes:
             if period.applied_us > period.asked_us:  # a node at a crash point is frozen until the fault is applied
                 yield whole._replace(node=node, end_us=period.applied_us, fault=None)
@@ -149,7 +151,7 @@ def _of_effect(history: History, period: FaultPeriod, effect: Effect, whole: Imp
 
 
 def _next_start_us(history: History, node: int | None, after_us: int, default_us: int) -> int:
-    starts = (one["t_us"] for one in history.of(NodeStarted) if one["node"] == node and one["t_us"] > after_us)
+    starts = (event["t_us"] for event in history.of(NodeStarted) if event["node"] == node and event["t_us"] > after_us)
     return next(starts, default_us)
 
 
@@ -160,30 +162,29 @@ def _on_links(whole: Impairment, effect: LinkEffect) -> list[Impairment]:
     outbound = whole._replace(part=_PLANES[effect.link], peer=None if effect.peer < 0 else effect.peer)
     inbound = outbound._replace(node=outbound.peer, peer=outbound.node)
     anywhere = outbound._replace(node=None, peer=None)
-    return {"outbound": [outbound], "inbound": [inbound], "both": [outbound, inbound], "any": [anywhere]}[
-        effect.connections
-    ]
+    by_connections = {"outbound": [outbound], "inbound": [inbound], "both": [outbound, inbound], "any": [anywhere]}
+    return by_connections[effect.connections]
 
 
 def _expired_us(history: History, node: int | None, start_us: int) -> int:
     """A test's call returns once the node's session has ended, which is before its next session and the next action."""
     sessions = nodes_of_sessions(history)
     opened = (txn for txn in history.txns if txn["type"] == "create-session" and sessions.get(txn["session"]) == node)
-    return min((one["t_us"] for one in (*opened, *history.of(TestAction)) if one["t_us"] > start_us), default=FOREVER)
+    events = (*opened, *history.of(TestAction))
+    return min((event["t_us"] for event in events if event["t_us"] > start_us), default=FOREVER)
 
 
 def _late_closes(history: History, period: FaultPeriod, delay_us: int) -> Iterator[Impairment]:
     """Any session that ends during the fault is dead for `delay_us` before ZooKeeper's log shows it."""
+    if not delay_us:
+        return
     nodes = {event["session"]: node_of(event) for event in history.of(ZkState)}
-    for txn in history.txns if delay_us else ():
-        if (
-            txn["type"] == "close-session"
-            and period.asked_us <= txn["t_us"] - delay_us <= period.end_us
-            and txn["session"] in nodes
-        ):
-            yield Impairment(
-                Part.ZOOKEEPER, nodes[txn["session"]], None, txn["t_us"] - delay_us, txn["t_us"], period.name
-            )
+    for txn in history.txns:
+        if txn["type"] != "close-session" or txn["session"] not in nodes:
+            continue
+        dead_us = txn["t_us"] - delay_us
+        if period.asked_us <= dead_us <= period.end_us:
+            yield Impairment(Part.ZOOKEEPER, nodes[txn["session"]], None, dead_us, txn["t_us"], period.name)
 
 
 def _holds(history: History) -> Iterator[Impairment]:
@@ -191,6 +192,7 @@ def _holds(history: History) -> Iterator[Impairment]:
     releases: dict[tuple[str, str], list[int]] = {}
     for event in history.of(HoldReleased):
         releases.setdefault((event["writer"], event["point"]), []).append(event["t_us"])
+
     for event in history.of(HoldReached):
         node = node_of(event)
         start_us = event["t_us"]
@@ -198,16 +200,20 @@ def _holds(history: History) -> Iterator[Impairment]:
         times = releases.get((event["writer"], event["point"]))
         end_us = times.pop(0) if times else _next_start_us(history, node, start_us, FOREVER)
         yield _at_point(history, event["point"], node, start_us, end_us)
+
     for event in history.of(AnswerLost):
         yield _at_point(history, event["point"], node_of(event), event["t_us"], event["t_us"])
 
 
 def _at_point(history: History, point: str, node: int | None, start_us: int, end_us: int) -> Impairment:
+    cause = f"the hold point {point}"
+    for fault in reversed(attempts(history)):
+        holds_here = node in fault.nodes and (fault.evidence or {}).get("point") == point
+        if holds_here and fault.asked_us <= start_us <= fault.end_us:
+            cause = fault.name
+            break
+
     name, _, suffix = point.partition(":")
-    holding = (
-        one for one in reversed(attempts(history)) if node in one.nodes and (one.evidence or {}).get("point") == point
-    )
-    cause = next((one.name for one in holding if one.asked_us <= start_us <= one.end_us), f"the hold point {point}")
     if name == SENDER:
         return Impairment(Part.TO_BROKER, node, int(suffix) if suffix else None, start_us, end_us, cause)
     if name in (REQUEST, REPLY):

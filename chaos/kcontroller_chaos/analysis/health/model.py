@@ -24,44 +24,49 @@ class Health:
         self.session_timeout_ms = session_timeout_ms
         self._stalls = unstalled(history).slowdowns
         self._by_part = defaultdict[Part, list[Impairment]](list)
-        for one in fault_impairments(history, session_timeout_ms * 1000):
-            self._by_part[one.part].append(one)
+        for impairment in fault_impairments(history, session_timeout_ms * 1000):
+            self._by_part[impairment.part].append(impairment)
 
     def impairments(self, *parts: Part, node: int | None = None, peer: int | None = None) -> list[Impairment]:
         """Returns those of this node, on its link to `peer`. Without a `node`, returns those of all nodes."""
-        every = (one for part in parts for one in self._by_part[part])
-        return [one for one in every if node is None or (one.node in (None, node) and one.peer in (None, peer))]
+        found = []
+        for part in parts:
+            for impairment in self._by_part[part]:
+                if node is None or (impairment.node in (None, node) and impairment.peer in (None, peer)):
+                    found.append(impairment)
+        return found
 
     def working(self, impairments: Iterable[Impairment], traffic: Traffic, timeout_us: int = FOREVER) -> Stretches:
         """Returns when work that needs this `traffic` can proceed despite the impairments.
 
         A slow link is a slowdown, unless one round trip reaches `timeout_us`, at which its client drops the connection.
         """
-        blocks = list[Block]()
+        blocks: list[Block] = []
         slowdowns = list(self._stalls)
-        for one in impairments:
-            if one.delay is None:
-                blocks.append(Block(one.start_us, one.end_us, one.cause))
+        for impairment in impairments:
+            if impairment.delay is None:
+                blocks.append(Block(impairment.start_us, impairment.end_us, impairment.cause))
                 continue
-            trip_us = one.delay.round_trip_us(traffic.message_bytes + traffic.bytes_per_partition * self.partitions)
-            end_us = min(FOREVER, one.end_us + trip_us)  # data in flight stays delayed
+
+            trip_bytes = traffic.message_bytes + traffic.bytes_per_partition * self.partitions
+            trip_us = impairment.delay.round_trip_us(trip_bytes)
+            end_us = min(FOREVER, impairment.end_us + trip_us)  # data in flight stays delayed
             if trip_us >= timeout_us:
-                blocks.append(Block(one.start_us, end_us, one.cause))
+                blocks.append(Block(impairment.start_us, end_us, impairment.cause))
             else:
-                queued = bisect_left(self.txn_times, end_us) - bisect_left(self.txn_times, one.start_us)
+                queued = bisect_left(self.txn_times, end_us) - bisect_left(self.txn_times, impairment.start_us)
                 trips = traffic.round_trips + traffic.round_trips_per_transaction * queued
-                slowdowns.append(Slowdown(one.start_us, end_us, trips * trip_us, one.cause))
+                slowdowns.append(Slowdown(impairment.start_us, end_us, trips * trip_us, impairment.cause))
         return Stretches(ALWAYS.spans, tuple(slowdowns)).blocked(blocks)
 
     def suspects(self, node: int, *parts: Part) -> Stretches:
         """Excludes no time, but names the faults that can explain a gap which the node's own events or its znodes show."""
         aftermath_us = AFTERMATH_TIMEOUTS * self.session_timeout_ms * 1000
-        found = self.impairments(*parts, node=node)
-        # A fault without effects, such as `depose`, acts at its injection. Its hold points have their own impairments.
-        blocks = (
-            Block(one.start_us, one.start_us if one.part is Part.TASKS else one.end_us, one.cause, aftermath_us)
-            for one in found
-        )
+        blocks = []
+        for impairment in self.impairments(*parts, node=node):
+            # A fault without effects, such as `depose`, acts at its injection. Its hold points have their own impairments.
+            end_us = impairment.start_us if impairment.part is Part.TASKS else impairment.end_us
+            blocks.append(Block(impairment.start_us, end_us, impairment.cause, aftermath_us))
         return Stretches(ALWAYS.spans, blocks=tuple(blocks))
 
     @cached_property
@@ -77,7 +82,7 @@ class Health:
 
 def undisturbed(faults: Iterable[FaultPeriod]) -> Stretches:
     """For work that may need any node or link: returns when none of the faults lasts, except those on clients alone."""
-    return ALWAYS.blocked(Block(*one.possible, one.name) for one in faults if not one.affects_only_clients)
+    return ALWAYS.blocked(Block(*fault.possible, fault.name) for fault in faults if not fault.affects_only_clients)
 
 
 def step_us(history: History) -> int:

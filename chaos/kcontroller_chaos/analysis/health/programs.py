@@ -30,7 +30,7 @@ _NEEDED = (Part.PROCESS, Part.LIFE, Part.ZOOKEEPER, Part.CONTROL, Part.DATA)
 
 def session_timeout_us(history: History, node: int) -> int:
     """Returns the longest session timeout that the node negotiated, or 0."""
-    return max((one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == node), default=0)
+    return max((grant["timeout_ms"] * 1000 for grant in history.of(SessionGranted) if grant["node"] == node), default=0)
 
 
 def unpaused(history: History, node: int, *, any_process: bool = False) -> Stretches:
@@ -46,13 +46,14 @@ def unpaused(history: History, node: int, *, any_process: bool = False) -> Stret
 def without_zookeeper(history: History, node: int) -> list[Span]:
     """Returns when the node certainly received no response from ZooKeeper."""
     periods: list[Span] = []
-    for one in fault_periods(history):
-        from_us, to_us = one.certain
-        if one.cuts_off(node):
+    for fault in fault_periods(history):
+        from_us, to_us = fault.certain
+        if fault.cuts_off(node):
             periods.append((from_us, to_us))
-        elif _stops_all_servers(history, one):
+        elif _stops_all_servers(history, fault):
             # The servers respond again some time before their restart is recorded.
-            periods.append((from_us, min([to_us, *(t_us for t_us in _contacts_us(history, node) if t_us > from_us)])))
+            contacts_us = [t_us for t_us in _contacts_us(history, node) if t_us > from_us]
+            periods.append((from_us, min([to_us, *contacts_us])))
     return [(from_us, to_us) for from_us, to_us in periods if from_us < to_us]
 
 
@@ -64,18 +65,21 @@ def disconnected_since_us(history: History, node: int, session: str, *, possibly
     """
     timeout_us = session_timeout_us(history, node)
     last_us = end_us(history)
-    losses = [(a, b) for a, b in without_zookeeper(history, node) if 3 * (b - a) >= 2 * timeout_us]
-    for one in fault_periods(history):
-        if node in one.nodes and any(reset.link == ZOOKEEPER for reset in one.effects_of(LinkReset)):
-            losses.append((one.asked_us, one.applied_us))
-    grants = [one for one in history.of(SessionGranted) if one["node"] == node and one["t_us"] <= last_us]
+    losses = [(start, end) for start, end in without_zookeeper(history, node) if 3 * (end - start) >= 2 * timeout_us]
+    for fault in fault_periods(history):
+        if node in fault.nodes and any(reset.link == ZOOKEEPER for reset in fault.effects_of(LinkReset)):
+            losses.append((fault.asked_us, fault.applied_us))
+
+    grants = [grant for grant in history.of(SessionGranted) if grant["node"] == node and grant["t_us"] <= last_us]
     if possibly:
-        first_us = {one["session"]: one["t_us"] for one in reversed(grants)}
+        first_us = {grant["session"]: grant["t_us"] for grant in reversed(grants)}
         losses += [(t_us, t_us) for t_us in first_us.values()]
-        losses += [one.possible for one in fault_periods(history) if _concerns(history, one, node)]
-    signs = (*grants, *history.of(ZkState), *history.txns)
-    seen_us = max((one["t_us"] for one in signs if one.get("session") == session and one["t_us"] <= last_us), default=0)
-    recent = (a for a, b in losses if seen_us < a and last_us - b < AFTERMATH_TIMEOUTS * timeout_us)
+        losses += [fault.possible for fault in fault_periods(history) if _concerns(history, fault, node)]
+
+    events = (*grants, *history.of(ZkState), *history.txns)
+    signs_us = (event["t_us"] for event in events if event.get("session") == session)
+    seen_us = max((t_us for t_us in signs_us if t_us <= last_us), default=0)
+    recent = (start for start, end in losses if seen_us < start and last_us - end < AFTERMATH_TIMEOUTS * timeout_us)
     return min(recent, default=None)
 
 
@@ -84,24 +88,34 @@ def able(history: History, node: int) -> Stretches:
 
     A program does not record when a fault takes effect or wears off, so each counts for its whole period.
     """
+    parts = list(_NEEDED)
+    if history.of(NodeStarted):  # only built-in nodes have tasks
+        parts.append(Part.TASKS)
+
     health = Health(history)
-    blocking = list[Impairment]()
-    slowdowns = list[Slowdown]()
-    for one in health.impairments(*_NEEDED, *[Part.TASKS] * bool(history.of(NodeStarted))):
-        if (fault := one.fault) is None or not _concerns(history, fault, node):
+    blocking: list[Impairment] = []
+    slowdowns: list[Slowdown] = []
+    for impairment in health.impairments(*parts):
+        fault = impairment.fault
+        if fault is None or not _concerns(history, fault, node):
             continue
         if not fault.fired and not fault.has(ZooKeeperLag):  # a lag that was too short to observe has still acted
             continue
+
         from_us, to_us = fault.possible
+        on_zookeeper_itself = impairment.part is Part.ZOOKEEPER and impairment.node is None
         if fault.has(ZooKeeperIsolation, ZooKeeperLag):
-            if one.node in (None, node):
-                blocking.append(one._replace(end_us=min(one.end_us, to_us)))
-        elif fault.declared and one.part is Part.ZOOKEEPER and one.node is None and _spares_the_quorum(history, fault):
+            if impairment.node in (None, node):
+                blocking.append(impairment._replace(end_us=min(impairment.end_us, to_us)))
+        elif fault.declared and on_zookeeper_itself and _spares_the_quorum(history, fault):
             # The node may wait for this follower until it tries another server.
-            slowdowns.append(Slowdown(from_us, to_us, session_timeout_us(history, node) or to_us - from_us, one.cause))
+            wait_us = session_timeout_us(history, node) or to_us - from_us
+            slowdowns.append(Slowdown(from_us, to_us, wait_us, impairment.cause))
+        elif fault.has(LinkReset) and impairment.end_us == fault.applied_us:
+            blocking.append(impairment)  # a reset is over once it is applied
         else:
-            is_reset = fault.has(LinkReset) and one.end_us == fault.applied_us
-            blocking.append(one if is_reset else one._replace(end_us=to_us))
+            blocking.append(impairment._replace(end_us=to_us))
+
     stretches = health.working(blocking, PROGRAM_WORK) & Stretches(ALWAYS.spans, tuple(slowdowns))
     return stretches.blocked(_downtimes(history, node))
 
@@ -130,9 +144,12 @@ def _spares_the_quorum(history: History, fault: FaultPeriod) -> bool:
 
 def _downtimes(history: History, node: int) -> Iterator[Block]:
     """A node is down from the start, and from each exit, until it contacts ZooKeeper."""
-    starts_us = [0, *(int(one["t_us"]) for one in history.of(ProcessExited) if one["node"] == node)]
-    # A test's restart is recorded before the node starts.
-    starts_us += [one.to_us for one in fault_periods(history) if node in one.nodes and not one.fault and one.has(Exit)]
+    starts_us = [0]
+    starts_us += [int(event["t_us"]) for event in history.of(ProcessExited) if event["node"] == node]
+    for period in fault_periods(history):
+        if node in period.nodes and not period.fault and period.has(Exit):
+            starts_us.append(period.to_us)  # a test's restart is recorded before the node starts
+
     contacts_us = _contacts_us(history, node)
     last_us = end_us(history)
     for down_us in starts_us:
@@ -140,8 +157,8 @@ def _downtimes(history: History, node: int) -> Iterator[Block]:
         yield Block(down_us, max(down_us, up_us), f"the start of node {node}")
 
 
-def _stops_all_servers(history: History, one: FaultPeriod) -> bool:
-    return any(down.servers == "all" or not _is_ensemble(history) for down in one.effects_of(ZooKeeperDown))
+def _stops_all_servers(history: History, fault: FaultPeriod) -> bool:
+    return any(down.servers == "all" or not _is_ensemble(history) for down in fault.effects_of(ZooKeeperDown))
 
 
 def _is_ensemble(history: History) -> bool:
@@ -152,7 +169,7 @@ def _is_ensemble(history: History) -> bool:
 def _contacts_us(history: History, node: int) -> list[int]:
     """Returns the times at which the node opened or resumed a session, or wrote to ZooKeeper."""
     nodes = nodes_of_sessions(history)
-    events = [one for one in history.of(SessionGranted) if one["node"] == node]
-    events += [one for one in history.of(ZkState) if node_of(one) == node and one["state"] == "connected"]
+    events = [grant for grant in history.of(SessionGranted) if grant["node"] == node]
+    events += [event for event in history.of(ZkState) if node_of(event) == node and event["state"] == "connected"]
     events += [txn for txn in history.txns if nodes.get(str(txn["session"])) == node and txn["type"] != "close-session"]
     return [int(event["t_us"]) for event in events]

@@ -19,6 +19,7 @@ def exposure(history: History, fault: FaultPeriod) -> dict[int, list[Span]]:
     moves: dict[int, list[Event]] = {}
     for move in history.of(SessionMoved):
         moves.setdefault(move["node"], []).append(move)
+
     during = Stretches(((fault.asked_us, fault.end_us),))
     result: dict[int, list[Span]] = {}
     for node, own_moves in moves.items():

@@ -13,13 +13,17 @@ CAUSE = "a stall of the host"
 
 def unstalled(history: History) -> Stretches:
     """Returns all time, with a standstill for each stall. ZooKeeper's silence during a fault on it is no stall."""
-    outages = [
-        one for one in attempts(history) if one.has(ZooKeeperDown, ZooKeeperLag) or not (one.nodes or one.declared)
-    ]
-    stalls = merged(
-        (event["since_us"], event["until_us"])
-        for event in history.of(HostStalled)
-        if event["part"] != "zookeeper"
-        or not any(one.asked_us <= event["until_us"] and event["since_us"] <= one.end_us for one in outages)
-    )
-    return Stretches(ALWAYS.spans, tuple(Slowdown(*stall, FOREVER, CAUSE) for stall in stalls))
+    outages = []
+    for fault in attempts(history):
+        may_affect_anything = not fault.nodes and not fault.declared
+        if may_affect_anything or fault.has(ZooKeeperDown, ZooKeeperLag):
+            outages.append(fault)
+
+    stalls = []
+    for event in history.of(HostStalled):
+        since_us = event["since_us"]
+        until_us = event["until_us"]
+        during_outage = any(fault.asked_us <= until_us and since_us <= fault.end_us for fault in outages)
+        if event["part"] != "zookeeper" or not during_outage:
+            stalls.append((since_us, until_us))
+    return Stretches(ALWAYS.spans, tuple(Slowdown(start, end, FOREVER, CAUSE) for start, end in merged(stalls)))

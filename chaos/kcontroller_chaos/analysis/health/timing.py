@@ -11,10 +11,13 @@ from pytest_kcontroller.model.history import Record, RunConfig, RunTiming
 def record_timing(settings: ClusterSettings, record: Record, *, simulated: bool) -> None:
     """Records `run.timing` if the timed invariants are on, or else `run.config`. Both have the static settings."""
     scale = 1.0 if simulated else scale_timeout(1.0)
-    if not settings.timed_invariants or settings.program is not None:
-        if settings.program is None and (settings.config or scale != 1):
+    if settings.program is not None:
+        return
+    if not settings.timed_invariants:
+        if settings.config or scale != 1:
             record(RunConfig(config=dict(settings.config), scale=scale))
         return
+
     bound_s = SIMULATED_BOUND_S if simulated else REAL_BOUND_S + settings.session_timeout_ms / 1000
     record(
         RunTiming(
