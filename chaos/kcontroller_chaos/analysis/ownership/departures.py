@@ -32,6 +32,7 @@ def departure(term: Term) -> Departure | None:
     forced_us = _forced_out_us(term)
     if term.owned is None and forced_us is None:
         return None
+
     cause = _cause_on_leader(term, lost_us)
     if cause is None or not _deposes(cause, term.node):
         for fault in fault_periods(term.timeline.history):
@@ -39,6 +40,7 @@ def departure(term: Term) -> Departure | None:
                 return Departure(fault.applied_us, fault)
     if cause is not None:
         return Departure(_start_us(term, cause), cause)
+
     if forced_us is None or not term.led or _resigned(term, forced_us):
         return None
     timeout_us = session_timeout_us(term.timeline.history, term.node)
@@ -101,7 +103,7 @@ def _cause_on_leader(term: Term, lost_us: int) -> FaultPeriod | None:
 
 
 def _start_us(term: Term, cause: FaultPeriod) -> int:
-    start_us = cause.certain[0]
+    start_us, _ = cause.certain
     if term.to_us is not None and term.to_us < start_us:
         # A graceful stop, for example, takes effect while it is being applied.
         start_us = cause.asked_us if cause.fault else term.to_us
@@ -145,6 +147,7 @@ def _was_disrupted(term: Term, t_us: int) -> bool:
         notice_us = aftermath_us if fault.has(SessionEnd) else REACTION_US
         if fault.asked_us <= t_us <= fault.end_us + notice_us:
             return True
+
     nodes = nodes_of_sessions(history)
     for znode in lifetimes(history):
         if znode.to_us is None or znode.end in (DELETED, CLOSED) or nodes.get(znode.session) != term.node:

@@ -27,32 +27,45 @@ class _Placed(NamedTuple):
 
 def falling_epoch(timeline: Timeline, wipes: Sequence[int]) -> tuple[Claim, Claim] | None:
     """Returns the claims of an earlier and a later owner of one lock. `wipes` are zxids, at which epochs may restart."""
-    placed = [one for node, own in timeline.claims_of.items() for one in _place(own, timeline.owners_of.get(node, []))]
-    final: dict[int, int] = {}
-    """A new owner may repeat its old claim before it claims its new epoch, so its highest epoch counts."""
-    for one in placed:
-        final[one.last] = max(one.epoch, final.get(one.last, one.epoch))
+    placed: list[_Placed] = []
+    for node, claims in timeline.claims_of.items():
+        placed += _place(claims, timeline.owners_of.get(node, []))
+
+    # A new owner may repeat its old claim before it claims its new epoch, so its highest epoch counts.
+    final_epochs: dict[int, int] = {}
+    for claim in placed:
+        final_epochs[claim.last] = max(claim.epoch, final_epochs.get(claim.last, claim.epoch))
+
+    # For each era between two wipes: the highest claim of the owners that certainly precede `later`.
     highest: dict[int, _Placed] = {}
-    waiting = sorted(placed, key=lambda one: one.last, reverse=True)
-    for later in sorted(placed, key=lambda one: one.first):
+    waiting = sorted(placed, key=lambda claim: claim.last, reverse=True)
+    for later in sorted(placed, key=lambda claim: claim.first):
         while waiting and waiting[-1].last < later.first:
             earlier = waiting.pop()
             era = bisect_left(wipes, earlier.first)
-            highest[era] = max(highest.get(era, earlier), earlier, key=lambda one: one.epoch)
-        if (top := highest.get(bisect_left(wipes, later.last))) is not None and final[later.last] < top.epoch:
+            highest[era] = max(highest.get(era, earlier), earlier, key=lambda claim: claim.epoch)
+        top = highest.get(bisect_left(wipes, later.last))
+        if top is not None and final_epochs[later.last] < top.epoch:
             return top.claim, later.claim
     return None
 
 
 def _place(claimed: Sequence[Claim], owned: Sequence[Ownership]) -> Iterator[_Placed]:
     """Places the claims of one node among its ownerships."""
-    starts_us = [one.from_us for one in owned]
+    starts_us = [ownership.from_us for ownership in owned]
     first = -1
     for claim in claimed:
-        if claim.epoch is None or (last := bisect_right(starts_us, claim.from_us + CLAIM_SKEW_US) - 1) < 0:
+        if claim.epoch is None:
             continue
+        last = bisect_right(starts_us, claim.from_us + CLAIM_SKEW_US) - 1
+        if last < 0:
+            continue
+        earliest = bisect_right(starts_us, claim.earliest_us - CLAIM_SKEW_US) - 1
         # Where the times leave a choice, a new claim belongs to a new ownership.
-        first = min(last, max(first + 1, bisect_right(starts_us, claim.earliest_us - CLAIM_SKEW_US) - 1))
+        first = min(last, max(first + 1, earliest))
         yield _Placed(owned[first].from_zxid, owned[last].from_zxid, claim.epoch, claim)
-        if claim.repeated_us is not None and (again := bisect_right(starts_us, claim.repeated_us) - 1) > last:
-            yield _Placed(owned[again].from_zxid, owned[again].from_zxid, claim.epoch, claim)
+
+        if claim.repeated_us is not None:
+            again = bisect_right(starts_us, claim.repeated_us) - 1
+            if again > last:
+                yield _Placed(owned[again].from_zxid, owned[again].from_zxid, claim.epoch, claim)

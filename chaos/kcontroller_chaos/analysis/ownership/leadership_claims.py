@@ -19,7 +19,7 @@ from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import end_us
 from kcontroller_chaos.analysis.ownership.znodes import CLOSED, DELETED, Pattern, lifetimes, numeric_suffix, parent_of
-from kcontroller_chaos.analysis.tolerances import SHUTDOWN_US
+from kcontroller_chaos.analysis.tolerances import LOG_RESOLUTION_US, SHUTDOWN_US
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import Exit, SessionEnd
 from kcontroller_chaos.history.read import Event, History
@@ -59,7 +59,9 @@ class _Locks:
         self._created = {znode.path for znode in lifetimes(history)}
         matching = [znode for znode in lifetimes(history) if pattern.owns(znode)]
         self._locks = {parent_of(znode.path): znode.lock for znode in matching if znode.semaphore}
-        self._locks |= {path: znode.lock for znode in matching for path in (znode.lock, znode.path)}
+        for znode in matching:
+            self._locks[znode.lock] = znode.lock
+            self._locks[znode.path] = znode.lock
         self._names = dict.fromkeys(self._locks.values())
 
     def of(self, path: object) -> str | None:
@@ -70,9 +72,13 @@ class _Locks:
             return self._locks.get(path)
         if self._pattern.matches(path):
             return path
-        if len(chrooted := [lock for lock in self._names if lock.endswith(path)]) == 1 and path.startswith("/"):
+
+        chrooted = [lock for lock in self._names if lock.endswith(path)]
+        if len(chrooted) == 1 and path.startswith("/"):
             return chrooted[0]
-        return parent_of(path) if numeric_suffix(path) is not None and self._pattern.matches(parent_of(path)) else None
+        if numeric_suffix(path) is not None and self._pattern.matches(parent_of(path)):
+            return parent_of(path)
+        return None
 
 
 def _line(event: Event) -> Mapping[str, Any]:
@@ -87,7 +93,8 @@ def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
     result: list[Claim] = []
 
     def end(claim: Claim, at_us: int, sure_us: int) -> None:
-        claim.to_us, claim.certain_until_us = at_us, max(claim.from_us, sure_us)
+        claim.to_us = at_us
+        claim.certain_until_us = max(claim.from_us, sure_us)
         del active[claim.node, claim.lock]
 
     spoke_us: dict[int, int] = {}
@@ -102,61 +109,87 @@ def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
                 end(claim, t_us, max(spoke_us[node], until_us))
                 claim.shutdown_us = max(0, alive_us - claim.certain_until_us)
             continue
-        line, exact_us, spoke_us[node] = _line(event), event.get("at_us"), event["since_us"]
-        earliest_us, latest_us = (int(event["since_us"]), t_us) if exact_us is None else (exact_us, exact_us)
+
+        spoke_us[node] = event["since_us"]
+        earliest_us, latest_us = _written_between(event)
+        line = _line(event)
         lock = locks.of(line.get("leads"))
         given_up = locks.of(line.get("follows"))
-        if given_up not in (None, lock) and (current := active.get((node, str(given_up)))) is not None:
-            end(current, latest_us, earliest_us)
+        if given_up is not None and given_up != lock and (node, given_up) in active:
+            end(active[node, given_up], latest_us, earliest_us)
         if lock is None:
             continue
+
         if (current := active.get((node, lock))) is not None:
             if current.epoch == _epoch(line):
                 current.repeated_us = earliest_us
                 continue
             end(current, latest_us, earliest_us)
         active[node, lock] = Claim(
-            lock=lock, node=node, epoch=_epoch(line), read_us=t_us, earliest_us=earliest_us, from_us=latest_us,
-            certain_until_us=last_us, path=line["leads"],
-        )  # fmt: skip
+            lock=lock,
+            node=node,
+            epoch=_epoch(line),
+            read_us=t_us,
+            earliest_us=earliest_us,
+            from_us=latest_us,
+            certain_until_us=last_us,
+            path=line["leads"],
+        )
         result.append(active[node, lock])
     return tuple(sorted(result, key=lambda claim: claim.from_us))
 
 
+def _written_between(event: Event) -> tuple[int, int]:
+    """Returns the earliest and the latest time at which a line can have been written."""
+    exact_us = event.get("at_us")
+    if exact_us is not None:
+        return exact_us, exact_us
+    return int(event["since_us"]), int(event["t_us"])
+
+
 def _claimed_until_us(history: History, claim: Claim, exited_us: int) -> tuple[int, int]:
     """Returns until when a claim, and its process, certainly lasted if the exit was recorded at `exited_us`."""
-    ends = (one for one in history.of(ProgramEnded) if one["node"] == claim.node)
-    polls_us = [one.get("alive_us") or 0 for one in ends if claim.read_us <= one["t_us"] <= exited_us]
+    ends = (event for event in history.of(ProgramEnded) if event["node"] == claim.node)
+    polls_us = [event.get("alive_us") or 0 for event in ends if claim.read_us <= event["t_us"] <= exited_us]
     alive_us = max(polls_us, default=0) or exited_us - SHUTDOWN_US
-    time = unstalled(history)
-    shutdowns_us = _shutdowns_us(history, claim)
-    recent_us = (t_us for t_us in shutdowns_us if time.free_us(t_us, alive_us) <= SHUTDOWN_US)
-    return min((t_us for t_us in recent_us if claim.from_us <= t_us <= exited_us), default=alive_us), alive_us
+
+    host_time = unstalled(history)
+    shutdowns_us = []
+    for t_us in _shutdowns_us(history, claim):
+        if claim.from_us <= t_us <= exited_us and host_time.free_us(t_us, alive_us) <= SHUTDOWN_US:
+            shutdowns_us.append(t_us)
+    return min(shutdowns_us, default=alive_us), alive_us
 
 
 def _shutdowns_us(history: History, claim: Claim) -> Iterator[int]:
     """Yields the times at which the node was requested to exit, or released the lock itself."""
-    faults = [one for one in attempts(history) if claim.node in one.nodes]
-    nodes = nodes_of_sessions(history)
-    yield from (one.asked_us for one in faults if one.has(Exit) or one.request.get("ends_process"))
+    faults = [fault for fault in attempts(history) if claim.node in fault.nodes]
+    for fault in faults:
+        if fault.has(Exit) or fault.request.get("ends_process"):
+            yield fault.asked_us
+
     # The harness expires a session by closing it in the node's name.
-    expiries = [one.possible for one in faults if one.has(SessionEnd)]
+    expiries = [fault.possible for fault in faults if fault.has(SessionEnd)]
+    nodes = nodes_of_sessions(history)
     for znode in lifetimes(history):
         if znode.lock != claim.lock or znode.to_us is None or nodes.get(znode.ended_by) != claim.node:
             continue
-        t_us = znode.to_us
-        if znode.end == DELETED or (znode.end == CLOSED and not any(a - 1000 <= t_us <= b for a, b in expiries)):
-            yield t_us
+        during_expiry = any(start - LOG_RESOLUTION_US <= znode.to_us <= end for start, end in expiries)
+        if znode.end == DELETED or (znode.end == CLOSED and not during_expiry):
+            yield znode.to_us
 
 
 def reporters(history: History, pattern: Pattern) -> dict[str, set[int]]:
     """Maps each matching lock to the nodes that printed `leads` or `follows` for it, up to the final check."""
     locks = _Locks(history, pattern)
     last_us = end_us(history)
-    result = dict[str, set[int]]()
+    result: dict[str, set[int]] = {}
     for event in history.of(ProgramSaid):
+        if event["t_us"] > last_us:
+            continue
         for key in ("leads", "follows"):
-            if event["t_us"] <= last_us and (lock := locks.of(_line(event).get(key))) is not None:
+            lock = locks.of(_line(event).get(key))
+            if lock is not None:
                 result.setdefault(lock, set()).add(event["node"])
     return result
 
@@ -172,7 +205,7 @@ def ignored_values(history: History, pattern: Pattern) -> list[str]:
     """Describes the first invalid `epoch` and the first invalid `at_ns` in the claims. Such values are ignored."""
     last_us = end_us(history)
     locks = _Locks(history, pattern)
-    result = dict[str, str]()
+    result: dict[str, str] = {}
     for event in history.of(ProgramSaid):
         line = _line(event)
         if int(event["t_us"]) > last_us or not (locks.of(line.get("leads")) or locks.of(line.get("follows"))):

@@ -54,7 +54,9 @@ class Ownership:
         return self.from_us <= t_us and (self.to_us is None or t_us < self.to_us)
 
     def coexists(self, other: Ownership) -> bool:
-        return all(a.to_zxid is None or b.from_zxid < a.to_zxid for a, b in ((self, other), (other, self)))
+        ended_before = self.to_zxid is not None and self.to_zxid <= other.from_zxid
+        began_after = other.to_zxid is not None and other.to_zxid <= self.from_zxid
+        return not ended_before and not began_after
 
 
 def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
@@ -63,49 +65,85 @@ def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
     for znode in lifetimes(history):
         if znode.ephemeral and pattern.owns(znode):
             by_lock.setdefault(znode.lock, []).append(znode)
+
     nodes = nodes_of_sessions(history)
-    owned = (one for znodes in by_lock.values() for one in _ownerships(znodes, nodes, _max_leases(history, znodes[0])))
-    return tuple(sorted(owned, key=lambda one: one.from_zxid))
+    result: list[Ownership] = []
+    for znodes in by_lock.values():
+        result += _ownerships(znodes, nodes, _max_leases(history, znodes[0]))
+    return tuple(sorted(result, key=lambda owned: owned.from_zxid))
 
 
 def _max_leases(history: History, znode: Lifetime) -> int | None:
     """kazoo writes the limit into a semaphore's directory, if it creates it. Curator does not store it."""
-    written = values(history, Pattern(znode.semaphore)) if znode.semaphore == parent_of(znode.path) else ()
-    return max((int_or_none(data) or 0 for _, _, data in written), default=0) or None
+    if znode.semaphore != parent_of(znode.path):
+        return None
+    limits = [int_or_none(data) or 0 for _, _, data in values(history, Pattern(znode.semaphore))]
+    return max(limits, default=0) or None
+
+
+class _Change(NamedTuple):
+    """A transaction that created `znode`, or ended it or its guard."""
+
+    zxid: int
+    t_us: int
+    znode: Lifetime
+
+
+def _changes(znodes: Sequence[Lifetime]) -> list[_Change]:
+    changes = [_Change(znode.from_zxid, znode.from_us, znode) for znode in znodes]
+    for znode in znodes:
+        for ended in (znode, znode.guard):
+            if ended is not None and ended.to_zxid is not None:
+                changes.append(_Change(ended.to_zxid, ended.to_us or 0, znode))
+    return sorted(changes, key=lambda change: change.zxid)
 
 
 def _ownerships(znodes: Sequence[Lifetime], nodes: Mapping[str, int], limit: int | None) -> Iterator[Ownership]:
     """Yields each ownership of one lock when it begins, and completes it when it ends."""
-    changes = [(one.from_zxid, one.from_us, one) for one in znodes]
-    ends = ((end, one) for one in znodes for end in (one, one.guard) if end is not None)
-    changes += [(end.to_zxid, end.to_us or 0, one) for end, one in ends if end.to_zxid is not None]
-    queue = list[Lifetime]()
-    current = dict[Lifetime, Ownership]()
-    for (zxid, at_us), changed in groupby(sorted(changes, key=lambda one: one[0]), key=lambda one: one[:2]):
-        queue += [one for _, _, one in changed if one.from_zxid == zxid]
-        queue = [one for one in queue if one.to_zxid != zxid]
+    queue: list[Lifetime] = []
+    current: dict[Lifetime, Ownership] = {}
+    for (zxid, at_us), changes in groupby(_changes(znodes), key=lambda change: (change.zxid, change.t_us)):
+        queue += [change.znode for change in changes if change.znode.from_zxid == zxid]
+        queue = [znode for znode in queue if znode.to_zxid != zxid]
         holders = _holders(queue, zxid)[:limit]
-        for znode in [one for one in current if one not in holders]:
+
+        former_holders = [znode for znode in current if znode not in holders]
+        for znode in former_holders:
             owned = current.pop(znode)
             owned.to_zxid = zxid
             owned.to_us = at_us
             if znode.to_zxid == zxid:
-                owned.end, owned.ended_by = znode.end, nodes.get(znode.ended_by)
-        for znode in [one for one in holders if one not in current]:
+                owned.end = znode.end
+                owned.ended_by = nodes.get(znode.ended_by)
+
+        new_holders = [znode for znode in holders if znode not in current]
+        for znode in new_holders:
             current[znode] = Ownership(
-                lock=znode.lock, znode=znode.path, session=znode.session, node=nodes.get(znode.session),
-                reads=znode.reads, from_zxid=zxid, from_us=at_us,
-            )  # fmt: skip
+                lock=znode.lock,
+                znode=znode.path,
+                session=znode.session,
+                node=nodes.get(znode.session),
+                reads=znode.reads,
+                from_zxid=zxid,
+                from_us=at_us,
+            )
             yield current[znode]
 
 
 def _holders(queue: Sequence[Lifetime], zxid: int) -> list[Lifetime]:
     """Returns the znodes that hold a lock after this transaction, of those that exist, in order of creation."""
     if queue and queue[0].semaphore:
-        # A lease that has to wait for another one keeps the internal lock.
-        return [queue[0], *(one for one in queue[1:] if not one.guard or (one.guard.to_zxid or zxid + 1) <= zxid)]
-    ordered = sorted(queue, key=lambda one: one.sequence or 0)
-    return list(takewhile(lambda one: one.reads, ordered)) or ordered[:1]
+        return [queue[0], *(lease for lease in queue[1:] if not _is_waiting(lease, zxid))]
+    ordered = sorted(queue, key=lambda znode: znode.sequence or 0)
+    readers = list(takewhile(lambda znode: znode.reads, ordered))
+    return readers or ordered[:1]
+
+
+def _is_waiting(lease: Lifetime, zxid: int) -> bool:
+    """A lease that has to wait for another one keeps the semaphore's internal lock."""
+    if lease.guard is None:
+        return False
+    return not lease.guard.to_zxid or lease.guard.to_zxid > zxid
 
 
 class Unowned(NamedTuple):
@@ -120,8 +158,10 @@ def unowned_znodes(history: History, pattern: Pattern) -> list[Unowned]:
     matching = [znode for znode in lifetimes(history) if pattern.owns(znode)]
     directories = {path for znode in matching for path in ancestors(znode.path)}
     found = [znode for znode in matching if not znode.ephemeral and znode.path not in directories]
+
     below: dict[str, dict[str, None]] = {znode.path: {} for znode in found}
     for znode in lifetimes(history):
-        for path in filter(below.__contains__, ancestors(znode.path)):
-            below[path][znode.path] = None
+        for path in ancestors(znode.path):
+            if path in below:
+                below[path][znode.path] = None
     return [Unowned(znode, list(below[znode.path])) for znode in found]

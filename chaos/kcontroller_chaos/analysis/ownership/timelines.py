@@ -6,7 +6,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
-from itertools import islice, pairwise, takewhile
+from itertools import islice, pairwise
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.health.programs import able, session_timeout_us, unpaused
@@ -48,8 +48,10 @@ class Timeline:
     @cached_property
     def owners_of(self) -> Mapping[int | None, list[Ownership]]:
         """The ownerships of each node. The key None has those of the sessions that belong to no known node."""
-        nodes = dict.fromkeys(owned.node for owned in self.owners)
-        return {node: [owned for owned in self.owners if owned.node == node] for node in nodes}
+        by_node: dict[int | None, list[Ownership]] = {}
+        for owned in self.owners:
+            by_node.setdefault(owned.node, []).append(owned)
+        return by_node
 
     @cached_property
     def claims_of(self) -> Mapping[int, list[Claim]]:
@@ -64,24 +66,29 @@ class Timeline:
         until_us = FOREVER if owned.to_us is None else owned.to_us
         if not self.reporters or owned.node is None:
             return [Lead(owned, owned.from_us, until_us)]
+
         own = self.claims_of.get(owned.node, [])
-        first = bisect_left(own, owned.from_us, key=lambda one: one.to_us or FOREVER)
-        return [
-            Lead(owned, max(owned.from_us, claim.earliest_us), min(until_us, claim.to_us or FOREVER))
-            for claim in takewhile(lambda one: one.earliest_us <= until_us, islice(own, first, None))
-        ]
+        first = bisect_left(own, owned.from_us, key=lambda claim: claim.to_us or FOREVER)
+        leads = []
+        for claim in islice(own, first, None):
+            if claim.earliest_us > until_us:
+                break
+            leads.append(Lead(owned, max(owned.from_us, claim.earliest_us), min(until_us, claim.to_us or FOREVER)))
+        return leads
 
     def next_lead(self, owned: Ownership) -> Lead | None:
         """Returns the first lead of a later ownership."""
-        index = bisect_right(self.leads, owned.from_zxid, key=lambda one: one.owned.from_zxid)
+        index = bisect_right(self.leads, owned.from_zxid, key=lambda lead: lead.owned.from_zxid)
         return self.leads[index] if index < len(self.leads) else None
 
     def latest(self, node: int, t_us: int) -> Ownership | None:
         """Returns the last ownership that the node can have begun by this time."""
         own = self.owners_of.get(node, [])
-        index = bisect_right(own, t_us + CLOCK_SLACK_US, key=lambda one: one.from_us)
-        if self.shared and (held := [owned for owned in own[:index] if owned.covers(t_us)]):
-            return held[-1]
+        index = bisect_right(own, t_us + CLOCK_SLACK_US, key=lambda owned: owned.from_us)
+        if self.shared:
+            for owned in reversed(own[:index]):
+                if owned.covers(t_us):
+                    return owned
         return own[index - 1] if index else None
 
     def left_us(self, owned: Ownership) -> int | None:
@@ -112,9 +119,11 @@ class Timeline:
             return False
         if self._knows_from_leaving(owned, t_us):
             return True
+
         healthy = self.able(node)
         needed_us = REACTION_US
-        if (owned.end, owned.ended_by) != (DELETED, node):
+        released = owned.end == DELETED and owned.ended_by == node
+        if not released:
             timeout_us = session_timeout_us(self.history, node)
             since_us = max(owned.from_us, owned.to_us - timeout_us)
             cut_off_us = unpaused(self.history, node).free_us(since_us, t_us) - healthy.free_us(since_us, t_us)
@@ -137,8 +146,10 @@ class Timeline:
         The recipes do not watch their own znode, so an owner need not notice that another client or a wipe removed it,
         until it leaves its session.
         """
-        regained_us = (owned.from_us - CLOCK_SLACK_US - 1 for owned in self.owners_of.get(claim.node, ()))
-        for t_us in (*(at_us for at_us in regained_us if from_us < at_us < to_us), to_us):
+        # The claimant has had the most time to learn of a loss just before it owns the lock again, and at the end.
+        before_regains_us = (owned.from_us - CLOCK_SLACK_US - 1 for owned in self.owners_of.get(claim.node, ()))
+        times_us = [t_us for t_us in before_regains_us if from_us < t_us < to_us]
+        for t_us in (*times_us, to_us):
             owned = self.latest(claim.node, t_us)
             if owned and (owned.end == WIPED or owned.removed_by_another):
                 knows = self._knows_from_leaving(owned, t_us)
@@ -156,8 +167,11 @@ class Timeline:
     @cached_property
     def takeover_us(self) -> int:
         """How long it may take to own and claim the lock: a reaction, and twice the longest that an owner took."""
-        firsts = (lead for owned in self.owners for lead in self.leads_in(owned)[:1])
-        return REACTION_US + 2 * max((lead.from_us - lead.owned.from_us for lead in firsts), default=0)
+        longest_us = 0
+        for owned in self.owners:
+            if leads := self.leads_in(owned):
+                longest_us = max(longest_us, leads[0].from_us - owned.from_us)
+        return REACTION_US + 2 * longest_us
 
     def silent_owners(self) -> Iterator[tuple[int, str]]:
         """Describes the nodes that had the time to claim a lock that others claim, and never printed a line about it."""

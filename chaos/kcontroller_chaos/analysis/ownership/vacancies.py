@@ -115,14 +115,14 @@ def vacancies(term: Term, limit_us: int) -> Iterator[Vacancy]:
 
     A fault that is healed within `limit_us` starts none if the same node leads next.
     """
-    stops = [fault for fault in faults_on(term) if fault.stops(term.node)]
-    left = departure(term)
-    final = _until_successor(term)
     for from_us, to_us in term.unclaimed:
         yield Vacancy(term, from_us, to_us, term.node, filled=True, stepped_down=True)
     for from_us, to_us in term.restarts:
         if not _was_terminated(term, from_us):
             yield Vacancy(term, from_us, to_us, term.node, filled=True)
+
+    left = departure(term)
+    final = _until_successor(term)
     # Without a znode, a leader may resign because there is nothing left to lead.
     if term.owned is not None or left is not None:
         if term.stepped_down_us is not None and term.stepped_down_us <= final.to_us:
@@ -130,6 +130,8 @@ def vacancies(term: Term, limit_us: int) -> Iterator[Vacancy]:
         start_us = _start_us(term, left, regained=final.successor == term.node, limit_us=limit_us)
         if start_us is not None:
             yield replace(final, from_us=start_us, to_us=max(start_us, final.to_us))
+
+    stops = [fault for fault in faults_on(term) if fault.stops(term.node)]
     for fault in stops:
         from_us, to_us = fault.certain
         to_us = min(to_us, final.to_us)
@@ -179,4 +181,5 @@ def _start_us(term: Term, left: Departure | None, *, regained: bool, limit_us: i
 
 def _was_terminated(term: Term, exited_us: int) -> bool:
     """Whether a fault or a test ended the process, as opposed to an exit by itself."""
-    return any(fault.has(Exit) and fault.asked_us <= exited_us <= fault.possible[1] for fault in faults_on(term))
+    spans = (fault.possible for fault in faults_on(term) if fault.has(Exit))
+    return any(start <= exited_us <= end for start, end in spans)

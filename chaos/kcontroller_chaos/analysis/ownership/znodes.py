@@ -7,7 +7,7 @@ znode is sequential if its name ends in that number, and so does every sibling's
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 
@@ -19,8 +19,16 @@ from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.cluster.owners import CURATOR_GUARD, CURATOR_LEASES, KAZOO_GUARD, KAZOO_LEASE, SEQUENCE
 from pytest_kcontroller.model.history import NodeReady, ProgramEnded, RunEnded, SessionGranted, ZkTree
 
-DELETED, CLOSED, EXPIRED, WIPED = "deleted", "closed", "expired", "wiped"
-"""How a znode ends: by a delete request, with its closed or expired session, or with all of ZooKeeper's data."""
+DELETED = "deleted"
+"""A znode ended by a delete request."""
+CLOSED = "closed"
+"""A znode ended because a client closed its session."""
+EXPIRED = "expired"
+"""A znode ended because its session expired."""
+WIPED = "wiped"
+"""A znode ended with all of ZooKeeper's data."""
+
+_SEQUENCE_DIGITS = 10
 _CREATES = ("create", "create2", "create-container", "create-ttl")
 _READER = re.compile(r"(__rlock__|__READ__)\d{10}$")
 """A candidate of kazoo's ReadLock, or of the read lock of Curator's InterProcessReadWriteLock."""
@@ -39,8 +47,11 @@ class Pattern:
 
     def owns(self, znode: Lifetime) -> bool:
         """Whether the znode matches, or is a candidate or a lease of a lock that matches."""
-        names = (znode.path, parent_of(znode.path), znode.lock) if znode.lock != znode.path else (znode.path,)
-        return not znode.guards and any(map(self.matches, names))
+        if znode.guards:
+            return False
+        if self.matches(znode.path):
+            return True
+        return znode.lock != znode.path and (self.matches(parent_of(znode.path)) or self.matches(znode.lock))
 
     def variable_names(self, path: str) -> list[frozenset[str]]:
         """Returns, for each name of a matching path that has a wildcard, that name and the text that `*` stands for.
@@ -50,14 +61,21 @@ class Pattern:
         parts = self.text.split("/")
         names = path.split("/")
         parts += ["*"] * (len(names) - len(parts))
-        found = (_compiled(part).fullmatch(name) for part, name in zip(parts, names, strict=True) if "*" in part)
-        return [frozenset((match[0], "/".join(match.groups()))) for match in found if match is not None]
+        result = []
+        for part, name in zip(parts, names, strict=True):
+            if "*" not in part:
+                continue
+            match = _compiled(part).fullmatch(name)
+            if match is not None:
+                result.append(frozenset((name, "/".join(match.groups()))))
+        return result
 
 
 @lru_cache(maxsize=64)
 def _compiled(text: str) -> re.Pattern[str]:
     parts = re.split(r"(\*\*|\*)", text)
-    return re.compile("".join({"**": "(.+)", "*": "([^/]*)"}.get(part, re.escape(part)) for part in parts))
+    wildcards = {"**": "(.+)", "*": "([^/]*)"}
+    return re.compile("".join(wildcards.get(part, re.escape(part)) for part in parts))
 
 
 def path_error(text: str) -> tuple[str, str] | None:
@@ -136,49 +154,61 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
     """Returns the lifetime of every znode, in order of creation."""
     result: list[Lifetime] = []
     existing: dict[str, Lifetime] = {}
-    children: dict[str, int] = {}
-    """The number of children ever created, for each znode whose creation is in the log."""
-    chosen = set[str]()
-    """The prefixes after which a client, and not ZooKeeper, has put ten digits."""
 
     def end(znode: Lifetime, txn: Event, how: str) -> None:
-        znode.to_zxid, znode.to_us, znode.end, znode.ended_by = (
-            int(txn["zxid"]),
-            int(txn["t_us"]),
-            how,
-            str(txn["session"]),
-        )
+        znode.to_zxid = int(txn["zxid"])
+        znode.to_us = int(txn["t_us"])
+        znode.end = how
+        znode.ended_by = str(txn["session"])
 
     for txn in txns(history):
         session = str(txn["session"])
         if txn["type"] == "close-session":
-            for path in [path for path, znode in existing.items() if znode.ephemeral and znode.session == session]:
+            owned = [path for path, znode in existing.items() if znode.ephemeral and znode.session == session]
+            for path in owned:
                 end(existing.pop(path), txn, CLOSED if txn.get("cxid") else EXPIRED)
         elif txn["type"] == WIPE:
             for path in list(existing):
                 end(existing.pop(path), txn, WIPED)
+
         for op in accepted(txn):
             if op["type"] == "delete" and op["path"] in existing:
                 end(existing.pop(op["path"]), txn, DELETED)
             elif op["type"] in _CREATES:
                 znode = Lifetime(
-                    path=op["path"], session=session, ephemeral=bool(op.get("ephemeral")),
-                    from_zxid=int(txn["zxid"]), from_us=int(txn["t_us"]),
-                    container=op["type"] == "create-container", sequence=numeric_suffix(op["path"]),
+                    path=op["path"],
+                    session=session,
+                    ephemeral=bool(op.get("ephemeral")),
+                    from_zxid=int(txn["zxid"]),
+                    from_us=int(txn["t_us"]),
+                    container=op["type"] == "create-container",
+                    sequence=numeric_suffix(op["path"]),
                     has_data=bool(op.get("data")),
-                )  # fmt: skip
-                if (parent := parent_of(znode.path)) in children:
-                    if znode.sequence not in (None, children[parent]):
-                        chosen.add(znode.path[:-10])
-                    children[parent] += 1
+                )
                 existing[znode.path] = znode
-                children[znode.path] = 0
                 result.append(znode)
-    for znode in result:
-        if znode.path[:-10] in chosen and not znode.reads:  # Curator gives a downgraded lock the writer's number
-            znode.sequence = None
+
+    _clear_false_sequences(result)
     _mark_semaphores(result)
     return tuple(result)
+
+
+def _clear_false_sequences(znodes: Sequence[Lifetime]) -> None:
+    """A znode is not sequential if a client, and not ZooKeeper, has ever put ten digits after its prefix."""
+    children: dict[str, int] = {}  # the number ever created, for each znode whose creation is in the log
+    client_prefixes: set[str] = set()
+    for znode in znodes:
+        parent = parent_of(znode.path)
+        if parent in children:
+            if znode.sequence not in (None, children[parent]):
+                client_prefixes.add(znode.path[:-_SEQUENCE_DIGITS])
+            children[parent] += 1
+        children[znode.path] = 0
+
+    for znode in znodes:
+        # Readers are exempt, because Curator gives a downgraded lock the writer's number.
+        if znode.path[:-_SEQUENCE_DIGITS] in client_prefixes and not znode.reads:
+            znode.sequence = None
 
 
 def _mark_semaphores(znodes: Collection[Lifetime]) -> None:
@@ -186,23 +216,28 @@ def _mark_semaphores(znodes: Collection[Lifetime]) -> None:
 
     One such lease shows the recipe. Another may come without a candidate, if the client's session expired in between.
     """
-    candidates = dict[tuple[str, str], list[Lifetime]]()
-    internal = set[str]()
-    for znode in (one for one in znodes if one.ephemeral):
+    candidates: dict[tuple[str, str], list[Lifetime]] = {}
+    internal: set[str] = set()
+    for znode in znodes:
+        if not znode.ephemeral:
+            continue
         parent, _, name = znode.path.rpartition("/")
         semaphore = parent
         lock = parent + KAZOO_GUARD if KAZOO_LEASE.fullmatch(name) else ""
         if parent.endswith(CURATOR_LEASES) and znode.sequence is not None:
             semaphore = parent_of(parent)
             lock = parent_of(parent) + CURATOR_GUARD
+
         waiting = candidates.get((lock, znode.session), [])
-        waiting[:] = [one for one in waiting if one.to_zxid is None or one.to_zxid > znode.from_zxid]
+        waiting[:] = [guard for guard in waiting if guard.to_zxid is None or guard.to_zxid > znode.from_zxid]
         if waiting or lock in internal:
-            znode.semaphore, znode.guard = semaphore, next(iter(waiting), None)
+            znode.semaphore = semaphore
+            znode.guard = waiting[0] if waiting else None
             internal.add(lock)
         elif znode.sequence is not None:
             candidates.setdefault((parent, znode.session), []).append(znode)
-    timed = {parent_of(one.path) for one in znodes if one.path.endswith(_TIMED_LEASE) and not one.ephemeral}
+
+    timed = {parent_of(znode.path) for znode in znodes if znode.path.endswith(_TIMED_LEASE) and not znode.ephemeral}
     for znode in znodes:
         parent = parent_of(znode.path)
         znode.guards = znode.path in internal or parent in internal or (znode.ephemeral and parent in timed)
@@ -220,8 +255,8 @@ def abandoned_sessions(history: History) -> Mapping[str, int]:
     A later process has resumed a session that writes after the exit, or that outlasts it by two timeouts.
     """
     last_us = end_us(history)
-    result = dict[str, int]()
-    grants = dict[int, list[Event]]()
+    result: dict[str, int] = {}
+    grants: dict[int, list[Event]] = {}
     for event in history.of(SessionGranted, ProgramEnded):
         if event["kind"] == SessionGranted.kind:
             grants.setdefault(event["node"], []).append(event)
@@ -229,6 +264,7 @@ def abandoned_sessions(history: History) -> Mapping[str, int]:
         for grant in grants.pop(event["node"], ()):
             if 0 <= last_us - event["t_us"] < AFTERMATH_TIMEOUTS * grant["timeout_ms"] * 1000:
                 result[grant["session"]] = event["t_us"]
+
     resumed = {txn["session"] for txn in txns(history) if txn["t_us"] > result.get(txn["session"], last_us)}
     return {session: t_us for session, t_us in result.items() if session not in resumed}
 
