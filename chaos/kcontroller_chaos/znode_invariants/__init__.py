@@ -155,9 +155,10 @@ def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, .
 
 
 def _create(kind: str, **parameters: Any) -> tuple[ZnodeInvariant, ...]:
-    invariants = tuple(one(**parameters) for one in KINDS[kind])
+    invariants = tuple(invariant_class(**parameters) for invariant_class in KINDS[kind])
     if (error := invariants[0].parameter_error()) is not None:
-        raise UsageError(error[1], where=f"`{kind}({error[0]}=...)`", hint=error[2])
+        name, message, hint = error
+        raise UsageError(message, where=f"`{kind}({name}=...)`", hint=hint)
     return invariants
 
 

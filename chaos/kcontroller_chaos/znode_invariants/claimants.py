@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import permutations
-from typing import Any
+from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.intervals import end_us, seconds
 from kcontroller_chaos.analysis.ownership.epochs import falling_epoch
@@ -30,6 +30,24 @@ from pytest_kcontroller.model.history import ProgramPrinted
 from pytest_kcontroller.model.text import printable
 
 _EXCUSED = "claims overlap only while a former owner cannot know of its loss, and has a lower epoch than its successor"
+
+
+@dataclass(slots=True)
+class _Findings:
+    """What the locks have shown so far, short of a violation."""
+
+    doubts: list[str] = field(default_factory=list)
+    excused: list[str] = field(default_factory=list)
+    fenced: int = 0
+    """The number of claims that began during a claim in another epoch."""
+
+
+class _Meeting(NamedTuple):
+    """Claims of two nodes that overlap or have the same epoch. They conflict unless they have two different epochs."""
+
+    first: Claim
+    second: Claim
+    conflicts: bool
 
 
 @dataclass(kw_only=True, eq=False)
@@ -57,42 +75,28 @@ class OneClaimant(ZnodeInvariant):
     def _check_claims(self, history: History) -> Verdict:
         pattern = Pattern(self.path)
         claimed = [timeline for timeline in timelines(history, pattern).values() if timeline.claims]
-        if not (checks := sum(len(timeline.claims) for timeline in claimed)):
+        checks = sum(len(timeline.claims) for timeline in claimed)
+        if not checks:
             return self._without_claims(history)
+
         wipes = [int(txn["zxid"]) for txn in history.txns if txn["type"] == WIPE]
-        fenced = 0
-        doubts: list[str] = []
-        excused: list[str] = []
+        findings = _Findings()
         for timeline in claimed:
-            meetings = [meeting for meeting in _meetings(timeline.claims) if not _share(timeline, *meeting[:2])]
-            conflicting = [(first, second) for first, second, conflicts in meetings if conflicts]
-            for first, second in conflicting:
-                paths = (first.path, second.path)
-                if pattern.matches(second.lock) or first.path == second.path or second.lock in paths:
-                    return self._violation(timeline, checks, first, second)
-                doubts.append(
-                    f"node {first.node} claims {first.path} and node {second.node} claims {second.path}, which are "
-                    f"sequential znodes; if they are the candidates of one lock, set `path` to {second.lock}"
-                )
-            if not timeline.shared and (pair := falling_epoch(timeline, wipes)) is not None:
-                return self._fallen(checks, *pair)
-            if not doubts and (claim := next(_unfounded_claims(timeline), None)) is not None:
-                return self._unfounded(timeline, checks, claim)
-            overlaps = [(first, second) for first, second, conflicts in meetings if not conflicts]
-            for first, second in overlaps if timeline.owners and not doubts else ():
-                if why := _why_not_excused(timeline, first, second):
-                    verdict = self._violation(timeline, checks, first, second)
-                    return noted(replace(verdict, expected=_EXCUSED), why)
-                excused.append(f"{_overlap(first, second)}, when the former owner could not yet know of its loss")
-            fenced += len({second for _, second in overlaps})
-            excused += _shutdown_overlaps(timeline)
-        doubts += (why for timeline in claimed for _, why in timeline.silent_owners())
-        if doubts := [*doubts, *(why for timeline in claimed for why in _open_overlaps(timeline))]:
-            return Verdict.unknown(doubts[0])
-        times = "once" if fenced == 1 else f"{fenced} times"
+            violation = self._check_lock(timeline, checks, wipes, findings)
+            if violation is not None:
+                return violation
+
+        for timeline in claimed:
+            findings.doubts += [doubt for _, doubt in timeline.silent_owners()]
+        for timeline in claimed:
+            findings.doubts += _open_overlaps(timeline)
+        if findings.doubts:
+            return Verdict.unknown(findings.doubts[0])
+
+        times = "once" if findings.fenced == 1 else f"{findings.fenced} times"
         verdict = noted(
-            Verdict.of(checks).except_for(excused),
-            f"claims overlapped {times}, in different epochs" if fenced else "",
+            Verdict.of(checks).except_for(findings.excused),
+            f"claims overlapped {times}, in different epochs" if findings.fenced else "",
             next((note for timeline in claimed for note in _lower_claims(timeline.claims)), ""),
         )
         unclaimed = [
@@ -100,19 +104,67 @@ class OneClaimant(ZnodeInvariant):
         ]
         return unchecked(verdict, "no program claimed it", unclaimed)
 
+    def _check_lock(self, timeline: Timeline, checks: int, wipes: Sequence[int], findings: _Findings) -> Verdict | None:
+        """Returns the first violation on one lock, and adds anything else to `findings`."""
+        overlaps = []
+        for first, second, conflicts in _meetings(timeline.claims):
+            if _share(timeline, first, second):
+                continue
+            if not conflicts:
+                overlaps.append((first, second))
+            elif self._certainly_compete(first, second):
+                return self._violation(timeline, checks, first, second)
+            else:
+                findings.doubts.append(
+                    f"node {first.node} claims {first.path} and node {second.node} claims {second.path}, which are "
+                    f"sequential znodes; if they are the candidates of one lock, set `path` to {second.lock}"
+                )
+
+        if not timeline.shared:
+            pair = falling_epoch(timeline, wipes)
+            if pair is not None:
+                return self._fallen(checks, *pair)
+
+        if timeline.owners and not findings.doubts:
+            unfounded = next(_unfounded_claims(timeline), None)
+            if unfounded is not None:
+                return self._unfounded(timeline, checks, unfounded)
+            for first, second in overlaps:
+                if why := _why_not_excused(timeline, first, second):
+                    verdict = self._violation(timeline, checks, first, second)
+                    return noted(replace(verdict, expected=_EXCUSED), why)
+                excuse = f"{_overlap(first, second)}, when the former owner could not yet know of its loss"
+                findings.excused.append(excuse)
+
+        findings.fenced += len({second for _, second in overlaps})
+        findings.excused += _shutdown_overlaps(timeline)
+        return None
+
+    def _certainly_compete(self, first: Claim, second: Claim) -> bool:
+        """Two sequential znodes need not be the candidates of one lock, unless `path` or a claim names that lock."""
+        if first.path == second.path:
+            return True
+        return Pattern(self.path).matches(second.lock) or second.lock in (first.path, second.path)
+
     def _without_claims(self, history: History) -> Verdict:
         if others := sorted(claimed_paths(history, Pattern(self.path))):
             return Verdict.of(0, f"no program claimed {self.path}; there are claims only for {', '.join(others[:3])}")
-        printed = [f"; node {event['node']}: {printable(event['otherwise'])}" for event in history.of(ProgramPrinted)][
-            :1
-        ]
-        return Verdict.of(0, f"no program printed a leadership claim as a JSON line{''.join(printed)}")
+        why = "no program printed a leadership claim as a JSON line"
+        if printed := history.of(ProgramPrinted):
+            why += f"; node {printed[0]['node']}: {printable(printed[0]['otherwise'])}"
+        return Verdict.of(0, why)
 
     def _fallen(self, checks: int, earlier: Claim, later: Claim) -> Verdict:
         seen = f"node {later.node} claims epoch {later.epoch}, which is lower than the epoch {earlier.epoch} of an "
         seen += f"earlier owner, node {earlier.node}; a store that compares epochs would reject the new leader"
-        witness: dict[str, Any] = {"node": later.node, "nodes": [earlier.node, later.node], "path": self.path}
-        witness |= {"t_us": later.read_us, "lock": later.lock, "believed": [*map(_claim_witness, (earlier, later))]}
+        witness = {
+            "node": later.node,
+            "nodes": [earlier.node, later.node],
+            "path": self.path,
+            "t_us": later.read_us,
+            "lock": later.lock,
+            "believed": [_claim_witness(earlier), _claim_witness(later)],
+        }
         where = f"{seconds(later.from_us)} into the run, {later.lock}"
         verdict = Verdict.violated(checks, seen=seen, where=where, witness=witness)
         return replace(verdict, expected="each owner claims an epoch that is not lower than those of earlier owners")
@@ -120,36 +172,49 @@ class OneClaimant(ZnodeInvariant):
     def _unfounded(self, timeline: Timeline, checks: int, claim: Claim) -> Verdict:
         lost = timeline.latest(claim.node, claim.from_us)
         owner, witness = _owner_at(timeline, claim.from_us)
-        seen = f"node {claim.node} claims to lead{'' if claim.epoch is None else f' in epoch {claim.epoch}'}, but "
+        epoch = "" if claim.epoch is None else f" in epoch {claim.epoch}"
+        seen = f"node {claim.node} claims to lead{epoch}, but "
         seen += "had never owned the znode" if lost is None else f"had lost the znode at {seconds(lost.to_us or 0)}"
-        witness |= {"node": claim.node, "nodes": [claim.node], "path": self.path, "t_us": claim.read_us}
-        witness |= {"lock": claim.lock, "believed": [_claim_witness(claim)]}
+        witness |= {
+            "node": claim.node,
+            "nodes": [claim.node],
+            "path": self.path,
+            "t_us": claim.read_us,
+            "lock": claim.lock,
+            "believed": [_claim_witness(claim)],
+        }
         where = f"{seconds(claim.from_us)} into the run, {claim.lock}"
         verdict = Verdict.violated(checks, seen=f"{seen}; {owner}", where=where, witness=witness)
         return replace(verdict, expected="a node claims leadership only after it has become the owner")
 
     def _violation(self, timeline: Timeline, checks: int, first: Claim, second: Claim) -> Verdict:
         owner, of_owner = _owner_at(timeline, second.from_us)
-        lost = [
-            owned for owned in timeline.owners_of.get(first.node, ()) if owned.to_us and first.from_us <= owned.to_us
-        ]
         epochs = f" in epoch {first.epoch}" if first.epoch is not None and first.epoch == second.epoch else ""
         until = "the end" if first.to_us is None else seconds(first.to_us)
         seen = f"node {first.node} (from {seconds(first.from_us)} to {until}) and node {second.node} "
         seen += f"both claim to lead{epochs}; {owner}"
-        witness: dict[str, Any] = {"node": second.node, "nodes": [first.node, second.node], "path": self.path}
-        witness |= {"t_us": second.read_us, "lock": second.lock}
-        witness["believed"] = [_claim_witness(first), _claim_witness(second)]
-        witness |= of_owner
-        if lost:
-            witness["lost"] = {"session": lost[0].session, "zxid": hex(lost[0].to_zxid or 0), "how": lost[0].end}
+
+        witness = {
+            "node": second.node,
+            "nodes": [first.node, second.node],
+            "path": self.path,
+            "t_us": second.read_us,
+            "lock": second.lock,
+            "believed": [_claim_witness(first), _claim_witness(second)],
+            **of_owner,
+        }
+        for owned in timeline.owners_of.get(first.node, ()):
+            if owned.to_us and first.from_us <= owned.to_us:
+                witness["lost"] = {"session": owned.session, "zxid": hex(owned.to_zxid or 0), "how": owned.end}
+                break
         where = f"{seconds(second.from_us)} into the run, {second.lock}"
         return Verdict.violated(checks, seen=seen, where=where, witness=witness)
 
 
 def _owner_at(timeline: Timeline, t_us: int) -> tuple[str, dict[str, Any]]:
     """Names the owner for a message and for a witness."""
-    if (owner := next((owned for owned in timeline.owners if owned.covers(t_us)), None)) is None:
+    owner = next((owned for owned in timeline.owners if owned.covers(t_us)), None)
+    if owner is None:
         return "the owner in ZooKeeper was none", {}
     witness = {"zxid": hex(owner.from_zxid), "owner": owner.session, "owner_znode": owner.znode}
     return f"the owner in ZooKeeper was {session_name(owner.session, session_nodes(timeline.history))}", witness
@@ -161,8 +226,6 @@ def _unfounded_claims(timeline: Timeline) -> Iterator[Claim]:
     The history may lack the transaction behind a line of its last moment, and a buffer can hold a whole claim.
     """
     last_us = end_us(timeline.history) - RECORD_SLACK_US
-    if not timeline.owners:
-        return
     for claim in timeline.claims:
         owned = timeline.latest(claim.node, claim.from_us)
         if claim.from_us > last_us or (owned is not None and claim.certain_until_us <= claim.from_us):
@@ -174,9 +237,11 @@ def _unfounded_claims(timeline: Timeline) -> Iterator[Claim]:
 
 def _share(timeline: Timeline, first: Claim, second: Claim) -> bool:
     """Whether the claimants owned the lock together, as readers or with leases of a semaphore."""
-    one = timeline.latest(first.node, second.from_us)
-    other = timeline.latest(second.node, second.from_us)
-    return one is not None and other is not None and (one.coexists(other) or (one.reads and other.reads))
+    of_first = timeline.latest(first.node, second.from_us)
+    of_second = timeline.latest(second.node, second.from_us)
+    if of_first is None or of_second is None:
+        return False
+    return of_first.coexists(of_second) or (of_first.reads and of_second.reads)
 
 
 def _why_not_excused(timeline: Timeline, first: Claim, second: Claim) -> str:
@@ -224,15 +289,16 @@ def _overlap(first: Claim, second: Claim) -> str:
 
 def _shutdown_overlaps(timeline: Timeline) -> Iterator[str]:
     """Describes the claims that began while the process of an earlier claimant was still shutting down."""
-    for first in (claim for claim in timeline.claims if claim.shutdown_us):
+    for first in timeline.claims:
+        if not first.shutdown_us:
+            continue
         for second in timeline.claims:
             during = 0 <= second.from_us - first.certain_until_us < first.shutdown_us
             if during and second.node != first.node and not _share(timeline, first, second):
                 yield f"{_overlap(first, second)}, in the {SHUTDOWN_US / 1e6:g} s that node {first.node} has to exit"
 
 
-def _meetings(all_claims: Sequence[Claim]) -> Iterator[tuple[Claim, Claim, bool]]:
-    """Yields (first, second, whether they conflict) for claims of two nodes that overlap or have the same epoch."""
+def _meetings(all_claims: Sequence[Claim]) -> Iterator[_Meeting]:
     active: dict[str, list[Claim]] = {}
     by_epoch: dict[tuple[str, int], Claim] = {}
     for second in all_claims:
@@ -240,11 +306,18 @@ def _meetings(all_claims: Sequence[Claim]) -> Iterator[tuple[Claim, Claim, bool]
         active[second.lock] = [*current, second]
         overlapping = [first for first in current if first.node != second.node]
         if second.certain_until_us > second.from_us:
-            yield from ((first, second, True) for first in overlapping if None in (first.epoch, second.epoch))
-        if second.epoch is not None:
-            if (same := by_epoch.setdefault((second.lock, second.epoch), second)).node != second.node:
-                yield same, second, True
-            yield from ((first, second, False) for first in overlapping if first.epoch is not None)
+            for first in overlapping:
+                if first.epoch is None or second.epoch is None:
+                    yield _Meeting(first, second, conflicts=True)
+        if second.epoch is None:
+            continue
+
+        first_in_epoch = by_epoch.setdefault((second.lock, second.epoch), second)
+        if first_in_epoch.node != second.node:
+            yield _Meeting(first_in_epoch, second, conflicts=True)
+        for first in overlapping:
+            if first.epoch is not None:
+                yield _Meeting(first, second, conflicts=False)
 
 
 def _lower_claims(all_claims: Sequence[Claim]) -> Iterator[str]:
@@ -252,7 +325,8 @@ def _lower_claims(all_claims: Sequence[Claim]) -> Iterator[str]:
     highest: dict[str, int] = {}
     for claim in all_claims:
         if claim.epoch is not None:
-            if claim.epoch < (top := highest.setdefault(claim.lock, claim.epoch)):
+            top = highest.setdefault(claim.lock, claim.epoch)
+            if claim.epoch < top:
                 yield f"node {claim.node} claimed the lower epoch {claim.epoch} after {top}, at {seconds(claim.from_us)}"
             highest[claim.lock] = max(top, claim.epoch)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
 from operator import attrgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.clients.writes import Call, WriteAnalysis, format_json, write_analysis
 from kcontroller_chaos.analysis.faults import describe_faults
@@ -53,22 +53,38 @@ class NoLostWrites(ZnodeInvariant):
         by_node: dict[int | None, list[Call]] = {}
         for write in lost:
             by_node.setdefault(write.node, []).append(write)
+        parts = []
+        for node, writes in by_node.items():
+            name = "the service" if node is None else f"node {node}"
+            parts.append(f"{name} acknowledged {len(writes):,} {_span(writes)}")
+
         first = lost[0]
-        read = analysis.missing[lost[0]]
-        parts = [
-            f"{'the service' if node is None else f'node {node}'} acknowledged {len(writes):,} {_span(writes)}"
-            for node, writes in by_node.items()
-        ]
+        read = analysis.missing[first]
+        of_node = "" if read.node is None else f" of node {read.node}"
+        lacking = [format_json(write.value) for write in lost if analysis.missing[write] is read]
         seen = f"{len(lost):,} of {analysis.compared:,} acknowledged writes {inflect(len(lost), 'is', 'are')} lost: "
         seen += f"{', '.join(parts)}, {describe_faults(history, first.end_us, lost[-1].end_us)}; "
-        seen += f"the final read{'' if read.node is None else f' of node {read.node}'} lacks "
-        seen += ", ".join([format_json(write.value) for write in lost if analysis.missing[write] is read][:_LISTED])
-        seen += ", ..." if len(lost) > _LISTED else ""
-        witness: dict[str, Any] = {"t_us": first.end_us, "lost": len(lost), "acknowledged": analysis.compared}
-        witness |= {"nodes": [node for node in by_node if node is not None]}
-        witness |= {"writes": [_witness(write) for write in lost[:_LISTED]]}
+        seen += f"the final read{of_node} lacks {', '.join(lacking[:_LISTED])}"
+        if len(lost) > _LISTED:
+            seen += ", ..."
+
+        witness = {
+            "t_us": first.end_us,
+            "lost": len(lost),
+            "acknowledged": analysis.compared,
+            "nodes": [node for node in by_node if node is not None],
+            "writes": [_witness(write) for write in lost[:_LISTED]],
+        }
         where = f"{seconds(first.end_us)} into the run, workload {first.workload}"
         return Verdict.violated(analysis.compared, seen=seen, where=where, witness=witness)
+
+
+class _Overlap(NamedTuple):
+    """A write that one node acknowledged between two writes of another node."""
+
+    before: Call
+    write: Call
+    after: Call
 
 
 @dataclass(kw_only=True, eq=False)
@@ -91,47 +107,63 @@ class OneWriter(ZnodeInvariant):
         analysis = write_analysis(history)
         acknowledged = [write for write in analysis.acknowledged if write.node is not None]
         found = list(self._overlaps(history, analysis, acknowledged))
-        if not (overlaps := [one for one in found if one[2].end_us - one[0].start_us <= self.max_gap_s * US_PER_S]):
-            return _verdict_without_overlap(analysis, acknowledged).except_for(
-                f"whether node {before.node} accepted writes {_span((before, after))}, which is longer than `max_gap_s`"
-                for before, _, after in found
-            )
+        overlaps = [overlap for overlap in found if self._within_gap(overlap.before.start_us, overlap.after.end_us)]
+        if overlaps:
+            return self._violation(history, len(acknowledged), overlaps)
+        return _verdict_without_overlap(analysis, acknowledged).except_for(
+            f"whether node {before.node} accepted writes {_span((before, after))}, which is longer than `max_gap_s`"
+            for before, _, after in found
+        )
+
+    def _within_gap(self, from_us: int, to_us: int) -> bool:
+        return to_us - from_us <= self.max_gap_s * US_PER_S
+
+    def _violation(self, history: History, checks: int, overlaps: Sequence[_Overlap]) -> Verdict:
         before, write, after = overlaps[0]
         nodes = [write.node, before.node]
         episode = [write]
-        for other, later, _ in overlaps[1:]:
-            if {other.node, later.node} == {*nodes} and later.end_us - episode[-1].end_us <= self.max_gap_s * US_PER_S:
-                episode.append(later)
-        seen = f"nodes {' and '.join(map(str, sorted(nodes, key=lambda node: node or 0)))} both accepted writes "
+        for later in overlaps[1:]:
+            same_nodes = {later.before.node, later.write.node} == set(nodes)
+            if same_nodes and self._within_gap(episode[-1].end_us, later.write.end_us):
+                episode.append(later.write)
+
+        lower, higher = sorted(nodes, key=lambda node: node or 0)
+        seen = f"nodes {lower} and {higher} both accepted writes "
         seen += f"{_span(episode)}, {describe_faults(history, write.end_us, episode[-1].end_us)}; "
         seen += f"node {write.node} acknowledged {format_json(write.value)} at {seconds(write.end_us)}, "
         seen += f"between writes that node {before.node} acknowledged at {seconds(before.end_us)} "
         seen += f"and {seconds(after.end_us)}"
-        witness: dict[str, Any] = {"t_us": write.end_us, "node": write.node, "nodes": nodes}
-        witness |= {"until_us": episode[-1].end_us, "writes": [_witness(one) for one in overlaps[0]]}
+        witness = {
+            "t_us": write.end_us,
+            "node": write.node,
+            "nodes": nodes,
+            "until_us": episode[-1].end_us,
+            "writes": [_witness(before), _witness(write), _witness(after)],
+        }
         where = f"{seconds(write.end_us)} into the run"
-        return Verdict.violated(len(acknowledged), seen=seen, where=where, witness=witness)
+        return Verdict.violated(checks, seen=seen, where=where, witness=witness)
 
-    def _overlaps(
-        self, history: History, analysis: WriteAnalysis, acknowledged: Sequence[Call]
-    ) -> Iterator[tuple[Call, Call, Call]]:
-        """Yields (before, write, after) for each write between two of another node, which is not seen to step down."""
+    def _overlaps(self, history: History, analysis: WriteAnalysis, acknowledged: Sequence[Call]) -> Iterator[_Overlap]:
+        """Yields each write between two of another node, which is not seen to step down."""
         nodes = dict.fromkeys(write.node for write in acknowledged)
         writers = {node: _Writer([write for write in analysis.writes if write.node == node]) for node in nodes}
         failbacks = _failbacks(history)
         for write in acknowledged:
             for node, writer in writers.items():
-                if node == write.node or (around := writer.around(write)) is None:
+                if node == write.node:
                     continue
-                from_us = around[0].start_us
-                to_us = around[1].end_us
-                if writer.may_have_rejected(from_us, to_us):
+                around = writer.around(write)
+                if around is None:
                     continue
-                returns = failbacks.get((node, write.node), ())
-                if not any(
-                    from_us <= lost <= write.end_us and write.start_us <= back <= to_us for lost, back in returns
-                ):
-                    yield around[0], write, around[1]
+                before, after = around
+                if writer.may_have_rejected(before.start_us, after.end_us):
+                    continue
+                failed_back = any(
+                    before.start_us <= lost_us <= write.end_us and write.start_us <= back_us <= after.end_us
+                    for lost_us, back_us in failbacks.get((node, write.node), ())
+                )
+                if not failed_back:
+                    yield _Overlap(before, write, after)
 
 
 class _Writer:
@@ -163,17 +195,17 @@ class _Writer:
         return begun > 0 and self._rejected_until[begun - 1] > from_us
 
 
-def _later_start(one: Call, other: Call) -> Call:
-    return max(one, other, key=_START)
+def _later_start(write: Call, other: Call) -> Call:
+    return max(write, other, key=_START)
 
 
-def _earlier_end(one: Call, other: Call) -> Call:
-    return min(one, other, key=_END)
+def _earlier_end(write: Call, other: Call) -> Call:
+    return min(write, other, key=_END)
 
 
 def _failbacks(history: History) -> dict[tuple[int | None, int | None], list[tuple[int, int]]]:
     """Maps (node, other) to the times at which `other` took a znode that `node` had owned, and `node` regained it."""
-    result = dict[tuple[int | None, int | None], list[tuple[int, int]]]()
+    result: dict[tuple[int | None, int | None], list[tuple[int, int]]] = {}
     takers: dict[str, dict[int, dict[int, int]]] = {}
     """For each lock and each of its former owners, the nodes that have owned it since, and from when."""
     for owned in ownerships(history, Pattern("/**")):

@@ -84,14 +84,16 @@ class FailoverWithin(ZnodeInvariant):
         if late:
             first = min(late, key=lambda vacancy: vacancy.from_us)
             return self._violation(history, len(timely | {vacancy.term for vacancy in late}), first)
+
         by_lock = timelines(history, Pattern(self.path))
         vacated = {vacancy.term.timeline.lock for vacancy in found}
         unowned = unowned_znodes(history, Pattern(self.path))
-        if layout := unknown_layout(entry for entry in unowned if entry.znode.path not in vacated):
+        if layout := unknown_layout(directory for directory in unowned if directory.znode.path not in vacated):
             return layout
         for lock, timeline in by_lock.items():
             if timeline.shared:
                 return Verdict.unknown(f"{lock} had several owners at once, so it has no single leader to replace")
+
         if found:
             why = "the same node led again, no other node could lead, or the run ended too early"
             if any(map(_was_cut_short, found)):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from kcontroller_chaos.analysis.ownership.owners import unowned_znodes
 from kcontroller_chaos.analysis.ownership.timelines import Timeline, timelines
@@ -25,6 +26,12 @@ from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH
 from pytest_kcontroller.model.history import ProcessExited, SessionGranted
 
 
+class _Write(NamedTuple):
+    zxid: int
+    session: str
+    path: str
+
+
 @dataclass(kw_only=True, eq=False)
 class OnlyOwnerWrites(ZnodeInvariant):
     """Only the process whose session owns the leader's znode creates, sets or deletes the protected znodes.
@@ -43,23 +50,25 @@ class OnlyOwnerWrites(ZnodeInvariant):
     def check(self, history: History) -> Verdict:
         pattern = Pattern(self.path)
         nodes = session_nodes(history)
-        owned = {lock: one for lock, one in timelines(history, pattern).items() if one.owners}
+        owned = {lock: timeline for lock, timeline in timelines(history, pattern).items() if timeline.owners}
         writes = list(_writes(history, Pattern(self.written_path)))
+        own = [write for write in writes if nodes is None or write.session in nodes]
+        locks_of = self._locks_of({write.path for write in own}, owned)
         processes = _processes(history)
-        own = [write for write in writes if nodes is None or write[1] in nodes]
-        locks_of = self._locks_of({path for _, _, path in own}, owned)
         wipes = [int(txn["zxid"]) for txn in history.txns if txn["type"] == WIPE]
-        checked = dict[int, None]()
-        violations = list[Verdict]()
+
+        checked: set[int] = set()
+        without_owner: list[Verdict] = []
         doubt = ""
         for zxid, session, path in own:
             locks = [owned[lock] for lock in locks_of[path]]
-            set_up = [_precedes_first_owner(one, zxid, wipes) for one in locks]
+            set_up = [_precedes_first_owner(timeline, zxid, wipes) for timeline in locks]
             if all(set_up):
                 continue
-            checked[zxid] = None
+            checked.add(zxid)
+
             allowed = processes.get(session, set()) | {session}
-            owners = [_owners_at(one, zxid) for one in locks]
+            owners = [_owners_at(timeline, zxid) for timeline in locks]
             owns = [not allowed.isdisjoint(sessions) for sessions in owners]
             if all(owns):
                 continue
@@ -69,31 +78,35 @@ class OnlyOwnerWrites(ZnodeInvariant):
                     "add an only_owner_writes for each lock, with its own written_path"
                 )
                 continue
+
             owner = next((sessions[-1] for sessions in owners if sessions), None)
-            owner_name = "none" if owner is None else session_name(owner, nodes)
-            if nodes is not None and owner is not None and nodes.get(owner) == nodes[session]:
-                owner_name = f"another session of the same node, {owner}"
-            of_lock = f" of {locks[0].lock}" if len(owned) > len(locks) == 1 else ""
+            owner_name = _owner_name(owner, session, nodes)
+            of_lock = f" of {locks[0].lock}" if len(locks) == 1 and len(owned) > 1 else ""
             seen = f"{session_name(session, nodes)} wrote {path}, but the owner{of_lock} was {owner_name}"
-            violations.append(violation_at(len(checked), seen, zxid, session=session, path=path, owner=owner))
+            violation = violation_at(len(checked), seen, zxid, session=session, path=path, owner=owner)
             if owner is not None:
-                return violations[-1]
-        if violations or doubt:
-            return violations[0] if violations else Verdict.unknown(doubt)
-        if own and (layout := unknown_layout(unowned_znodes(history, pattern))):
+                return violation
+            without_owner.append(violation)
+
+        if without_owner:
+            return without_owner[0]
+        if doubt:
+            return Verdict.unknown(doubt)
+        unprotected = [path for path, locks in locks_of.items() if not locks]
+        verdict = self._without_violation(history, len(checked), by_nodes=len(own), by_others=len(writes) - len(own))
+        return unchecked(verdict, "its lock never had an owner", unprotected)
+
+    def _without_violation(self, history: History, checks: int, *, by_nodes: int, by_others: int) -> Verdict:
+        """`by_nodes` and `by_others` count the writes of the system's nodes and of other clients."""
+        if not by_nodes:
+            why = f"no node wrote {self.written_path}" if by_others else f"{self.written_path} was never written"
+            return Verdict.of(0, why)
+        if layout := unknown_layout(unowned_znodes(history, Pattern(self.path))):
             return layout
-        if own and not checked:
+        if not checks:
             return Verdict.of(0, f"{self.written_path} was written only before {self.path} had an owner")
-        if not checked:
-            return Verdict.of(
-                0, f"no node wrote {self.written_path}" if writes else f"{self.written_path} was never written"
-            )
-        others = len(writes) - len(own)
-        exempt = [f"the writes of clients that are not nodes ({others:,})"] if others else []
-        verdict = Verdict.of(len(checked)).except_for(exempt)
-        return unchecked(
-            verdict, "its lock never had an owner", [path for path, locks in locks_of.items() if not locks]
-        )
+        exempt = [f"the writes of clients that are not nodes ({by_others:,})"] if by_others else []
+        return Verdict.of(checks).except_for(exempt)
 
     def _locks_of(self, paths: Collection[str], locks: Collection[str]) -> dict[str, list[str]]:
         """Maps each written znode to the locks that can protect it: those with corresponding names, or else all."""
@@ -107,6 +120,14 @@ class OnlyOwnerWrites(ZnodeInvariant):
         return result if any(result.values()) else {path: list(locks) for path in paths}
 
 
+def _owner_name(owner: str | None, writer: str, nodes: dict[str, int] | None) -> str:
+    if owner is None:
+        return "none"
+    if nodes is not None and nodes.get(owner) == nodes[writer]:
+        return f"another session of the same node, {owner}"
+    return session_name(owner, nodes)
+
+
 def _variable_names(pattern: Pattern, lock: str) -> list[frozenset[str]]:
     """A pattern may match the candidates of a lock instead of its directory."""
     directory = pattern if pattern.matches(lock) else Pattern(pattern.text.rpartition("/")[0])
@@ -114,34 +135,35 @@ def _variable_names(pattern: Pattern, lock: str) -> list[frozenset[str]]:
 
 
 def _correspond(lock: Sequence[frozenset[str]], path: Sequence[frozenset[str]]) -> bool:
-    return len(lock) <= len(path) and all(one & other for one, other in zip(lock, path, strict=False))
+    return len(lock) <= len(path) and all(of_lock & of_path for of_lock, of_path in zip(lock, path, strict=False))
 
 
-def _writes(history: History, pattern: Pattern) -> Iterator[tuple[int, str, str]]:
-    """Yields (zxid, session, path) for each change of a matching znode."""
+def _writes(history: History, pattern: Pattern) -> Iterator[_Write]:
+    """Yields each change of a matching znode."""
     for txn in txns(history):
         for op in accepted(txn):
             if op.get("path") and pattern.matches(op["path"]):
-                yield int(txn["zxid"]), str(txn["session"]), op["path"]
+                yield _Write(int(txn["zxid"]), str(txn["session"]), op["path"])
 
 
 def _precedes_first_owner(timeline: Timeline, zxid: int, wipes: Sequence[int]) -> bool:
     """After a wipe, a service sets its znodes up again."""
-    begun = bisect_right(timeline.owners, zxid, key=lambda one: one.from_zxid)
+    begun = bisect_right(timeline.owners, zxid, key=lambda owned: owned.from_zxid)
     return not begun or any(timeline.owners[begun - 1].from_zxid < wipe < zxid for wipe in wipes)
 
 
 def _owners_at(timeline: Timeline, zxid: int) -> list[str]:
     """Even an exclusive lock can have two, because the writing transaction may itself acquire or release it."""
-    begun = bisect_right(timeline.owners, zxid, key=lambda one: one.from_zxid)
-    recent = timeline.owners[0 if timeline.shared else max(0, begun - 2) : begun]
-    return [one.session for one in recent if one.to_zxid is None or zxid <= one.to_zxid]
+    begun = bisect_right(timeline.owners, zxid, key=lambda owned: owned.from_zxid)
+    first = 0 if timeline.shared else max(0, begun - 2)
+    recent = timeline.owners[first:begun]
+    return [owned.session for owned in recent if owned.to_zxid is None or zxid <= owned.to_zxid]
 
 
 def _processes(history: History) -> dict[str, set[str]]:
     """Maps each session of a program to all sessions that its node opened between the same two exits."""
-    current = dict[int, set[str]]()
-    result = dict[str, set[str]]()
+    current: dict[int, set[str]] = {}
+    result: dict[str, set[str]] = {}
     for event in history.of(SessionGranted, ProcessExited):
         if event["kind"] == ProcessExited.kind:
             current.pop(event["node"], None)

@@ -46,7 +46,8 @@ class ZnodeInvariant(Invariant):
 
     @property
     def _paths(self) -> list[str]:
-        return [one.name for one in fields(self) if one.name.rpartition("_")[2] == "path"]
+        names = (declared.name for declared in fields(self))
+        return [name for name in names if name == "path" or name.endswith("_path")]
 
     @property
     def parameters(self) -> dict[str, Any]:
@@ -93,12 +94,12 @@ def unchecked(verdict: Verdict, why: str, paths: Collection[str]) -> Verdict:
 def abandoned(history: History, znodes: Iterable[Lifetime | Ownership]) -> Verdict | None:
     """Returns `unknown` if one of these znodes exists only because the session of an exited process has not expired."""
     sessions = abandoned_sessions(history)
-    for one in znodes:
-        if one.session in sessions and (isinstance(one, Ownership) or one.ephemeral):
-            path = one.znode if isinstance(one, Ownership) else one.path
+    for held in znodes:
+        if held.session in sessions and (isinstance(held, Ownership) or held.ephemeral):
+            path = held.znode if isinstance(held, Ownership) else held.path
             return Verdict.unknown(
-                f"{path} still belongs to {session_name(one.session, session_nodes(history))}, whose process exited at "
-                f"{seconds(sessions[one.session])}; the run ended before that session expired: {RUN_LONGER}"
+                f"{path} still belongs to {session_name(held.session, session_nodes(history))}, whose process exited at "
+                f"{seconds(sessions[held.session])}; the run ended before that session expired: {RUN_LONGER}"
             )
     return None
 

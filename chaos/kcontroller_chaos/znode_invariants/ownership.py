@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from kcontroller_chaos.analysis.ownership.owners import Unowned, unowned_znodes
 from kcontroller_chaos.analysis.ownership.timelines import timelines
-from kcontroller_chaos.analysis.ownership.znodes import DELETED, Pattern, lifetimes
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, Lifetime, Pattern, lifetimes
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import (
@@ -50,15 +50,11 @@ class OneOwner(ZnodeInvariant):
             if not (znode.ephemeral and pattern.owns(znode)):
                 continue
             checks += 1
-            if (
-                znode.end == DELETED
-                and znode.ended_by != znode.session
-                and not (nodes is not None and znode.ended_by not in nodes)
-                and not (nodes is not None and nodes.get(znode.session) == nodes[znode.ended_by])
-            ):
+            if _deleted_by_rival(znode, nodes):
                 seen = f"{session_name(znode.ended_by, nodes)} deleted {znode.path} of {session_name(znode.session, nodes)}"
                 sessions = {"session": znode.ended_by, "owner": znode.session}
                 return violation_at(checks, seen, znode.to_zxid, path=znode.path, **sessions)
+
         if layout := unknown_layout(unowned):
             return layout
         if unowned and not checks:
@@ -68,6 +64,15 @@ class OneOwner(ZnodeInvariant):
             )
         verdict = Verdict.of(checks, f"{self.path} was never created")
         return unchecked(verdict, UNUSED_DIRECTORY, {directory.znode.path for directory in unowned})
+
+
+def _deleted_by_rival(znode: Lifetime, nodes: dict[str, int] | None) -> bool:
+    """Whether another node deleted the znode. If no session's node is known, any other session counts."""
+    if znode.end != DELETED or znode.ended_by == znode.session:
+        return False
+    if nodes is None:
+        return True
+    return znode.ended_by in nodes and nodes[znode.ended_by] != nodes.get(znode.session)
 
 
 def stands_for_a_leader(history: History, pattern: Pattern, unowned: Unowned) -> bool:

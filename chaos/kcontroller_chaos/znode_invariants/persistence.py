@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.health.programs import able
@@ -21,7 +21,7 @@ from kcontroller_chaos.analysis.ownership.znodes import (
 )
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.effects import CLIENT, LinkEffect
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import (
     RUN_LONGER,
     US_PER_S,
@@ -33,6 +33,11 @@ from kcontroller_chaos.znode_invariants.invariant import (
     violation_at,
 )
 from pytest_kcontroller.model.text import int_or_none, json_or_none
+
+
+class _Written(NamedTuple):
+    value: int
+    zxid: int
 
 
 @dataclass(kw_only=True, eq=False)
@@ -51,63 +56,70 @@ class ValueNeverDecreases(ZnodeInvariant):
     field: str = parameter("", "the key of the integer, if the data is a JSON object and not the integer itself")
 
     def check(self, history: History) -> Verdict:
-        last: dict[str, tuple[int, Event]] = {}
-        binary = set[str]()
+        last: dict[str, _Written] = {}
+        binary: set[str] = set()
         """Paths that have held a binary integer. They stay binary even if later bytes happen to be decimal digits."""
-        checks = unreadable = 0
-        written = set[str]()
-        compared = set[str]()
+        checks = 0
+        unreadable = 0
+        written: set[str] = set()
+        compared: set[str] = set()
         doubt = ""
         for txn, path, data in values(history, Pattern(self.path)):
             written.add(path)
             value = self._number(data)
             if not self.field and (path in binary or value is None):
                 value = _decode_binary(data, printable=path in binary)
-                binary.update(() if value is None else (path,))
+                if value is not None:
+                    binary.add(path)
             if value is None:
                 unreadable += 1
                 if data and path in last and not doubt:
                     doubt = (
-                        f"the data of {path} at zxid {txn['zxid']:#x} has no integer to compare with {last[path][0]}"
+                        f"the data of {path} at zxid {txn['zxid']:#x} has no integer to compare with {last[path].value}"
                     )
                 continue
+
             before = last.get(path)
-            last[path] = (value, txn)
+            last[path] = _Written(value, txn["zxid"])
             if before is None:
                 continue
             checks += 1
             compared.add(path)
-            if value < before[0]:
+            if value < before.value:
                 session = str(txn["session"])
-                seen = f"{session_name(session, session_nodes(history))} wrote {value} after {before[0]}"
-                earlier = {"before": before[0], "before_zxid": hex(before[1]["zxid"])}
+                seen = f"{session_name(session, session_nodes(history))} wrote {value} after {before.value}"
+                earlier = {"before": before.value, "before_zxid": hex(before.zxid)}
                 return violation_at(checks, seen, txn["zxid"], session=session, path=path, value=value, **earlier)
+
         if doubt:
             return Verdict.unknown(doubt)
         if checks:
             return unchecked(Verdict.of(checks), "fewer than two integers", written - compared)
         if unreadable:
-            return Verdict.of(
-                checks, f"{unreadable} {'value is not an integer' if unreadable == 1 else 'values are not integers'}"
-            )
+            problem = "value is not an integer" if unreadable == 1 else "values are not integers"
+            return Verdict.of(0, f"{unreadable} {problem}")
         return Verdict.of(checks, f"{self.path} {'has had only one value' if written else 'was never written'}")
 
     def _number(self, data: Any) -> int | None:
         value = json_or_none(data)
         if self.field:
             return int_or_none(value.get(self.field)) if isinstance(value, dict) else None
-        return int_or_none(data.strip() if value is None and isinstance(data, str) else value)
+        if value is None and isinstance(data, str):
+            return int_or_none(data.strip())
+        return int_or_none(value)
 
 
 def _decode_binary(data: Any, *, printable: bool) -> int | None:
     """Decodes a signed big-endian integer of 4 or 8 bytes. Printable text is rejected unless `printable` is true."""
     if isinstance(data, str):
-        text = data
         content = data.encode()
+        if data.strip().isprintable() and not printable:
+            return None
+    elif isinstance(data, dict):
+        content = base64.b64decode(data["base64"])
     else:
-        text = "\0"
-        content = base64.b64decode(data["base64"]) if isinstance(data, dict) else b""
-    if len(content) not in (4, 8) or (text.strip().isprintable() and not printable):
+        return None
+    if len(content) not in (4, 8):
         return None
     return int.from_bytes(content, "big", signed=True)
 
@@ -164,18 +176,23 @@ class EphemeralBackWithin(ZnodeInvariant):
         nodes = nodes_of_sessions(history)
         last_us = end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
-        lost = [(znode, znode.to_us) for znode in matching if znode.to_us is not None and znode.end != DELETED]
-        by_node = {node: _able(history, node) for node in dict.fromkeys(nodes.get(znode.session) for znode, _ in lost)}
+        lost_at = {znode: znode.to_us for znode in matching if znode.to_us is not None and znode.end != DELETED}
+        affected = {nodes.get(znode.session) for znode in lost_at}
+        by_node = {node: _able(history, node) for node in affected}
         renamed = _first_of_their_name(matching)
-        for znode, lost_us in sorted(lost, key=lambda one: one[1]):
-            healthy = by_node[node := nodes.get(znode.session)]
-            own = [one for one in renamed if node is not None and nodes.get(one.session) == node]
-            new = next((one for one in matching if one.path == znode.path and _outlives(one, znode)), None)
-            if new is None:
+
+        for znode in sorted(lost_at, key=lambda znode: lost_at[znode]):
+            node = nodes.get(znode.session)
+            healthy = by_node[node]
+            new = next((other for other in matching if other.path == znode.path and _outlives(other, znode)), None)
+            if new is None and node is not None:  # the node may have come back under a new name
+                own = (other for other in renamed if nodes.get(other.session) == node and _outlives(other, znode))
                 disruptions = _disruptions(history, node, healthy)
-                new = next((one for one in own if _outlives(one, znode) and _succeeds(one, znode, disruptions)), None)
+                new = next((other for other in own if _succeeds(other, znode, disruptions)), None)
                 if new is not None and znode.sequence is None:  # a retry can leave a session two sequential znodes
                     renamed.remove(new)
+
+            lost_us = lost_at[znode]
             back_us = None if new is None else max(new.from_us, lost_us)
             span = (lost_us, back_us or FOREVER)
             obligation = Obligation(span, healthy, round(self.within_s * US_PER_S), cumulative=True)
@@ -215,24 +232,28 @@ def _late_znode(history: History, checks: int, absence: _Absence) -> Verdict:
 
 def _able(history: History, node: int | None) -> Stretches:
     """Any fault may affect a session of no known node, and a fault that declares no effects may affect any node."""
-    unknown = (Block(*one.possible, one.name) for one in fault_periods(history) if node is None or not one.declared)
-    return (ALWAYS if node is None else able(history, node)).blocked(unknown)
+    healthy = ALWAYS if node is None else able(history, node)
+    suspects = [fault for fault in fault_periods(history) if node is None or not fault.declared]
+    return healthy.blocked(Block(*fault.possible, fault.name) for fault in suspects)
 
 
 def _first_of_their_name(znodes: Sequence[Lifetime]) -> list[Lifetime]:
-    return sorted({znode.path: znode for znode in reversed(znodes)}.values(), key=lambda znode: znode.from_zxid)
+    first_by_path = {znode.path: znode for znode in reversed(znodes)}
+    return sorted(first_by_path.values(), key=lambda znode: znode.from_zxid)
 
 
 def _outlives(new: Lifetime, old: Lifetime) -> bool:
     return new.session != old.session and (new.to_zxid is None or new.to_zxid > (old.to_zxid or 0))
 
 
-def _disruptions(history: History, node: int | None, healthy: Stretches) -> list[Span]:
+def _disruptions(history: History, node: int, healthy: Stretches) -> list[Span]:
     """Returns when the node may have abandoned a session: as it became blocked, or at any time on a faulty connection."""
-    own = (one for one in fault_periods(history) if node in one.nodes)
-    links = [one.possible for one in own if any(effect.link != CLIENT for effect in one.effects_of(LinkEffect))]
-    slow = [one[:2] for one in healthy.slowdowns]
-    return [*((one.start_us, one.start_us) for one in healthy.blocks), *links, *slow]
+    spans = [(block.start_us, block.start_us) for block in healthy.blocks]
+    for fault in fault_periods(history):
+        if node in fault.nodes and any(effect.link != CLIENT for effect in fault.effects_of(LinkEffect)):
+            spans.append(fault.possible)
+    spans += [(slowdown.start_us, slowdown.end_us) for slowdown in healthy.slowdowns]
+    return spans
 
 
 def _succeeds(new: Lifetime, old: Lifetime, disruptions: Sequence[Span]) -> bool:

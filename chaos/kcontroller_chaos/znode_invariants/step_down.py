@@ -52,6 +52,7 @@ class StepsDownWithin(ZnodeInvariant):
         checks = sum(loss.stepped_down or loss in late for loss in found)
         if late:
             return self._violation(history, checks, late[0])
+
         if layout := unknown_layout(unowned_znodes(history, Pattern(self.path))):
             return layout
         has_claims = any(timeline.claims for timeline in timelines(history, Pattern(self.path)).values())
@@ -59,6 +60,7 @@ class StepsDownWithin(ZnodeInvariant):
             return Verdict.of(0, f"no program claimed {self.path}, and no acknowledged write has a `node`")
         if not found:
             return Verdict.of(0, f"no running owner of {self.path} lost ZooKeeper or the znode")
+
         unseen = []
         for loss in found:
             if not loss.unobserved:
