@@ -36,6 +36,8 @@ REAL_BOUND_S = 2.0
 """The time for the work itself on a real machine. A session timeout is added for the ZooKeeper client's back-off."""
 STEP_US = 2_000_000
 """The time without faults in which any broker certainly handles a request or a notification, reconnections included."""
+REGISTRATIONS_PER_BOUND = 10
+"""A node has the response to its registration after the bound divided by this number."""
 EXCEPTION_EFFECT_US = 1_000_000
 """The time in which an exception makes its node exit, or its controller resign."""
 ORDINARY_OFFLINE_US = 100_000
@@ -49,6 +51,8 @@ REACTION_US = 2_000_000
 """How long a program may take to react to what ZooKeeper tells it."""
 FAILOVER_REACTIONS = 2
 """The former owner of a znode reacts, and then its successor."""
+TAKEOVER_FACTOR = 2
+"""A new owner may take this many times as long to claim a lock as the slowest owner of the run."""
 BACKOFF_FACTOR = 2
 """A client that backs off exponentially may wait this many times as long as it was without ZooKeeper."""
 SHUTDOWN_US = 2_000_000
@@ -62,6 +66,8 @@ MAX_SILENCE_US = 2_000_000
 """A longer time in which a client records no write may be a gap in the observation."""
 CLIENT_RECOVERY_STEPS = 5
 """A client gets this many `step_us` to recover: 10 s, which is librdkafka's longest wait before it reconnects."""
+CLIENT_IDLE_INTERVALS = 2
+"""A client may be idle for this many of its usual intervals between writes."""
 WRITE_BACK_US = 30_000_000
 """When appended data is on disk without a flush: Linux's default of vm.dirty_expire_centisecs."""
 

@@ -19,7 +19,7 @@ from kcontroller_chaos.analysis.health.backlogs import backlogs
 from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.health.model import Health
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Span, Stretches, merged
-from kcontroller_chaos.analysis.tolerances import CONTROLLER_WORK
+from kcontroller_chaos.analysis.tolerances import CONTROLLER_WORK, REGISTRATIONS_PER_BOUND
 from kcontroller_chaos.checking import node_of
 from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.history.read import Event, History
@@ -266,7 +266,7 @@ class ClusterHealth(Health):
         zookeeper = self.running(node) & self._working(Part.ZOOKEEPER, node)
         parts = [self.registered(node).within([])]  # only for the causes of its gaps
         for start_us, end_us in self.registered(node).spans:
-            answered = zookeeper.overdue(start_us, end_us, self.bound_us // 10)
+            answered = zookeeper.overdue(start_us, end_us, self.bound_us // REGISTRATIONS_PER_BOUND)
             if answered is not None:
                 parts.append(self.running(node).within([(answered.deadline_us, end_us)]))
         return Stretches.joined(parts)

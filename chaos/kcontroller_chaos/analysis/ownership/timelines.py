@@ -15,7 +15,7 @@ from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims
 from kcontroller_chaos.analysis.ownership.owners import Ownership, ownerships
 from kcontroller_chaos.analysis.ownership.sessions import left_sessions
 from kcontroller_chaos.analysis.ownership.znodes import DELETED, WIPED, Pattern, lifetimes
-from kcontroller_chaos.analysis.tolerances import BACKOFF_FACTOR, CLOCK_SLACK_US, REACTION_US
+from kcontroller_chaos.analysis.tolerances import BACKOFF_FACTOR, CLOCK_SLACK_US, REACTION_US, TAKEOVER_FACTOR
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.read import History
 
@@ -171,7 +171,7 @@ class Timeline:
         for owned in self.owners:
             if leads := self.leads_in(owned):
                 longest_us = max(longest_us, leads[0].from_us - owned.from_us)
-        return REACTION_US + 2 * longest_us
+        return REACTION_US + TAKEOVER_FACTOR * longest_us
 
     def silent_owners(self) -> Iterator[tuple[int, str]]:
         """Describes the nodes that had the time to claim a lock that others claim, and never printed a line about it."""
