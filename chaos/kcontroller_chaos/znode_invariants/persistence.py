@@ -177,7 +177,7 @@ class EphemeralBackWithin(ZnodeInvariant):
         last_us = end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
         lost_at = {znode: znode.to_us for znode in matching if znode.to_us is not None and znode.end != DELETED}
-        affected = {nodes.get(znode.session) for znode in lost_at}
+        affected = dict.fromkeys(nodes.get(znode.session) for znode in lost_at)
         by_node = {node: _able(history, node) for node in affected}
         renamed = _first_of_their_name(matching)
 
