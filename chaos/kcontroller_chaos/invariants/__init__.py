@@ -98,7 +98,8 @@ class Invariant(ABC):
         return verdict.entry(self.name, self.kind, self.expected)
 
     def _check(self, history: History) -> Verdict:
-        if type(self).__module__.startswith(f"{(__package__ or '').partition('.')[0]}."):
+        own_package = (__package__ or "").partition(".")[0]
+        if type(self).__module__.startswith(f"{own_package}."):
             return self.check(history)
         return call_with_timeout(scale_timeout(CHECK_TIMEOUT_S), partial(self.check, history.copy()))
 
@@ -116,13 +117,16 @@ def kcontroller_invariants() -> list[type[Invariant]]:
 
 
 def _defined_in(module: ModuleType) -> type[Invariant]:
-    classes = [one for one in vars(module).values() if isinstance(one, type) and one.__module__ == module.__name__]
-    return next((one for one in classes if issubclass(one, Invariant)), None) or current_invariant(module, Invariant)
+    for member in vars(module).values():
+        if isinstance(member, type) and member.__module__ == module.__name__ and issubclass(member, Invariant):
+            return member
+    adapted: type[Invariant] = current_invariant(module, Invariant)
+    return adapted
 
 
 def for_run(invariants: Sequence[Invariant], *, program: bool) -> tuple[Invariant, ...]:
     """Returns the invariants that apply to a run. `program` is true if its nodes are a user's program."""
-    return tuple(one for one in invariants if one.any_program or not program)
+    return tuple(invariant for invariant in invariants if invariant.any_program or not program)
 
 
 def named(name: str) -> Invariant:
@@ -138,16 +142,16 @@ def check_all(history: History, invariants: Sequence[Invariant] | None = None) -
     """
     chosen = [cls() for cls in kcontroller_invariants()] if invariants is None else invariants
     if not has_records(history):
-        chosen = [one for one in chosen if not one.needs_records]
-    if not any(one.consumes for one in applications(history).values()):
-        chosen = [one for one in chosen if not one.needs_consumers]
+        chosen = [invariant for invariant in chosen if not invariant.needs_records]
+    if not any(application.consumes for application in applications(history).values()):
+        chosen = [invariant for invariant in chosen if not invariant.needs_consumers]
     if not any(application.expect for application in applications(history).values()):
         chosen = [invariant for invariant in chosen if not invariant.needs_expect]
-    audited = {one["invariant"] for one in history.of(RunAudited)}
-    chosen = [one for one in chosen if not one.needs_audit or one.name in audited]
+    audited = {event["invariant"] for event in history.of(RunAudited)}
+    chosen = [invariant for invariant in chosen if not invariant.needs_audit or invariant.name in audited]
     if not history.of(RunTiming):
-        chosen = [one for one in chosen if not one.timed]
-    return [one.evaluate(history) for one in sorted(chosen, key=lambda one: one.name)]
+        chosen = [invariant for invariant in chosen if not invariant.timed]
+    return [invariant.evaluate(history) for invariant in sorted(chosen, key=lambda invariant: invariant.name)]
 
 
 def _problem(verdict: Any) -> str | None:
@@ -158,9 +162,11 @@ def _problem(verdict: Any) -> str | None:
         return f"the verdict {_format(verdict.verdict)}, which is not one of: {', '.join(VERDICTS)}"
     if type(verdict.checks) is not int or not 0 <= verdict.checks <= MAX_INT64:
         return f"`checks` = {_format(verdict.checks)}, which is not a non-negative 64-bit integer"
-    if invalid := [name for name in ("expected", "seen", "where") if not isinstance(getattr(verdict, name), str)]:
-        return f"`{invalid[0]}` = {_format(getattr(verdict, invalid[0]))}, which is not a string"
-    if not isinstance(verdict.unchecked, list | tuple) or not all(isinstance(one, str) for one in verdict.unchecked):
+    for name in ("expected", "seen", "where"):
+        text = getattr(verdict, name)
+        if not isinstance(text, str):
+            return f"`{name}` = {_format(text)}, which is not a string"
+    if not isinstance(verdict.unchecked, list | tuple) or not all(isinstance(note, str) for note in verdict.unchecked):
         return f"`unchecked` = {_format(verdict.unchecked)}, which is not a list of strings"
     try:
         json.dumps(verdict.entry("", "", ""), allow_nan=False)
@@ -180,7 +186,7 @@ def _witness_problem(witness: Any) -> str | None:
         return f"a witness with `t_us` = {_format(t_us)}, which is not an integer number of microseconds"
     if zxid is not None and type(zxid) is not int and not (isinstance(zxid, str) and _ZXID.fullmatch(zxid)):
         return f"a witness with `zxid` = {_format(zxid)}, which is neither an integer nor a string from hex()"
-    if not isinstance(claims, list) or not all(isinstance(one, Mapping) for one in claims):
+    if not isinstance(claims, list) or not all(isinstance(claim, Mapping) for claim in claims):
         return f"a witness with `believed` = {_format(claims)}, which is not a list of mappings"
     return None
 

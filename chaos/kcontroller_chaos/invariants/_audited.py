@@ -21,19 +21,27 @@ class AuditedInvariant(Invariant):
     needs_audit = True
 
     def check(self, history: History) -> Verdict:
-        results = [one for one in history.of(RunAudited) if one["invariant"] == self.name]
+        results = [event for event in history.of(RunAudited) if event["invariant"] == self.name]
         if not results:
             return Verdict.of(0, "the run has no `run.audited` event: it is not a campaign on `sim`, or is older")
         if self.timed and not history.of(RunTiming):
             return Verdict.of(0, "the run had `timed_invariants` off")
+
         result = results[-1]
-        rulings = [self.ruling(history, one) for one in result["findings"]]
-        findings = [one for one, ruling in zip(result["findings"], rulings, strict=True) if ruling.status == VIOLATED]
-        if result["error"] and not findings:
+        rulings: list[Ruling] = []
+        violations: list[Violation] = []
+        for finding in result["findings"]:
+            ruling = self.ruling(history, finding)
+            rulings.append(ruling)
+            if ruling.status == VIOLATED:
+                violations.append(self.violation(history, finding, result["checks"]))
+
+        if result["error"] and not violations:
             verdict = Verdict.unknown(result["error"])
         else:
-            verdict = first_of([self.violation(history, one, result["checks"]) for one in findings], result["checks"])
-        return replace(verdict.except_for(self.unchecked(history, result)), obligations=_counts(result, rulings))
+            verdict = first_of(violations, result["checks"])
+        verdict = verdict.except_for(self.unchecked(history, result))
+        return replace(verdict, obligations=_counts(result, rulings))
 
     def unchecked(self, history: History, result: Event) -> Sequence[str]:
         """Returns what the verdict does not cover. `result` is the invariant's `run.audited` event."""
@@ -56,5 +64,6 @@ def _counts(result: Event, rulings: Sequence[Ruling]) -> ObligationCounts:
     earlier = result.get("obligations") or count([])
     counts["waived"] = dict(Counter(counts["waived"]) + Counter(earlier["waived"]))
     counts["undecided"] += earlier["undecided"]
-    counts["met"] = max(0, result["checks"] - counts["violated"] - counts["undecided"] - sum(counts["waived"].values()))
+    not_met = counts["violated"] + counts["undecided"] + sum(counts["waived"].values())
+    counts["met"] = max(0, result["checks"] - not_met)
     return counts

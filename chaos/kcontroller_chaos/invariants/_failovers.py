@@ -7,4 +7,4 @@ from pytest_kcontroller.model.history import ControllerResigned
 
 
 def failover_errors(history: History) -> frozenset[str]:
-    return frozenset(error for event in history.of(ControllerResigned) if (error := event["failover_error"]))
+    return frozenset(event["failover_error"] for event in history.of(ControllerResigned) if event["failover_error"])

@@ -37,13 +37,15 @@ def hosted(history: History) -> Mapping[tuple[int, str], Event]:
     end_us = None if history.tree is None else int(history.tree["t_us"])
     processes = {str(event["writer"]): int(event["node"]) for event in history.of(NodeStarted)}
     last = last_processes(history)
-    roles: dict[tuple[int, str], Event] = {}
     current = [
         batch
         for batch in history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
         if batch["writer"] in last.values() and (end_us is None or batch["t_us"] <= end_us)
     ]
-    for event in chain.from_iterable(map(rows, sorted(current, key=lambda batch: int(batch["seq"])))):
+    current.sort(key=lambda batch: int(batch["seq"]))
+
+    roles: dict[tuple[int, str], Event] = {}
+    for event in chain.from_iterable(map(rows, current)):
         node = processes[event["writer"]]
         name = f"{event['topic']}-{event['partition']}"
         if event["kind"] != BrokerStopReplica.kind:
@@ -83,7 +85,13 @@ def with_replaced_ids(history: History) -> set[str]:
             ids[change.name] = []
         if isinstance(topic := change.write.json, dict):  # even if the rest of it is unreadable
             ids.setdefault(change.name, []).append(topic.get("topic_id"))
-    return {name for name, written in ids.items() if None in written and len(set(filter(None, written))) > 1}
+
+    replaced: set[str] = set()
+    for name, written in ids.items():
+        was_dropped = None in written
+        if was_dropped and len({topic_id for topic_id in written if topic_id}) > 1:
+            replaced.add(name)
+    return replaced
 
 
 def orphaned_replicas(history: History) -> set[tuple[int, str]]:
@@ -92,14 +100,17 @@ def orphaned_replicas(history: History) -> set[tuple[int, str]]:
     The controller does not know of such a replica. If the topic is recreated, the node rejects it with
     INCONSISTENT_TOPIC_ID, as Kafka's brokers do.
     """
-    deleted = {
-        f"{change.name}-{number}": (change.write.t_us, assignment.replicas)
-        for change in facts_of(history).topics
-        if change.deleted
-        for number, assignment in change.before.items()
-    }
-    return {
-        (node, name)
-        for (node, name), role in hosted(history).items()
-        if name in deleted and int(role["t_us"]) < deleted[name][0] and node not in deleted[name][1]
-    }
+    deletions: dict[str, tuple[int, tuple[int, ...]]] = {}
+    for change in facts_of(history).topics:
+        if change.deleted:
+            for number, assignment in change.before.items():
+                deletions[f"{change.name}-{number}"] = (change.write.t_us, assignment.replicas)
+
+    orphans: set[tuple[int, str]] = set()
+    for (node, name), role in hosted(history).items():
+        if name not in deletions:
+            continue
+        deleted_us, last_replicas = deletions[name]
+        if int(role["t_us"]) < deleted_us and node not in last_replicas:
+            orphans.add((node, name))
+    return orphans

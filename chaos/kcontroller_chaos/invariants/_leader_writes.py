@@ -20,9 +20,12 @@ def leader_writes(history: History) -> set[tuple[int, str]]:
     for change in facts_of(history).changes:
         write = change.write
         if isinstance(change, RegistrationChange):
-            if isinstance(value := write.json, dict) and value.get("version") in OLD_REGISTRATIONS:
+            registration = write.json
+            if isinstance(registration, dict) and registration.get("version") in OLD_REGISTRATIONS:
                 old_brokers.add((write.session, change.broker))
-        elif old_brokers and isinstance(change, StateChange) and (now := change.state) and (before := change.before):
+        elif old_brokers and isinstance(change, StateChange) and change.state and change.before:
+            now = change.state
+            before = change.before
             is_kept = (now.leader, now.leader_epoch) == (before.leader, before.leader_epoch)
             if write.type == "set" and is_kept and (write.session, now.leader) in old_brokers:
                 found.add((write.zxid, write.path))

@@ -18,9 +18,14 @@ from pytest_kcontroller.model.wording import inflect
 
 class LeaderInvariant(AuditedInvariant):
     def unchecked(self, history: History, result: Event) -> Sequence[str]:
-        count = 0 if history.of(RunTiming) else sum(map(is_excusable, result["findings"]))
-        steps = f"{count:,} {inflect(count, 'step')} that only a delay can explain, because `timed_invariants` is off"
-        return [*super().unchecked(history, result), *([steps] if count else [])]
+        unchecked = list(super().unchecked(history, result))
+        if history.of(RunTiming):
+            return unchecked
+        count = sum(map(is_excusable, result["findings"]))
+        if count:
+            steps = f"{count:,} {inflect(count, 'step')}"
+            unchecked.append(f"{steps} that only a delay can explain, because `timed_invariants` is off")
+        return unchecked
 
     def ruling(self, history: History, finding: Finding) -> Ruling:
         """A finding that depends on time is a violation only if the broker missed each deadline that it names."""
@@ -28,8 +33,12 @@ class LeaderInvariant(AuditedInvariant):
             return Ruling(VIOLATED)
         if not history.of(RunTiming):
             return Ruling(UNDECIDED)
-        rulings = (decide(one, health(history).end_us) for one in _obligations(health(history), finding))
-        return next((one for one in rulings if one.status != VIOLATED), Ruling(VIOLATED))
+        cluster = health(history)
+        for obligation in _obligations(cluster, finding):
+            ruling = decide(obligation, cluster.end_us)
+            if ruling.status != VIOLATED:
+                return ruling
+        return Ruling(VIOLATED)
 
 
 def _obligations(cluster: ClusterHealth, finding: Finding) -> Iterator[Obligation]:
@@ -37,7 +46,7 @@ def _obligations(cluster: ClusterHealth, finding: Finding) -> Iterator[Obligatio
     t_us = finding["t_us"]
     if "if_running" in finding:
         # A node that stops leads nothing while it closes its ZooKeeper session. It records `node.stopping` afterwards.
-        stops = (one["t_us"] for one in cluster.history.of(NodeStopping) if one["node"] == node)
+        stops = (event["t_us"] for event in cluster.history.of(NodeStopping) if event["node"] == node)
         closing = ((stop_us - cluster.session_timeout_ms * 1000, stop_us + 1) for stop_us in stops)
         yield Obligation((t_us, t_us + 1), cluster.running(node).without(closing), 0)
     if "config_changed_us" in finding:
@@ -45,7 +54,9 @@ def _obligations(cluster: ClusterHealth, finding: Finding) -> Iterator[Obligatio
         span = finding["config_changed_us"] - cluster.bound_us, finding["config_used_us"]
         yield Obligation(span, cluster.connected(node) & cluster.registered(node), cluster.bound_us + PROPAGATION_US)
     if "due_us" in finding:
-        bound_us = finding["bound_us"] + (0 if finding["needs"] == NEEDS_PROCESS else cluster.bound_us)
+        bound_us = finding["bound_us"]
+        if finding["needs"] != NEEDS_PROCESS:
+            bound_us += cluster.bound_us
         yield Obligation((finding["due_us"], t_us), _needed(cluster, finding), bound_us)
 
 

@@ -17,6 +17,7 @@ stay offline, and a replica in a failed log directory may stay out of its ISR.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from kcontroller_chaos.analysis.facts.partitions import timelines
 from kcontroller_chaos.analysis.health.cluster import health
@@ -33,6 +34,15 @@ from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.wire.errors import ErrorCode
 
 
+class _Problem(NamedTuple):
+    """One way in which the cluster has not converged. `code` becomes the aspect of the violation."""
+
+    subject: str
+    why: str
+    nodes: tuple[int, ...]
+    code: str
+
+
 class ClusterRecovers(TimedInvariant):
     name = "cluster-recovers"
     kind = LIVENESS
@@ -44,55 +54,58 @@ class ClusterRecovers(TimedInvariant):
             return Verdict.of(0, "only the end of a campaign's run is checked")
         if history.of(FaultNotHealed):
             return Verdict.of(0, "a fault was not healed")
-        event = history.of(RunRecovery)[-1]
+
+        recovery = history.of(RunRecovery)[-1]
         unrecoverable = _unrecoverable(history)
-        found = list[Verdict]()
-        excused = list[str]()
-        for subject, why, nodes, code in (
-            *_unfinished(history, event),
-            *((name, why, (node,), "replica-list") for name, node, why in _wrong_replica_lists(history)),
-            *((name, why, (node,), "left-on-disk") for name, node, why in _left_on_disk(history, event)),
-        ):
-            if subject in unrecoverable:
-                excused.append(f"{subject}, {unrecoverable[subject]}")
+        problems = [*_unfinished(history, recovery), *_wrong_replica_lists(history), *_left_on_disk(history, recovery)]
+        found: list[Verdict] = []
+        excused: list[str] = []
+        for problem in problems:
+            if problem.subject in unrecoverable:
+                excused.append(f"{problem.subject}, {unrecoverable[problem.subject]}")
             else:
-                topic, _, number = subject.rpartition("-")
-                found.append(
-                    Violation(
-                        checks=1,
-                        seen=f"the cluster did not converge: {why}",
-                        where=f"{subject} at the end",
-                        witness={"topic": topic, "partition": int(number)} if topic else {},
-                        aspect=code,
-                        nodes=nodes,
-                        span=(health(history).end_us, FOREVER),
-                    )
-                )
-        if (zxid := event["restless"]) is not None:
-            paths = [write.path for write in writes(history) if write.zxid == zxid]
-            last = f"wrote {paths[0]}" if paths else "changed no znode"
-            seen = f"the cluster did not come to rest: ZooKeeper's transactions went on, and the last one {last}"
-            witness = {"zxid": hex(zxid)}
-            found.append(Violation(checks=1, seen=seen, where=f"zxid {zxid:#x}", witness=witness, aspect="restless"))
+                found.append(_not_converged(history, problem))
+        if recovery["restless"] is not None:
+            found.append(_not_at_rest(history, recovery["restless"]))
         return first_of(found, 1).except_for(excused)
 
 
-def _unfinished(history: History, recovery: Event) -> Iterator[tuple[str, str, tuple[int, ...], str]]:
-    """Yields (subject, reason, nodes, code). A wrong ISR concerns the leader and the replicas out of sync."""
+def _not_converged(history: History, problem: _Problem) -> Violation:
+    topic, _, number = problem.subject.rpartition("-")
+    return Violation(
+        checks=1,
+        seen=f"the cluster did not converge: {problem.why}",
+        where=f"{problem.subject} at the end",
+        witness={"topic": topic, "partition": int(number)} if topic else {},
+        aspect=problem.code,
+        nodes=problem.nodes,
+        span=(health(history).end_us, FOREVER),
+    )
+
+
+def _not_at_rest(history: History, zxid: int) -> Violation:
+    paths = [write.path for write in writes(history) if write.zxid == zxid]
+    last = f"wrote {paths[0]}" if paths else "changed no znode"
+    seen = f"the cluster did not come to rest: ZooKeeper's transactions went on, and the last one {last}"
+    return Violation(checks=1, seen=seen, where=f"zxid {zxid:#x}", witness={"zxid": hex(zxid)}, aspect="restless")
+
+
+def _unfinished(history: History, recovery: Event) -> Iterator[_Problem]:
+    """Yields the work that was still awaited. A wrong ISR concerns the leader and the replicas out of sync."""
     partitions = history.tree["partitions"] if history.tree else ()
-    nodes = {
-        f"{one['topic']}-{one['partition']}": {*one["replicas"]} ^ {*(one["isr"] or ())} | {one["leader"]}
-        for one in partitions
-    }
+    by_name = {f"{partition['topic']}-{partition['partition']}": partition for partition in partitions}
     for subject, why in recovery["unfinished"].items():
         code = recovery["codes"][subject]
-        out_of_sync = code in (Unfinished.ISR, Unfinished.TARGET_NOT_IN_SYNC)
-        involved = nodes.get(subject, set()) - {None, NO_LEADER} if out_of_sync else ()
-        yield subject, why, tuple(sorted(involved)), code
+        involved: set[int] = set()
+        if code in (Unfinished.ISR, Unfinished.TARGET_NOT_IN_SYNC) and subject in by_name:
+            partition = by_name[subject]
+            out_of_sync = set(partition["replicas"]).symmetric_difference(partition["isr"] or ())
+            involved = {partition["leader"], *out_of_sync} - {None, NO_LEADER}
+        yield _Problem(subject, why, tuple(sorted(involved)), code)
 
 
-def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:
-    """Yields (partition, node, reason) where a node's metadata has the wrong replicas, or a live one as offline."""
+def _wrong_replica_lists(history: History) -> Iterator[_Problem]:
+    """Finds the partitions for which a node's metadata has the wrong replicas, or a live one as offline."""
     live = history.tree["brokers"] if history.tree else []
     end_us = history.tree["t_us"] if history.tree else 0
     for last in timelines(history).each_partition():
@@ -106,34 +119,39 @@ def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:
             if (known := report["metadata"]["partitions"].get(name)) is None:
                 continue
             if known["replicas"] != replicas:
-                yield (
-                    name,
-                    node,
-                    f"node {node} has the replicas {known['replicas']} for {name}, ZooKeeper has {replicas}",
-                )
+                why = f"node {node} has the replicas {known['replicas']} for {name}, ZooKeeper has {replicas}"
             elif wrong := [replica for replica in known["offline_replicas"] if replica in live]:
-                yield name, node, f"node {node} has the live replicas {wrong} of {name} as offline"
+                why = f"node {node} has the live replicas {wrong} of {name} as offline"
+            else:
+                continue
+            yield _Problem(name, why, (node,), "replica-list")
 
 
-def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, int, str]]:
-    """Yields (partition, node, reason) where a broker stores a replica, a checkpoint after it confirmed its deletion."""
+def _left_on_disk(history: History, recovery: Event) -> Iterator[_Problem]:
+    """Finds the replicas that a broker still stores, a checkpoint after it confirmed their deletion."""
     model = health(history)
     replayed = timelines(history)
     checkpoint_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(model.config) * 1000 + model.bound_us
     for row in history.rows(BrokerStopReplica):
-        if not row["delete"] or row["refused"] != ErrorCode.NONE or (node := node_of(row)) is None:
+        if not row["delete"] or row["refused"] != ErrorCode.NONE:
             continue
+        node = node_of(row)
         tp = TopicPartition(row["topic"], row["partition"])
-        if str(tp) not in recovery["stored"].get(str(node), ()) or row["writer"] != model.processes[node][-1].writer:
+        if node is None or str(tp) not in recovery["stored"].get(str(node), ()):
             continue
+        last_process = model.processes[node][-1]
+        if row["writer"] != last_process.writer:
+            continue
+
         # A request that was queued while the replica was assigned may have created it again.
-        later = (one for one in replayed.partitions.get(tp, ()) if one.end_us > row["t_us"] + model.bound_us)
-        if any(one.assignment and node in one.assignment.replicas for one in later) or (node, str(tp)) in hosted(
-            history
-        ):
+        later = (period for period in replayed.partitions.get(tp, ()) if period.end_us > row["t_us"] + model.bound_us)
+        assigned_later = any(period.assignment and node in period.assignment.replicas for period in later)
+        if assigned_later or (node, str(tp)) in hosted(history):
             continue
+
         if model.running(node).overdue(row["t_us"], recovery["t_us"], checkpoint_us):
-            yield str(tp), node, f"node {node} has confirmed the deletion of {tp}, but still has it on disk"
+            why = f"node {node} has confirmed the deletion of {tp}, but still has it on disk"
+            yield _Problem(str(tp), why, (node,), "left-on-disk")
 
 
 def _unrecoverable(history: History) -> dict[str, str]:
@@ -145,12 +163,18 @@ def _unrecoverable(history: History) -> dict[str, str]:
     replayed = timelines(history)
     failed = with_failed_log_dirs(history)
     tree = history.tree
-    names: dict[str, str] = {}
-    for info in tree["partitions"] if tree else ():
-        tp = TopicPartition(info["topic"], info["partition"])
-        if tp.topic in replayed.new_ids or any(n in failed or (n, tp) in replayed.orphans for n in info["replicas"]):
-            subjects = [str(tp), *([f"{tp.topic}-0"] if tree and tp.topic in tree["deleting"] else [])]
-            names |= dict.fromkeys(subjects, "which has a replica that its broker may reject")
-        elif info["leader"] == NO_LEADER and history.of(SelectorNoLeader):
-            names[str(tp)] = "which a selector may have left offline"
-    return names
+    if not tree:
+        return {}
+
+    excuses: dict[str, str] = {}
+    for partition in tree["partitions"]:
+        tp = TopicPartition(partition["topic"], partition["partition"])
+        has_blocked_replica = any(node in failed or (node, tp) in replayed.orphans for node in partition["replicas"])
+        if has_blocked_replica or tp.topic in replayed.new_ids:
+            excuse = "which has a replica that its broker may reject"
+            excuses[str(tp)] = excuse
+            if tp.topic in tree["deleting"]:
+                excuses[f"{tp.topic}-0"] = excuse
+        elif partition["leader"] == NO_LEADER and history.of(SelectorNoLeader):
+            excuses[str(tp)] = "which a selector may have left offline"
+    return excuses

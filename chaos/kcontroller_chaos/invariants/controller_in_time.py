@@ -24,17 +24,19 @@ class ControllerInTime(DeadlineInvariant):
     source = "kafka.controller.KafkaController.elect, onControllerFailover"
 
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
-        vacant = ALWAYS.without((one.start_us, one.end_us) for one in model.controllers)
+        vacant = ALWAYS.without((tenure.start_us, tenure.end_us) for tenure in model.controllers)
         unwatched = _deleted_during_failover(history, model)
-        won = {(event["session"], event["epoch"]) for event in history.of(ControllerElected)}
         for node in model.nodes:
             candidate = model.responsive(node) & model.registered(node)
             seen = f"there is no controller, and node {node} is not elected"
             for span in vacant.spans:
-                signs = ("unwatched-deletion",) if span[0] in unwatched else ()
+                vacated_us, _ = span
+                signs = ("unwatched-deletion",) if vacated_us in unwatched else ()
                 yield Obligation(
                     span, candidate, model.bound_us, seen, {"node": node}, stalls=ALWAYS.spans, signs=signs
                 )
+
+        won = {(event["session"], event["epoch"]) for event in history.of(ControllerElected)}
         for term in model.terms:
             span = (term.start_us, _failover_us(history, term))
             able = model.in_term(term)
@@ -44,12 +46,15 @@ class ControllerInTime(DeadlineInvariant):
 
 
 def _failover_us(history: History, term: Tenure) -> int:
-    failovers = (e for e in history.of(ControllerFailover) if node_of(e) == term.node and e["zxid"] >= term.zxid)
-    return next((int(event["t_us"]) for event in failovers), FOREVER)
+    for event in history.of(ControllerFailover):
+        if node_of(event) == term.node and event["zxid"] >= term.zxid:
+            return int(event["t_us"])
+    return FOREVER
 
 
 def _deleted_during_failover(history: History, model: ClusterHealth) -> list[int]:
     """Returns the times at which a client deleted /controller before its owner had set the watch again."""
     ends = {term.end_us for term in model.terms if term.end_us < _failover_us(history, term) + model.bound_us}
-    txns = (txn for txn in history.txns if txn["t_us"] in ends and txn["type"] != "close-session")
-    return [txn["t_us"] for txn in txns] if ends else []
+    if not ends:
+        return []
+    return [txn["t_us"] for txn in history.txns if txn["t_us"] in ends and txn["type"] != "close-session"]

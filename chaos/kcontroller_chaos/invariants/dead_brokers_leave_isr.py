@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
-from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.facts.replay import Facts, facts_of
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict
@@ -31,12 +31,15 @@ class DeadBrokersLeaveIsr(Invariant):
         checks = 0
         found: list[Verdict] = []
         for failover, last_zxid, dead in _failovers(history):
+            if not dead:
+                continue
             checks += len(dead)
-            states = {one.write.path: one for one in facts.states if one.write.zxid <= last_zxid} if dead else {}
+            states = {change.write.path: change for change in facts.states if change.write.zxid <= last_zxid}
             for path, change in sorted(states.items()):
                 if (state := change.state) is None:
                     continue
-                if state.leader not in dead and (len(state.isr) == 1 or not any(one in dead for one in state.isr)):
+                has_removable_member = len(state.isr) > 1 and any(member in dead for member in state.isr)
+                if state.leader not in dead and not has_removable_member:
                     continue
                 epoch = failover["epoch"]
                 seen = f"{change.tp}: leader {state.leader}, ISR {list(state.isr)}, dead brokers {dead}"
@@ -51,16 +54,26 @@ def _failovers(history: History) -> Iterator[tuple[Event, int, list[int]]]:
     """Yields each failover that no other election interrupted, its last zxid, and the dead brokers of any assignment."""
     facts = facts_of(history)
     failovers = {event["epoch"]: event for event in history.of(ControllerFailover)}
-    for first, following in pairwise([*(zxid for zxid, epoch in facts.epochs.items() if epoch), FOREVER]):
-        if (failover := failovers.get(facts.epochs[first])) is None or following <= failover["zxid"]:
+    elections = [zxid for zxid, epoch in facts.epochs.items() if epoch]
+    for election_zxid, next_election_zxid in pairwise([*elections, FOREVER]):
+        failover = failovers.get(facts.epochs[election_zxid])
+        if failover is None or next_election_zxid <= failover["zxid"]:
             continue
-        last = max(zxid for zxid in facts.txns if zxid <= max(first, failover["zxid"]))
-        assignments = (
-            one for change in facts.topics if change.write.zxid <= first for one in change.partitions.values()
-        )
-        live = {
-            broker
-            for broker, tenures in facts.brokers.items()
-            if any(one.zxid <= last and first < one.end_zxid for one in tenures)
-        }
-        yield failover, last, sorted({broker for one in assignments for broker in one.replicas} - live)
+        seen_zxid = max(election_zxid, failover["zxid"])
+        last_zxid = max(zxid for zxid in facts.txns if zxid <= seen_zxid)
+        yield failover, last_zxid, _dead_brokers(facts, election_zxid, last_zxid)
+
+
+def _dead_brokers(facts: Facts, first_zxid: int, last_zxid: int) -> list[int]:
+    """Returns the brokers in any assignment up to `first_zxid` that were unregistered from then until `last_zxid`."""
+    assigned: set[int] = set()
+    for change in facts.topics:
+        if change.write.zxid <= first_zxid:
+            for assignment in change.partitions.values():
+                assigned.update(assignment.replicas)
+
+    live: set[int] = set()
+    for broker, tenures in facts.brokers.items():
+        if any(tenure.zxid <= last_zxid and first_zxid < tenure.end_zxid for tenure in tenures):
+            live.add(broker)
+    return sorted(assigned - live)

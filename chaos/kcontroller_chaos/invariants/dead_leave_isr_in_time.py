@@ -29,25 +29,30 @@ class DeadLeaveIsrInTime(DeadlineInvariant):
         lives = timelines(history).lives
         for broker in sorted({broker for life in lives for broker in life.brokers}):
             absent = model.absent(broker)
-            # The first span precedes the broker's first registration.
-            for life in (
-                one for one in lives if one.phases[0].start_us < absent.spans[-1][1] and broker in one.brokers
-            ):
+            # There is always a span: the first precedes the broker's first registration.
+            _, last_absent_us = absent.spans[-1]
+            for life in lives:
+                if life.phases[0].start_us >= last_absent_us or broker not in life.brokers:
+                    continue
                 seen = f"the dead broker {broker} is still the leader or in the ISR of {life.tp}"
-                for span in absent.within(life.spans(partial(_must_leave, broker))).spans:
-                    signs = ("rejoined",) if _rejoined(life, broker, span[0]) else ()
+                must_leave = absent.within(life.spans(partial(_must_leave, broker)))
+                for start_us, end_us in must_leave.spans:
+                    signs = ("rejoined",) if _rejoined(life, broker, start_us) else ()
                     witness = {"broker": broker, **life.witness}
-                    yield Obligation(span, model.controller, model.bound_us, seen, witness, signs=signs)
+                    yield Obligation((start_us, end_us), model.controller, model.bound_us, seen, witness, signs=signs)
 
 
 def _rejoined(life: Life, broker: int, t_us: int) -> bool:
     """Whether the write at this time added the broker to the ISR: the controller accepts members that are not eligible."""
-    first, last = (find(life.phases, t_us, key=attrgetter("start_us")) for find in (bisect_left, bisect_right))
-    states = [phase.state for phase in life.phases[max(first - 1, 0) : last] if phase.state is not None]
+    first = bisect_left(life.phases, t_us, key=attrgetter("start_us"))
+    last = bisect_right(life.phases, t_us, key=attrgetter("start_us"))
+    phases = life.phases[max(first - 1, 0) : last]  # those that start at this time, and the one before
+    states = [phase.state for phase in phases if phase.state is not None]
     return any(broker not in before.isr and now.leader != broker for before, now in pairwise(states))
 
 
 def _must_leave(broker: int, phase: Phase) -> bool:
-    if (state := phase.state) is None or broker not in phase.assignment.replicas:
+    state = phase.state
+    if state is None or broker not in phase.assignment.replicas:
         return False
     return state.leader == broker or (broker in state.isr and len(set(state.isr)) > 1)

@@ -35,9 +35,11 @@ class DeletedTopicsAreGone(Invariant):
         deleted = {change.name: change.write.zxid for change in facts.topics if change.deleted}
         configs = _leftover_configs(facts, deleted)
         abandoned = _abandoned(facts, {topic: deleted[topic] for topic in configs})
-        leftovers = _undeleted(tree) | {topic: seen for topic, seen in configs.items() if topic not in abandoned}
+        leftovers = _undeleted(tree)
+        leftovers |= {topic: seen for topic, seen in configs.items() if topic not in abandoned}
         leftovers |= _leftover_replicas(history, tree, deleted)
-        checks = len(deleted.keys() | dict.fromkeys(tree["deleting"]).keys())
+
+        checks = len({*deleted, *tree["deleting"]})
         found: list[Verdict] = []
         for topic, seen in sorted(leftovers.items()):
             witness = {"topic": topic, "deleted_at": hex(deleted[topic]) if topic in deleted else None}
@@ -49,7 +51,8 @@ class DeletedTopicsAreGone(Invariant):
 def _undeleted(tree: Event) -> dict[str, str]:
     brokers = {topic: set[int]() for topic in tree["deleting"]}
     for state in tree["partitions"]:
-        brokers.get(state["topic"], set()).update(state["replicas"])
+        if state["topic"] in brokers:
+            brokers[state["topic"]].update(state["replicas"])
     return {
         topic: f"{topic} is still marked for deletion, although all its brokers are running: {sorted(replicas)}"
         for topic, replicas in brokers.items()
@@ -62,8 +65,13 @@ def _leftover_configs(facts: Facts, deleted: Mapping[str, int]) -> dict[str, str
     leftovers: dict[str, str] = {}
     for topic, zxid in deleted.items():
         path = config_path(TOPIC_CONFIGS, topic)
-        changes = [one for one in facts.configs.get(path, ()) if not one.notified and one.write.type != "set"]
-        if changes and changes[-1].created and changes[-1].write.zxid < zxid and facts.last_topics[topic].deleted:
+        changes = [
+            change for change in facts.configs.get(path, ()) if not change.notified and change.write.type != "set"
+        ]
+        if not changes:
+            continue
+        last = changes[-1]
+        if last.created and last.write.zxid < zxid and facts.last_topics[topic].deleted:
             leftovers[topic] = f"{path} remains after the deletion of {topic}"
     return leftovers
 
@@ -82,7 +90,7 @@ def _leftover_replicas(history: History, tree: Event, deleted: Mapping[str, int]
     leftovers: dict[str, str] = {}
     for (node, partition), role in sorted(hosted(history).items(), key=lambda entry: entry[0]):
         topic = role["topic"]
-        if node not in assigned.get(partition, [node]):
+        if partition in assigned and node not in assigned[partition]:
             continue
         if node in tree["brokers"] and topic in deleted and topic not in existing:
             leftovers.setdefault(topic, f"node {node} still hosts {partition}, but ZooKeeper has no topic {topic}")

@@ -23,20 +23,22 @@ class DeposedResignInTime(DeadlineInvariant):
     source = "kafka.controller.KafkaController.maybeResign; KAFKA-2437 (fixed in Kafka 0.9)"
 
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
-        resigned = {(e["writer"], e["epoch"]): e["t_us"] for e in history.of(ControllerResigned)}
-        elected = {(e["session"], e["epoch"]): e for e in history.of(ControllerElected)}
+        resigned = {(event["writer"], event["epoch"]): event["t_us"] for event in history.of(ControllerResigned)}
+        elections = {(event["session"], event["epoch"]): event for event in history.of(ControllerElected)}
         for term in model.terms:
-            if (
-                term.node is None
-                or term.end_us == FOREVER
-                or (event := elected.get((term.session, term.epoch))) is None
-            ):
+            election = elections.get((term.session, term.epoch))
+            if term.node is None or term.end_us == FOREVER or election is None:
                 continue
-            lives = [(one.start_us, one.end_us) for one in model.processes[term.node] if one.writer == event["writer"]]
-            span = max(term.end_us, event["t_us"]), resigned.get((event["writer"], term.epoch), FOREVER)
-            if span[1] < FOREVER or any(
-                span[0] < end_us for _, end_us in lives
-            ):  # a dead process has nothing to resign
-                seen = f"node {term.node} has lost /controller, but is still the controller of epoch {term.epoch}"
-                witness = {"node": term.node, "epoch": term.epoch}
-                yield Obligation(span, model.responsive(term.node).within(lives), model.bound_us, seen, witness)
+
+            writer = election["writer"]
+            deposed_us = max(term.end_us, election["t_us"])
+            resigned_us = resigned.get((writer, term.epoch), FOREVER)
+            processes = model.processes[term.node]
+            lives = [(process.start_us, process.end_us) for process in processes if process.writer == writer]
+            if resigned_us == FOREVER and all(end_us <= deposed_us for _, end_us in lives):
+                continue  # a dead process has nothing to resign
+
+            able = model.responsive(term.node).within(lives)
+            seen = f"node {term.node} has lost /controller, but is still the controller of epoch {term.epoch}"
+            witness = {"node": term.node, "epoch": term.epoch}
+            yield Obligation((deposed_us, resigned_us), able, model.bound_us, seen, witness)

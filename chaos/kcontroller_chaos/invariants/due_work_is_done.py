@@ -31,14 +31,17 @@ class DueWorkIsDone(DeadlineInvariant):
         set_up_us = actions[0]["t_us"] if actions else FOREVER
         for duty in DUTIES:
             for due in duty(facts):
-                (start_us, end_us) = due.span
-                subject = due.subject
-                bound_us = end_us - start_us - 1 if due.wait_us is None else model.bound_us + due.wait_us
-                if end_us - start_us <= bound_us and (
-                    end_us <= set_up_us or not due.needs.covers(end_us - 1, model.bound_us)
-                ):
-                    continue  # it was part of the set-up, or something other than this work changed the state
-                where = {"path": subject} if isinstance(subject, str) else subject._asdict()
+                start_us, end_us = due.span
+                took_us = end_us - start_us
+                # Work that is attempted only once gets a bound that only the whole span exceeds.
+                bound_us = took_us - 1 if due.wait_us is None else model.bound_us + due.wait_us
+                if took_us <= bound_us:
+                    if end_us <= set_up_us:
+                        continue  # it was part of the set-up
+                    if not due.needs.covers(end_us - 1, model.bound_us):
+                        continue  # something other than this work changed the state
+
+                where = {"path": due.subject} if isinstance(due.subject, str) else due.subject._asdict()
                 seen = f"{due.what} was not done"
                 witness = {"duty": duty.__name__, **where}
                 yield Obligation(

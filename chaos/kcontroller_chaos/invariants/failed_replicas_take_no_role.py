@@ -26,7 +26,8 @@ class FailedReplicasTakeNoRole(Invariant):
         for event in history.rows(BrokerBecomeLeader, BrokerBecomeFollower):
             writer = str(event["writer"])
             name = f"{event['topic']}-{event['partition']}"
-            if int(event["seq"]) < failed.get((writer, name), int(event["seq"]) + 1):
+            failure_seq = failed.get((writer, name))
+            if failure_seq is None or int(event["seq"]) < failure_seq:
                 continue
             role = "leader" if event["kind"] == BrokerBecomeLeader.kind else "follower"
             seen = f"{writer} became {role} of {name}, whose log directory had failed"

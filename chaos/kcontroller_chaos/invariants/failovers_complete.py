@@ -27,15 +27,17 @@ class FailoversComplete(Invariant):
     def check(self, history: History) -> Verdict:
         terms = sorted(history.of(ControllerFailover, ControllerResigned), key=lambda event: int(event["epoch"]))
         checks = 0
-        found = list[Verdict]()
-        failed = list[Event]()
+        found: list[Verdict] = []
+        failed: list[Event] = []
         for term in terms:
             if term["kind"] == ControllerFailover.kind:
                 found += _violations(checks, failed, term["t_us"])
-                checks, failed = checks + 1, []
+                checks += 1
+                failed = []
             elif term["failover_error"]:
                 failed.append(term)
-        return first_of([*found, *_violations(checks, failed, FOREVER)], checks)
+        found += _violations(checks, failed, FOREVER)
+        return first_of(found, checks)
 
 
 def _violations(checks: int, failed: list[Event], until_us: int) -> Iterator[Violation]:

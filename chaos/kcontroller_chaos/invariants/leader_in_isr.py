@@ -38,11 +38,17 @@ class LeaderInIsr(Invariant):
             write = change.write
             leader = change.state.leader
             isr = list(change.state.isr)
-            assignment = change.assignments.get(change.tp.partition)
+            if change.assignments:
+                assignment = change.assignments.get(change.tp.partition)
+                replicas = list(assignment.replicas) if assignment else []
+            else:
+                replicas = isr  # there is no assignment to compare with
+
             last = change.last_readable
-            replicas = list(assignment.replicas if assignment else ()) if change.assignments else isr
-            before = last.state.isr if last and last.state else ()
-            if (leader != NO_LEADER and leader not in isr) or any(r not in replicas and r not in before for r in isr):
+            isr_before = last.state.isr if last and last.state else ()
+            leads_from_outside = leader != NO_LEADER and leader not in isr
+            unassigned_joined = any(member not in replicas and member not in isr_before for member in isr)
+            if leads_from_outside or unassigned_joined:
                 seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, assignment {format_item(replicas)}"
                 witness = write.witness(leader=leader, isr=isr, assignment=replicas)
                 found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))

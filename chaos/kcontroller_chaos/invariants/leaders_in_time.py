@@ -6,6 +6,7 @@ A replica may lead if it is in sync, if the partition is new, or if the topic al
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.facts.partitions import Life, Phase, timelines
@@ -30,7 +31,7 @@ class LeadersInTime(DeadlineInvariant):
         declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
         default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
         settings = Settings(history)
-        unclean = dict[str, Stretches]()
+        unclean: dict[str, Stretches] = {}
         for life in timelines(history).lives:
             for since_us, until_us in _leaderless(model, life):
                 until_us = min([until_us, *(t_us for t_us in declined if t_us >= since_us)])
@@ -49,11 +50,18 @@ def _leaderless(model: ClusterHealth, life: Life) -> Iterator[Span]:
     """Yields the spans in which the partition has no state, no leader, or a leader that is not registered."""
     led: list[Span] = []
     for leader in sorted({phase.state.leader for phase in life.phases if phase.state is not None}):
-        for start_us, end_us in life.spans(lambda phase: phase.state is not None and phase.state.leader == leader):  # noqa: B023
-            tenures = model.brokers.get(leader, ())
-            led += [(max(start_us, one.start_us), min(end_us, one.end_us)) for one in tenures]
+        for start_us, end_us in life.spans(partial(_is_leader, leader)):
+            for tenure in model.brokers.get(leader, ()):
+                since_us = max(start_us, tenure.start_us)
+                until_us = min(end_us, tenure.end_us)
+                if since_us < until_us:
+                    led.append((since_us, until_us))
     whole = ALWAYS.within([(life.phases[0].start_us, life.end_us)])
-    yield from whole.without(span for span in led if span[0] < span[1]).spans
+    yield from whole.without(led).spans
+
+
+def _is_leader(broker: int, phase: Phase) -> bool:
+    return phase.state is not None and phase.state.leader == broker
 
 
 def _as_candidate(
@@ -65,13 +73,18 @@ def _as_candidate(
     def is_replica(phase: Phase) -> bool:
         return node in phase.assignment.replicas
 
-    live = offline & model.eligible_for(node, life.tp)
     # As in Kafka, a reassignment that adds a live replica starts no election. These events do.
-    triggers = [offline.spans[0][0], *(one.start_us for one in (*model.registrations[node], *model.terms))]
-    for may_lead, reason in (
-        (live.within(life.spans(is_in_sync)), "has the live in-sync replica"),
-        ((live & unclean).within(life.spans(is_replica)), "allows unclean election and has the live replica"),
-    ):
+    went_offline_us, _ = offline.spans[0]
+    triggers = [went_offline_us]
+    triggers += [registration.start_us for registration in model.registrations[node]]
+    triggers += [term.start_us for term in model.terms]
+
+    live = offline & model.eligible_for(node, life.tp)
+    candidacies = {
+        "has the live in-sync replica": live.within(life.spans(is_in_sync)),
+        "allows unclean election and has the live replica": (live & unclean).within(life.spans(is_replica)),
+    }
+    for reason, may_lead in candidacies.items():
         for start_us, end_us in may_lead.spans:
             since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
             seen = f"{life.tp} {reason} {node}, but no live leader"

@@ -40,6 +40,8 @@ class MetadataAgreesAfterHealing(Invariant):
                     witness = {"node": event["node"], "what": subject, "told": seen, "zookeeper": expected}
                     aspect = "cluster" if subject in ("controller", "brokers") else "partition"
                     found.append(Violation(checks=checks, seen=message, where=subject, witness=witness, aspect=aspect))
-        if (silent := silent_nodes(history)) and not found and history.of(RunEnded):  # a test may have paused it
+
+        silent = silent_nodes(history)
+        if silent and not found and history.of(RunEnded):  # a test may have paused it
             return Verdict.unknown(f"no metadata of {silent[0]}")
         return first_of(found, checks).except_for(silent)

@@ -19,6 +19,7 @@ from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import BrokerMetadata
 
 _STATE = "(leader, leader epoch, ISR, version)"
+_NO_PARTITION = -1
 
 
 class MetadataInTime(DeadlineInvariant):
@@ -29,7 +30,7 @@ class MetadataInTime(DeadlineInvariant):
 
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
         # The controller may skip a registration that another client wrote.
-        own = [n for n in model.nodes if all(r.node == n and r.edited_us == FOREVER for r in model.brokers.get(n, ()))]
+        own = [node for node in model.nodes if _wrote_own_registrations(model, node)]
         truths = {"controller": [(term.start_us, [term.node]) for term in model.terms], "brokers": _live(model, own)}
         states = [(life, _states(life)) for life in timelines(history).lives]
         views = _views(history, own)
@@ -39,10 +40,13 @@ class MetadataInTime(DeadlineInvariant):
             for what, truth in truths.items():
                 seen = f"node {node} has {{view}} as the {what}, but ZooKeeper has {{truth}}"
                 # A controller whose own broker has the wrong brokers has not handled the change itself.
-                stalls = [(one.start_us, one.end_us) for one in model.terms if one.node == node and what == "brokers"]
+                stalls = []
+                if what == "brokers":
+                    stalls = [(term.start_us, term.end_us) for term in model.terms if term.node == node]
                 witness = {"node": node, "what": what}
                 catch_up = Obligation(NEVER, able, model.bound_us, seen, witness, stalls=stalls, aspect="cluster")
-                yield from lags(catch_up, truth, starts + views.get((node, what, -1), []))
+                yield from lags(catch_up, truth, starts + views.get((node, what, _NO_PARTITION), []))
+
             for life, steps in states:
                 seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
                 catch_up = Obligation(
@@ -51,9 +55,21 @@ class MetadataInTime(DeadlineInvariant):
                 yield from lags(catch_up, steps, starts + views.get((node, life.tp.topic, life.tp.partition), []))
 
 
+def _wrote_own_registrations(model: ClusterHealth, node: int) -> bool:
+    return all(tenure.node == node and tenure.edited_us == FOREVER for tenure in model.brokers.get(node, ()))
+
+
 def _live(model: ClusterHealth, nodes: list[int]) -> list[Step]:
-    edges = sorted({t_us for node in nodes for one in model.registrations[node] for t_us in (one.start_us, one.end_us)})
-    return [(t_us, [node for node in nodes if not model.absent(node).covers(t_us)]) for t_us in edges if t_us < FOREVER]
+    changes_us: set[int] = set()
+    for node in nodes:
+        for registration in model.registrations[node]:
+            changes_us.update((registration.start_us, registration.end_us))
+
+    steps: list[Step] = []
+    for t_us in sorted(changes_us - {FOREVER}):
+        live = [node for node in nodes if not model.absent(node).covers(t_us)]
+        steps.append((t_us, live))
+    return steps
 
 
 def _states(life: Life) -> list[Step]:
@@ -66,14 +82,17 @@ def _states(life: Life) -> list[Step]:
 
 
 def _views(history: History, nodes: list[int]) -> dict[tuple[int | None, str, int], list[Step]]:
-    """Maps (node, topic, partition) to the node's views. The controller and the brokers have the partition number -1."""
+    """Maps (node, topic, partition) to the node's views. The controller and the brokers have `_NO_PARTITION`."""
     views: dict[tuple[int | None, str, int], list[Step]] = {}
     for event in history.of(BrokerMetadata):
         node = node_of(event)
         t_us = event["t_us"]
-        views.setdefault((node, "controller", -1), []).append((t_us, [event["controller"]]))
-        views.setdefault((node, "brokers", -1), []).append((t_us, [one for one in event["brokers"] if one in nodes]))
+        brokers = [broker for broker in event["brokers"] if broker in nodes]
+        views.setdefault((node, "controller", _NO_PARTITION), []).append((t_us, [event["controller"]]))
+        views.setdefault((node, "brokers", _NO_PARTITION), []).append((t_us, brokers))
         for topic, columns in event["topics"].items():
-            for row in zip(*(columns[name] for name in BrokerMetadata.columns), strict=True):
-                views.setdefault((node, topic, row[0]), []).append((t_us, row[1:]))
+            rows = zip(*(columns[name] for name in BrokerMetadata.columns), strict=True)
+            for number, leader, leader_epoch, isr, version in rows:
+                state = (leader, leader_epoch, isr, version)
+                views.setdefault((node, topic, number), []).append((t_us, state))
     return views

@@ -34,7 +34,7 @@ class NoInternalErrors(Invariant):
         if history.schema < FIRST_SCHEMA:
             return Verdict.of(0, "the release that stored the run did not record `node.internal-error`")
         checks = len(history.of(NodeStarted))
-        found = list[Verdict]()
+        found: list[Verdict] = []
         fatal = failover_errors(history)
         for event in history.of(NodeInternalError):
             node = node_of(event)

@@ -24,29 +24,35 @@ class NoIsrJoinDuringShutdown(Invariant):
     source = "KAFKA-14140 (fixed in Kafka 3.4)"
 
     def check(self, history: History) -> Verdict:
+        facts = facts_of(history)
         shutdowns = history.of(ControllerControlledShutdown)
+        if not shutdowns:
+            return Verdict.of(0)
+
         checks = sum(len(shutdown["relieved"]) for shutdown in shutdowns)
         found: list[Verdict] = []
-        facts = facts_of(history)
-        for change in facts.states if shutdowns else ():
-            if (state := change.state) is None or change.before is None:
+        for change in facts.states:
+            state = change.state
+            if state is None or change.before is None:
                 continue
             write = change.write
             joined = set(state.isr).difference(change.before.isr)
-            for shutdown in (one for one in shutdowns if one["broker"] in joined):
+            for shutdown in shutdowns:
                 broker = shutdown["broker"]
-                removed_at = shutdown["relieved"].get(str(change.tp))
-                registered = [
-                    one.zxid for one in facts.brokers.get(broker, ()) if one.zxid <= write.zxid < one.end_zxid
-                ]
-                if (
-                    removed_at is None
-                    or write.zxid <= shutdown.get("zxid", 0)  # may be an earlier topic with the same name
-                    or state.partition_epoch <= removed_at
-                    or state.controller_epoch != shutdown["epoch"]
-                    or shutdown["broker_epoch"] not in registered
-                ):
+                if broker not in joined:
                     continue
+                removed_at = shutdown["relieved"].get(str(change.tp))
+                if removed_at is None or state.partition_epoch <= removed_at:
+                    continue
+                if write.zxid <= shutdown.get("zxid", 0):
+                    continue  # may be an earlier topic with the same name
+                if state.controller_epoch != shutdown["epoch"]:
+                    continue
+                tenures = facts.brokers.get(broker, ())
+                broker_epochs = [tenure.zxid for tenure in tenures if tenure.zxid <= write.zxid < tenure.end_zxid]
+                if shutdown["broker_epoch"] not in broker_epochs:
+                    continue  # the registration that was shutting down has ended
+
                 seen = f"{change.tp}: broker {broker} rejoined the ISR after controlled shutdown "
                 seen += f"had removed it at partition epoch {removed_at}"
                 witness = {"zxid": hex(write.zxid), "path": write.path, "isr": list(state.isr), "broker": broker}

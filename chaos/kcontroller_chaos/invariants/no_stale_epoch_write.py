@@ -39,7 +39,9 @@ class NoStaleEpochWrite(Invariant):
         checks = 0
         found: list[Verdict] = []
         # Only ZkAdminManager creates or extends a topic.
-        extensions = (one.write for one in facts_of(history).topics if len(one.partitions) > len(one.before))
+        extensions = (
+            change.write for change in facts_of(history).topics if len(change.partitions) > len(change.before)
+        )
         unfenced = leader_writes(history) | {(write.zxid, write.path) for write in extensions}
         for write in writes(history):
             if write.own is None or not _is_controller_write(write) or (write.zxid, write.path) in unfenced:

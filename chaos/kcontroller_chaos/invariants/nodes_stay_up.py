@@ -43,38 +43,58 @@ class NodesStayUp(Invariant):
         ready = history.of(NodeReady)
         if tree is None and not ready and not history.of(RunEnded):
             return Verdict.unknown("the run did not finish: no zk.tree event")
+
         checks = max(len(history.statuses), len({event["node"] for event in ready}), 1)
         found: list[Verdict] = []
-        causes = [(event, exit_cause(history, event)) for event in _exits(history)]
-        for event in (event for event, cause in causes if not cause):
-            seen = f"node {event['node']} exited with status {event['status']}{_reason(history, event)}"
-            where = f"{_files(history, event['node'])}, {event['t_us'] / 1e6:.3f} s into the run"
-            witness = {"node": event["node"], "status": event["status"], "t_us": event["t_us"]}
-            found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
-        last = {event["node"]: event for event in ready if _is_relevant(history, event)}
-        if unready := [event for event in last.values() if event["why"]]:
-            seen = "; ".join(_not_ready(history, event) for event in unready)
-            where = ", ".join(_files(history, event["node"]) for event in unready)
-            witness = {key: value for key, value in unready[0].items() if key != "exited"}
-            found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
-        missing = [node for node in sorted(history.statuses) if tree and node not in tree["brokers"]]
-        if tree and missing:
-            seen = f"running but not registered: {', '.join(f'node {node}' for node in missing)}"
-            witness = {"missing": missing, "brokers": tree["brokers"]}
-            found.append(
-                Violation(
-                    checks=checks,
-                    seen=seen,
-                    where="/brokers/ids",
-                    witness=witness,
-                    nodes=tuple(missing),
-                    aspect="unregistered",
-                )
-            )
-        down = len({*missing, *(event["node"] for event in unready)})
-        rulings = [Ruling(WAIVED, cause) if cause else Ruling(VIOLATED) for _, cause in causes]
-        rulings += [Ruling(VIOLATED)] * down + [Ruling(MET)] * (checks - down)
+        rulings: list[Ruling] = []
+        for exited in _exits(history):
+            if cause := exit_cause(history, exited):
+                rulings.append(Ruling(WAIVED, cause))
+            else:
+                rulings.append(Ruling(VIOLATED))
+                found.append(_unexplained_exit(history, exited, checks))
+
+        last_ready = {event["node"]: event for event in ready if _is_relevant(history, event)}
+        unready = [event for event in last_ready.values() if event["why"]]
+        if unready:
+            found.append(_unready_nodes(history, unready, checks))
+        down = {event["node"] for event in unready}
+
+        if tree:
+            missing = [node for node in sorted(history.statuses) if node not in tree["brokers"]]
+            if missing:
+                found.append(_unregistered_nodes(tree, missing, checks))
+            down.update(missing)
+
+        rulings += [Ruling(VIOLATED)] * len(down)
+        rulings += [Ruling(MET)] * (checks - len(down))
         return replace(first_of(found, checks), obligations=count(rulings))
+
+
+def _unexplained_exit(history: History, exited: Event, checks: int) -> Verdict:
+    seen = f"node {exited['node']} exited with status {exited['status']}{_reason(history, exited)}"
+    where = f"{_files(history, exited['node'])}, {exited['t_us'] / 1e6:.3f} s into the run"
+    witness = {"node": exited["node"], "status": exited["status"], "t_us": exited["t_us"]}
+    return Verdict.violated(checks, seen=seen, where=where, witness=witness)
+
+
+def _unready_nodes(history: History, unready: list[Event], checks: int) -> Verdict:
+    seen = "; ".join(_not_ready(history, event) for event in unready)
+    where = ", ".join(_files(history, event["node"]) for event in unready)
+    witness = {key: value for key, value in unready[0].items() if key != "exited"}
+    return Verdict.violated(checks, seen=seen, where=where, witness=witness)
+
+
+def _unregistered_nodes(tree: Event, missing: list[int], checks: int) -> Violation:
+    names = ", ".join(f"node {node}" for node in missing)
+    return Violation(
+        checks=checks,
+        seen=f"running but not registered: {names}",
+        where="/brokers/ids",
+        witness={"missing": missing, "brokers": tree["brokers"]},
+        nodes=tuple(missing),
+        aspect="unregistered",
+    )
 
 
 def _files(history: History, node: int) -> str:
@@ -93,8 +113,10 @@ def _fault_active(history: History, ready: Event) -> bool:
     """Whether a fault that may have ended this node is still active, as in the middle of a test."""
     failed = [event["fault"] for event in history.of(FaultNotHealed) if event["t_us"] <= ready["t_us"]]
     return any(
-        ready["node"] in one.nodes and one.asked_us <= ready["t_us"] < one.end_us and one.fault not in failed
-        for one in terminating_faults(history)
+        ready["node"] in attempt.nodes
+        and attempt.asked_us <= ready["t_us"] < attempt.end_us
+        and attempt.fault not in failed
+        for attempt in terminating_faults(history)
     )
 
 
@@ -108,7 +130,8 @@ def _reason(history: History, exited: Event) -> str:
     """Returns a suffix with the reason for an exit: a built-in node's error, a logged error, or a program's output."""
     steps = history.of(NodeStarted, NodeStopping)
     before = [step for step in steps if step["node"] == exited["node"] and step["t_us"] <= exited["t_us"]]
-    if before and (error := before[-1].get("error")):
+    error = before[-1].get("error") if before else None
+    if error:
         return f": {printable(error)}"
     if logged := exited.get("logged"):
         return f"; the last error in its log: {printable(logged)}"
@@ -118,7 +141,7 @@ def _reason(history: History, exited: Event) -> str:
 
 def _last_output(history: History, event: Event) -> str:
     """Quotes the last output of the node's most recent process that exited before the event, if any was recorded."""
-    ended = [e for e in history.of(ProgramEnded) if e["node"] == event["node"] and e["t_us"] <= event["t_us"]]
+    ended = [end for end in history.of(ProgramEnded) if end["node"] == event["node"] and end["t_us"] <= event["t_us"]]
     lines = [printable(line) for line in ended[-1]["last"]] if ended else []
     return f"; its last output: {' | '.join(lines)}" if lines else ""
 
@@ -126,5 +149,6 @@ def _last_output(history: History, event: Event) -> str:
 def _exits(history: History) -> list[Event]:
     """Returns the process exits before the end of the run."""
     snapshots = [int(event["t_us"]) for event in history.of(ZkTree, NodeReady)]
-    ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=max(snapshots, default=FOREVER))
+    last_snapshot_us = max(snapshots, default=FOREVER)
+    ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=last_snapshot_us)
     return [event for event in history.of(ProcessExited) if event["t_us"] < ended_us]

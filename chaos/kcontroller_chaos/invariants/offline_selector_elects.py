@@ -30,10 +30,12 @@ class OfflineSelectorElects(Invariant):
     def check(self, history: History) -> Verdict:
         if history.schema < FIRST_SCHEMA:
             return Verdict.of(0, "the release that stored the run did not record `selector.no-leader`")
-        checks = sum(one["calls"] for one in history.of(SelectorCalled) if one["reason"] == ElectionReason.OFFLINE)
+        checks = sum(
+            event["calls"] for event in history.of(SelectorCalled) if event["reason"] == ElectionReason.OFFLINE
+        )
         missed = history.of(SelectorNoLeader)
         count = sum(event["affected"] for event in missed)
-        found = list[Verdict]()
+        found: list[Verdict] = []
         for event in missed:
             partition = f"{event['topic']}-{event['partition']}"
             seen = (

@@ -32,17 +32,19 @@ class OneControllerAfterHealing(Invariant):
         owner = tree["controller_owner"]
         if len(active) == 1 and owner is not None and list(active.values()) == [owner]:
             return Verdict.of(len(history.statuses)).except_for(silent_nodes(history))
-        named = ", ".join(f"node {n} ({s})" for n, s in active.items()) or "none"
+
+        named = ", ".join(f"node {node} ({session})" for node, session in active.items()) or "none"
         seen = f"active controllers: {named}; owner of /controller: {owner or 'none'}"
         witness = {"active": sorted(active), "sessions": active, "controller_owner": owner}
         violation = Violation(checks=len(history.statuses), seen=seen, where="the end", witness=witness)
+
         stale = tuple(node for node, session in active.items() if session != owner)
         found = [replace(violation, aspect="stale", nodes=stale)] if stale else []
         if owner not in active.values():
             changes = history.of(ControllerFailover, ControllerResigned)
-            since_us = (
-                changes[-1]["t_us"] if changes and changes[-1]["kind"] == ControllerResigned.kind else tree["t_us"]
-            )
+            since_us = tree["t_us"]
+            if changes and changes[-1]["kind"] == ControllerResigned.kind:
+                since_us = changes[-1]["t_us"]
             found.append(replace(violation, aspect="none", stall=(since_us, FOREVER)))
         return first_of(found or [violation], violation.checks)
 

@@ -34,8 +34,10 @@ class PartitionsOnlineAfterHealing(Invariant):
             isr = partition["isr"]
             candidates = _first_candidates(history, partition) if isr is None else isr
             may_be_led = leader in live or any(broker in live for broker in candidates)
-            checks += may_be_led
-            if leader in live or not may_be_led:
+            if not may_be_led:
+                continue
+            checks += 1
+            if leader in live:
                 continue
             name = f"{partition['topic']}-{partition['partition']}"
             seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, live brokers {format_item(live)}"
@@ -47,8 +49,12 @@ class PartitionsOnlineAfterHealing(Invariant):
 def _first_candidates(history: History, partition: Event) -> list[int]:
     """Returns the replicas of a partition without a state, except those added since the controller last had to elect."""
     facts = facts_of(history)
+    triggers_us = [tenure.start_us for tenure in facts.controllers]
+    for tenures in facts.brokers.values():
+        triggers_us += [tenure.start_us for tenure in tenures]
+
     name = (partition["topic"], partition["partition"])
-    starts_us = [one.start_us for tenures in (facts.controllers, *facts.brokers.values()) for one in tenures]
-    moves_us = [e["t_us"] for e in history.of(ReplicasReassigned) if (e["topic"], e["partition"]) == name]
-    is_waiting = bool(moves_us) and moves_us[-1] > max(starts_us, default=0)
-    return [replica for replica in partition["replicas"] if not (is_waiting and replica in partition["adding"])]
+    moves = [event for event in history.of(ReplicasReassigned) if (event["topic"], event["partition"]) == name]
+    if moves and moves[-1]["t_us"] > max(triggers_us, default=0):
+        return [replica for replica in partition["replicas"] if replica not in partition["adding"]]
+    return list(partition["replicas"])

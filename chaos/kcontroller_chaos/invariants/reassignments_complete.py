@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
+from typing import NamedTuple
 
 from kcontroller_chaos.analysis.facts.changes import PlanChange, TopicChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
@@ -23,6 +24,13 @@ from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
 
 Targets = dict[str, list[int]]
+
+
+class _Entry(NamedTuple):
+    """A partition's entry in /admin/reassign_partitions."""
+
+    written_us: int
+    target: list[int]
 
 
 class ReassignmentsComplete(Invariant):
@@ -40,12 +48,13 @@ class ReassignmentsComplete(Invariant):
         replaced = with_replaced_ids(history)
         found: list[Verdict] = []
         for partition in tree["partitions"]:
-            name = f"{partition['topic']}-{partition['partition']}"
+            name = _partition_name(partition)
             in_progress = bool(partition.get("adding") or partition.get("removing") or name in requested)
             if (not in_progress and name not in targets) or partition["topic"] in replaced:
                 continue
             checks += 1
-            if (seen := _problem(partition, targets.get(name), in_progress, tree["brokers"])) is not None:
+            seen = _problem(partition, targets.get(name), in_progress, tree["brokers"])
+            if seen is not None:
                 witness = {
                     "topic": partition["topic"],
                     "partition": partition["partition"],
@@ -77,38 +86,61 @@ def _problem(partition: Event, target: list[int] | None, in_progress: bool, live
 
 def _requested_targets(history: History) -> Targets:
     """Maps each partition to its last requested replicas, if that request is unambiguous and was not rejected."""
-    failed = [e for e in history.of(ReassignmentFailed) if not _starts(history, e, e["target"], e["t_us"])]
-    rejected = [(f"{e['topic']}-{e['partition']}", e["target"]) for e in failed]
-    written = _znode_requests(history)
-    deleted_us = {change.name: change.write.t_us for change in facts_of(history).topics if change.deleted}
-    requests: dict[str, Event] = {
-        f"{e['topic']}-{e['partition']}": e
-        for e in history.of(ReassignmentRequested)
-        if e["topic"] not in deleted_us or deleted_us[e["topic"]] < e["t_us"] - EVENT_ORDER_SLACK_US
-    }
-    targets = {name: target for name, (t_us, target) in written.items() if name not in requests}
+    entries = _znode_requests(history)
+    requests = _recorded_requests(history)
+    targets = {name: entry.target for name, entry in entries.items() if name not in requests}
     for name, request in requests.items():
-        between_us = int(request["t_us"]) - written.get(name, (0, []))[0]
-        if between_us < -EVENT_ORDER_SLACK_US:
-            targets[name] = written[name][1]
-        elif between_us > EVENT_ORDER_SLACK_US and _started(history, request):
-            targets[name] = request["target"]
-            if name in written and _started_after(history, request, *written[name]):
-                targets[name] = written[name][1]
+        target = _later_target(history, request, entries.get(name))
+        if target is not None:
+            targets[name] = target
+
     for name, withdrawn_us in _withdrawal_times(history).items():
-        asked_us = (
-            written.get(name, (-1, []))[0],
-            requests[name]["t_us"] - EVENT_ORDER_SLACK_US if name in requests else -1,
-        )
-        if max(asked_us) < withdrawn_us:
+        written_us = entries[name].written_us if name in entries else -1
+        requested_us = requests[name]["t_us"] - EVENT_ORDER_SLACK_US if name in requests else -1
+        if max(written_us, requested_us) < withdrawn_us:
             targets.pop(name, None)
+
+    rejected = []
+    for failure in history.of(ReassignmentFailed):
+        if not _starts(history, failure):
+            rejected.append((_partition_name(failure), failure["target"]))
     return {name: target for name, target in targets.items() if (name, target) not in rejected}
+
+
+def _partition_name(event: Event) -> str:
+    return f"{event['topic']}-{event['partition']}"
+
+
+def _recorded_requests(history: History) -> dict[str, Event]:
+    """Maps each partition to the last request that a controller recorded, unless its topic may have been deleted since."""
+    deleted_us = {change.name: change.write.t_us for change in facts_of(history).topics if change.deleted}
+    requests: dict[str, Event] = {}
+    for request in history.of(ReassignmentRequested):
+        topic = request["topic"]
+        if topic not in deleted_us or deleted_us[topic] < request["t_us"] - EVENT_ORDER_SLACK_US:
+            requests[_partition_name(request)] = request
+    return requests
+
+
+def _later_target(history: History, request: Event, entry: _Entry | None) -> list[int] | None:
+    """Returns the target of the request or of the entry, whichever took effect last, or None if that is uncertain."""
+    written_us = entry.written_us if entry else 0
+    after_entry_us = int(request["t_us"]) - written_us
+    if entry and after_entry_us < -EVENT_ORDER_SLACK_US:
+        return entry.target
+    if after_entry_us <= EVENT_ORDER_SLACK_US or not _started(history, request):
+        return None
+    if entry and _started_after(history, request, entry.written_us, entry.target):
+        return entry.target
+    return list(request["target"])
 
 
 def _withdrawal_times(history: History) -> dict[str, int]:
     """Maps each partition to the last time that a tool removed its reassignment from the plan or from its topic."""
     withdrawn: dict[str, int] = {}
-    for change in (one for one in facts_of(history).changes if one.write.own is None):
+    for change in facts_of(history).changes:
+        if change.write.own is not None:
+            continue  # a controller wrote it
         if isinstance(change, PlanChange):
             withdrawn |= {str(tp): change.write.t_us for tp in change.before if tp not in change.targets}
         elif isinstance(change, TopicChange):
@@ -123,8 +155,7 @@ def _reassigning(partitions: Mapping[int, Assignment]) -> set[int]:
 
 def _started(history: History, request: Event) -> bool:
     """Whether the controller started this request. A fenced controller records a request but cannot start it."""
-    starts = _starts(history, request, request["target"], request["t_us"])
-    return any(event["writer"] == request["writer"] for event in starts)
+    return any(event["writer"] == request["writer"] for event in _starts(history, request))
 
 
 def _started_after(history: History, request: Event, written_us: int, target: list[int]) -> bool:
@@ -135,7 +166,8 @@ def _started_after(history: History, request: Event, written_us: int, target: li
     """
     current = None
     for event in _of_partition(history, request):
-        before, current = current, _target(event)
+        before = current
+        current = _target(event)
         if event["kind"] == ReplicasReassigned.kind and current == target and event["t_us"] >= written_us:
             if event["t_us"] >= request["t_us"]:
                 return True
@@ -144,9 +176,10 @@ def _started_after(history: History, request: Event, written_us: int, target: li
     return False
 
 
-def _starts(history: History, request: Event, target: list[int], since_us: int) -> list[Event]:
+def _starts(history: History, request: Event) -> list[Event]:
+    """Returns the writes of the request's target from the time of the request on."""
     events = (event for event in _of_partition(history, request) if event["kind"] == ReplicasReassigned.kind)
-    return [event for event in events if event["t_us"] >= since_us and _target(event) == target]
+    return [event for event in events if event["t_us"] >= request["t_us"] and _target(event) == request["target"]]
 
 
 def _of_partition(history: History, other: Event) -> list[Event]:
@@ -166,14 +199,14 @@ def _target(event: Event) -> list[int]:
     return event.get("target") or [replica for replica in event["replicas"] if replica not in event["removing"]]
 
 
-def _znode_requests(history: History) -> dict[str, tuple[int, list[int]]]:
-    """Maps each partition to the time and target of its last entry written by a client other than a controller."""
-    topics: dict[str, dict[str, tuple[int, list[int]]]] = {}
+def _znode_requests(history: History) -> dict[str, _Entry]:
+    """Maps each partition to its last entry written by a client other than a controller."""
+    topics: dict[str, dict[str, _Entry]] = {}
     for change in facts_of(history).changes:
         if isinstance(change, PlanChange) and change.write.own is None:
             for tp, target in change.targets.items():
                 if change.before.get(tp) != target:
-                    topics.setdefault(tp.topic, {})[str(tp)] = change.write.t_us, list(target)
+                    topics.setdefault(tp.topic, {})[str(tp)] = _Entry(change.write.t_us, list(target))
         elif isinstance(change, TopicChange) and change.write.type != "set":
             topics.pop(change.name, None)
     return {name: entry for targets in topics.values() for name, entry in targets.items()}

@@ -5,6 +5,7 @@ Checked with the timed invariants, because it needs the settings that they recor
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.facts.periods import RequestPeriod
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import seconds
@@ -18,9 +19,23 @@ from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
 
 NOT_ELECTING = (
-    *("add_node", "add_partitions", "cancel_reassignment", "create_topic", "delete_topic", "elect_preferred"),
-    *("elect_unclean", "reassign", "set_config", "withdraw_request", "request_add_partitions", "request_create_topic"),
-    *("request_delete_topic", "request_list_reassignments", "request_set_config", "legacy_", "execute_plan"),
+    "add_node",
+    "add_partitions",
+    "cancel_reassignment",
+    "create_topic",
+    "delete_topic",
+    "elect_preferred",
+    "elect_unclean",
+    "reassign",
+    "set_config",
+    "withdraw_request",
+    "request_add_partitions",
+    "request_create_topic",
+    "request_delete_topic",
+    "request_list_reassignments",
+    "request_set_config",
+    "legacy_",
+    "execute_plan",
 )
 """The prefixes of the admin actions that send no ElectLeaders request for a preferred election."""
 
@@ -36,21 +51,28 @@ class RebalanceOnlyIfEnabled(TimedInvariant):
             return Verdict.of(0, "the requests of a test or of a user's client are not recorded")
         if AUTO_LEADER_REBALANCE.of(health(history).config):
             return Verdict.of(0, "automatic rebalancing is enabled")
-        requests = [one for one in facts_of(history).requests if one.opened.path == PREFERRED_ELECTION]
+        requests = [request for request in facts_of(history).requests if request.opened.path == PREFERRED_ELECTION]
         for event in history.of(LeaderElected):
             t_us = event["t_us"]
             if event["reason"] != ElectionReason.PREFERRED:
                 continue
-            if any(e["t_us"] <= t_us and not e["action"].startswith(NOT_ELECTING) for e in history.of(AdminInvoke)):
+            earlier_actions = (invoke["action"] for invoke in history.of(AdminInvoke) if invoke["t_us"] <= t_us)
+            if any(not action.startswith(NOT_ELECTING) for action in earlier_actions):
                 why = "in which an admin action may have requested an election"
                 return Verdict.of(0, f"preferred leaders were elected at {seconds(t_us)}, in a run {why}")
-            # A controller may act on a request that it has read until it has deleted that request itself.
-            if not any(
-                one.start_us <= t_us and (one.closed is None or one.closed.own != event["epoch"] or t_us <= one.end_us)
-                for one in requests
-                if one.opened.epoch <= event["epoch"] and (one.closed is None or one.closed.epoch >= event["epoch"])
-            ):
+            if not any(_may_act_on(request, event["epoch"], t_us) for request in requests):
                 seen = f"the controller of epoch {event['epoch']} elected preferred leaders without a request"
                 witness = {"t_us": t_us, "writer": event["writer"]}
                 return Verdict.violated(1, seen=seen, where=f"{t_us / 1e6:.3f} s", witness=witness)
         return Verdict.of(1)
+
+
+def _may_act_on(request: RequestPeriod, epoch: int, t_us: int) -> bool:
+    """A controller may act on a request that it has read until it has deleted that request itself."""
+    if request.opened.epoch > epoch or request.start_us > t_us:
+        return False
+    if request.closed is None:
+        return True
+    if request.closed.epoch < epoch:
+        return False  # it was gone before this controller's election
+    return request.closed.own != epoch or t_us <= request.end_us

@@ -25,9 +25,13 @@ class RegisteredInTime(DeadlineInvariant):
         for node in model.nodes:
             # As in Kafka, a broker does not notice that another client has deleted its registration.
             registrations = model.registrations[node]
-            following = [one.start_us for one in registrations[1:]] + [FOREVER]
-            edits = [(one.edited_us, until_us) for one, until_us in zip(registrations, following, strict=False)]
-            able = model.responsive(node).without(span for span in edits if span[0] < span[1])
+            next_starts_us = [registration.start_us for registration in registrations[1:]] + [FOREVER]
+            unnoticed = []
+            for registration, next_start_us in zip(registrations, next_starts_us, strict=False):
+                if registration.edited_us < next_start_us:
+                    unnoticed.append((registration.edited_us, next_start_us))
+            able = model.responsive(node).without(unnoticed)
+
             started_us = model.processes[node][0].start_us
             for span in model.absent(node).within([(started_us, FOREVER)]).spans:
                 yield Obligation(span, able, model.bound_us, f"node {node} is not registered", {"node": node})

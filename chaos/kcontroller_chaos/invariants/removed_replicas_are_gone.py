@@ -35,22 +35,24 @@ class RemovedReplicasAreGone(Invariant):
         hosted: dict[tuple[str, str], int] = {}
         failed = history.of(BrokerLogDirOffline, BrokerLogDirFailed)
         checks = 0
-        deleted = dict[tuple[str, str], Event]()
+        deleted: dict[tuple[str, str], Event] = {}
         events = history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
         for event in sorted(events, key=lambda event: int(event["seq"])):
             replica = (str(event["writer"]), f"{event['topic']}-{event['partition']}")
             epoch = event["leader_epoch"]
             if event["kind"] != BrokerStopReplica.kind:
                 hosted[replica] = epoch
-            elif (
-                event["delete"] and (hosted_epoch := hosted.get(replica)) is not None and not _is_offline(event, failed)
-            ):
-                checks += 1
-                if event["refused"] == ErrorCode.NONE:
-                    del hosted[replica]
-                    deleted[replica] = event
-                elif epoch >= hosted_epoch or epoch == EPOCH_DURING_DELETE:
-                    return _violated(checks, event, hosted_epoch)
+                continue
+            hosted_epoch = hosted.get(replica)
+            if not event["delete"] or hosted_epoch is None or _is_offline(event, failed):
+                continue
+
+            checks += 1
+            if event["refused"] == ErrorCode.NONE:
+                del hosted[replica]
+                deleted[replica] = event
+            elif epoch >= hosted_epoch or epoch == EPOCH_DURING_DELETE:
+                return _violated(checks, event, hosted_epoch)
         return _check_logs(history, deleted, checks)
 
 
@@ -59,7 +61,8 @@ def _check_logs(history: History, deleted: Mapping[tuple[str, str], Event], chec
     processes = last_processes(history)
     for node, status in sorted(history.statuses.items()):
         for name in status.get("stray_logs", ()):
-            if (request := deleted.get((processes.get(node, ""), name))) is not None:
+            request = deleted.get((processes.get(node, ""), name))
+            if request is not None:
                 seen = f"{request['writer']} confirmed the deletion of {name}, but still has its log"
                 witness = {key: request[key] for key in ("topic", "partition", "t_us")} | {"node": request["writer"]}
                 return Verdict.violated(checks, seen=seen, where=f"{request['writer']}, {name}", witness=witness)
@@ -68,11 +71,15 @@ def _check_logs(history: History, deleted: Mapping[tuple[str, str], Event], chec
 
 def _is_offline(request: Event, failed: Sequence[Event]) -> bool:
     """Whether the broker returned a storage error after it had reported the replica's, or its last, directory as failed."""
+    if request["refused"] != ErrorCode.KAFKA_STORAGE_ERROR:
+        return False
     name = f"{request['topic']}-{request['partition']}"
-    return request["refused"] == ErrorCode.KAFKA_STORAGE_ERROR and any(
-        one["writer"] == request["writer"] and one["seq"] < request["seq"] and name in one.get("partitions", [name])
-        for one in failed
-    )
+    for failure in failed:
+        is_earlier = failure["writer"] == request["writer"] and failure["seq"] < request["seq"]
+        is_last_directory = "partitions" not in failure
+        if is_earlier and (is_last_directory or name in failure["partitions"]):
+            return True
+    return False
 
 
 def _violated(checks: int, request: Event, hosted_epoch: int) -> Verdict:

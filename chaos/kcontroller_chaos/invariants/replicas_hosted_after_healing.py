@@ -36,7 +36,7 @@ class ReplicasHostedAfterHealing(Invariant):
         failed = with_failed_log_dirs(history)
         checks = 0
         replaced = with_replaced_ids(history)
-        found = list[Verdict]()
+        found: list[Verdict] = []
         excused = silent_nodes(history)
         for partition in tree["partitions"]:
             for node in partition["replicas"]:

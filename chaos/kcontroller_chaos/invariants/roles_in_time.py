@@ -32,14 +32,14 @@ class RolesInTime(DeadlineInvariant):
             for node in life.brokers:
                 if node not in model.nodes or node in life.leftovers:
                     continue
-                view = [(one.start_us, None) for one in model.processes[node]] + views.get(
-                    (node, life.tp.topic, life.tp.partition), []
-                )
+                view: list[Step] = [(process.start_us, None) for process in model.processes[node]]
+                view += views.get((node, life.tp.topic, life.tp.partition), [])
                 seen = (
                     f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
                 )
                 eligible = model.eligible_for(node, life.tp)
-                if (key := (node, eligible.spans)) not in able:
+                key = (node, eligible.spans)
+                if key not in able:
                     able[key] = model.to_broker(node) & eligible
                 catch_up = Obligation(NEVER, able[key], model.bound_us, seen, {"node": node, **life.witness})
                 yield from lags(catch_up, _roles(model, life, node), view)
@@ -55,8 +55,11 @@ def _roles(model: ClusterHealth, life: Life, node: int) -> list[Step]:
         if state is None or node not in assignment.replicas:
             continue
         for tenure in model.brokers.get(state.leader, ()):
-            if (since_us := max(start_us, tenure.start_us)) < (until_us := min(end_us, tenure.end_us, last_us)):
-                steps += [(since_us, (state.leader, state.leader_epoch)), (until_us, None)]
+            since_us = max(start_us, tenure.start_us)
+            until_us = min(end_us, tenure.end_us, last_us)
+            if since_us < until_us:
+                steps.append((since_us, (state.leader, state.leader_epoch)))
+                steps.append((until_us, None))
     return steps
 
 

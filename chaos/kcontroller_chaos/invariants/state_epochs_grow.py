@@ -30,7 +30,9 @@ class StateEpochsGrow(Invariant):
             checks += 1
             write = change.write
             last = change.last_readable
-            if (seen := _problem(last.state if last else None, change.state, write.epoch)) is not None:
+            before = last.state if last else None
+            seen = _problem(before, change.state, write.epoch)
+            if seen is not None:
                 witness = write.witness(before=last and last.write.state, now=write.state, newest_epoch=write.epoch)
                 found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
         return first_of(found, checks)

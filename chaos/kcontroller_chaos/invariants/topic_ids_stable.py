@@ -62,9 +62,14 @@ class TopicIdsStable(Invariant):
             owner = this if topic_id is None else owners.setdefault(topic_id, this)
             if not topic.allows(write, topic_id) or owner != this:
                 seen = f"{write.path} has the id {format_value(topic_id)}"
-                seen += f" after {topic.id}" if owner == this else f", which {owner[0]} got at zxid {owner[1]:#x}"
+                if owner == this:
+                    seen += f" after {topic.id}"
+                else:
+                    owner_path, owner_zxid = owner
+                    seen += f", which {owner_path} got at zxid {owner_zxid:#x}"
                 witness = write.witness(before=topic.id, now=topic_id)
                 return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
+
             if topic_id is None and topic.id is not None and not topic.dropped:
                 topic.dropped = True
                 topic.known_to |= topic.readers & _loaded_before(history, write)

@@ -14,9 +14,17 @@ from kcontroller_chaos.invariants._duties import clients, elections, preference,
 from kcontroller_chaos.invariants._duties.facts import Due, Facts
 
 DUTIES: Sequence[Callable[[Facts], Iterator[Due]]] = (
-    *(replicas.first_leaders, replicas.isr_expansions, replicas.failed_log_dirs, replicas.controlled_shutdowns),
-    *(requests.request_znodes, requests.reassignments, requests.accepted_reassignments),
-    *(elections.preferred_elections, elections.rebalances, elections.unclean_elections),
+    replicas.first_leaders,
+    replicas.isr_expansions,
+    replicas.failed_log_dirs,
+    replicas.controlled_shutdowns,
+    requests.request_znodes,
+    requests.reassignments,
+    requests.accepted_reassignments,
+    elections.preferred_elections,
+    elections.rebalances,
+    elections.unclean_elections,
     preference.selected_leaders,
-    *(clients.client_operations, clients.isr_shrinks),
+    clients.client_operations,
+    clients.isr_shrinks,
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod
 from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.effects import DATA, LinkCut
@@ -26,7 +27,7 @@ def client_operations(facts: Facts) -> Iterator[Due]:
     leader. A second is allowed if it is how the client learns that its connection to that leader is closed. Each
     restarted node can leave one more closed connection, which the client notices only when it next uses it.
     """
-    starts = [[process.start_us for process in each] for each in facts.health.processes.values()]
+    starts = [[process.start_us for process in processes] for processes in facts.health.processes.values()]
     network_errors: dict[tuple[str, int], list[int]] = {}
     for start_us, step, previous in facts.operations:
         end_us = step["t_us"]
@@ -37,19 +38,20 @@ def client_operations(facts: Facts) -> Iterator[Due]:
             again = again and not _restarts_explain(network_errors[client], starts)
         elif step["type"] == OK:
             network_errors.pop(client, None)
-        if (
-            step["type"] == OK
-            or step.get("error") in TOO_LARGE
-            or not (again or end_us - start_us > facts.health.bound_us)
-        ):
+
+        if step["type"] == OK or step.get("error") in TOO_LARGE:
             continue
+        is_quick = end_us - start_us <= facts.health.bound_us
+        if is_quick and not again:
+            continue
+
         tp = TopicPartition(step["topic"], step["partition"])
         span = (start_us - facts.fetch_delay_us, end_us)
         for _, assignment, state in facts.covering(*span, tp):
             if state.leader in state.isr and sorted(state.isr) == sorted(assignment.replicas):
                 what = f"the {step['f']} on {tp} (operation {step['id']}, {step.get('error')})"
                 if not any((node, tp) in facts.periods.orphans for node in state.isr):
-                    yield Due(what, tp, span, facts.calm, None)
+                    yield Due(what, tp, span, facts.calm, wait_us=None)
 
 
 def _fails_again(step: Operation, previous: Operation) -> bool:
@@ -63,8 +65,16 @@ def _restarts_explain(errors_us: Sequence[int], starts: Sequence[Sequence[int]])
 
     `errors_us` are the times of those since its last success. `starts` has the start times of each node's processes.
     """
-    restarts = [max(times) for each in starts if (times := [t_us for t_us in each[1:] if t_us <= errors_us[-1]])]
-    return bool(restarts) and sum(t_us >= max(restarts) for t_us in errors_us) <= len(restarts)
+    last_restarts_us = []
+    for node_starts_us in starts:
+        restarts_us = [t_us for t_us in node_starts_us[1:] if t_us <= errors_us[-1]]
+        if restarts_us:
+            last_restarts_us.append(max(restarts_us))
+    if not last_restarts_us:
+        return False
+    since_us = max(last_restarts_us)
+    recent_errors_us = [t_us for t_us in errors_us if t_us >= since_us]
+    return len(recent_errors_us) <= len(last_restarts_us)
 
 
 def isr_shrinks(facts: Facts) -> Iterator[Due]:
@@ -79,27 +89,37 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
         for period, _, state in facts.lasting:
             if follower not in state.isr or state.leader in (follower, NO_LEADER):
                 continue
-            sent = (
-                start_us
-                for start_us, step, previous in facts.operations
-                if step["f"] == PRODUCE
-                and step["type"] != FAIL
-                and (step["topic"], step["partition"]) == (period.tp.topic, period.tp.partition)
-                if previous and previous["type"] == OK and previous.get("node") == state.leader
-                if start_us > cut_us and previous["t_us"] > period.start_us
-            )
-            if (sent_us := next(sent, None)) is None:
+            sent_us = _first_produce_us(facts, period, state.leader, cut_us)
+            if sent_us is None:
                 continue
-            checked_us = max(cut_us + lag_us, sent_us + health.bound_us) + lag_us // 2
-            span = (min(sent_us, cut_us), checked_us + MAX_BACKOFF_US + health.bound_us)
-            if period.start_us < span[0] and span[1] < min(period.end_us, healed_us):
+
+            lagging_us = max(cut_us + lag_us, sent_us + health.bound_us)
+            checked_us = lagging_us + lag_us // 2  # a leader checks its followers twice per lag time
+            start_us = min(sent_us, cut_us)
+            end_us = checked_us + MAX_BACKOFF_US + health.bound_us
+            if period.start_us < start_us and end_us < min(period.end_us, healed_us):
                 what = f"the removal of replica {follower}, which cannot fetch, from the ISR of {period.tp}"
-                needs = facts.health.serving(state.leader).blocked(facts.faults(state.leader))
-                yield Due(what, period.tp, span, needs, None)
+                needs = health.serving(state.leader).blocked(facts.faults(state.leader))
+                yield Due(what, period.tp, (start_us, end_us), needs, wait_us=None)
+
+
+def _first_produce_us(facts: Facts, period: PartitionPeriod, leader: int, after_us: int) -> int | None:
+    """Returns the start of the first produce after `after_us` that is known to have reached the partition's leader."""
+    for start_us, step, previous in facts.operations:
+        if step["f"] != PRODUCE or step["type"] == FAIL or start_us <= after_us:
+            continue
+        if (step["topic"], step["partition"]) != (period.tp.topic, period.tp.partition):
+            continue
+        if not previous or previous["type"] != OK:
+            continue
+        if previous.get("node") == leader and previous["t_us"] > period.start_us:
+            return start_us
+    return None
 
 
 def _data_cuts(history: History) -> Iterator[tuple[int, Span]]:
     """Yields each node whose replication links were all cut in both directions, and when."""
     for fault in applied_faults(history):
         if fault.evidence is not None and fault.end_us < FOREVER and LinkCut(link=DATA) in fault.effects:
-            yield from ((node, (fault.applied_us, fault.end_us)) for node in fault.nodes)
+            for node in fault.nodes:
+                yield node, (fault.applied_us, fault.end_us)

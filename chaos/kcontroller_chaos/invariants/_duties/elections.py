@@ -32,6 +32,7 @@ def preferred_elections(facts: Facts) -> Iterator[Due]:
     for pending in elections:
         what = f"the requested election of {pending.target}"
         yield from _on_request(facts, "request_elect_preferred", pending, pending.node, what)
+
     for request in facts.requests:
         closed = request.closed
         if request.opened.path != PREFERRED_ELECTION or closed is None or closed.own is None or closed.type in WRITES:
@@ -55,10 +56,14 @@ def _on_request(
     for request in facts.admin_actions.get(action, ()):
         if request.get("topic", "") not in ("", period.tp.topic):
             continue
-        span = (request["t_us"] - health.bound_us, request["t_us"] + health.bound_us)
-        for term in health.terms if period.start_us <= span[0] and span[1] <= period.end_us else ():
+        start_us = request["t_us"] - health.bound_us
+        end_us = request["t_us"] + health.bound_us
+        if start_us < period.start_us or period.end_us < end_us:
+            continue
+        for term in health.terms:
             if term.node is not None and term.start_us <= request["t_us"] < term.end_us:
-                yield Due(what, period.tp, span, facts.health.electable(node) & facts.health.serving(term.node), None)
+                needs = health.electable(node) & health.serving(term.node)
+                yield Due(what, period.tp, (start_us, end_us), needs, wait_us=None)
 
 
 def rebalances(facts: Facts) -> Iterator[Due]:
@@ -69,10 +74,13 @@ def rebalances(facts: Facts) -> Iterator[Due]:
         return
     interval_us = settings.LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(config) * 1_000_000
     delay_us = INITIAL_DELAY_S * 1_000_000
-    failovers = [e["t_us"] for e in facts.history.of(ControllerFailover)]
-    too_early = [(t_us - bound_us, t_us + delay_us - interval_us) for t_us in failovers if delay_us > interval_us]
-    balanced = cache(partial(_balanced, facts))
+    failovers = [event["t_us"] for event in facts.history.of(ControllerFailover)]
+    too_early: list[Span] = []
+    if delay_us > interval_us:  # after a failover, the next check is more than one interval away
+        too_early = [(t_us - bound_us, t_us + delay_us - interval_us) for t_us in failovers]
     first_checks = [(t_us + delay_us - bound_us, t_us + delay_us + bound_us) for t_us in failovers]
+
+    balanced = cache(partial(_balanced, facts))
     tolerates_imbalance = facts.has_default_selector(ElectionReason.PREFERRED)
     for pending in pending_elections(facts):
         span = (pending.start_us, pending.end_us)
@@ -81,10 +89,11 @@ def rebalances(facts: Facts) -> Iterator[Due]:
             needs = needs.without(balanced(pending.node))
         what = f"the automatic election of {pending.target}"
         yield Due(what, pending.tp, span, needs.without(too_early), interval_us)
-        for t_us, check in zip(failovers, first_checks, strict=True):
-            in_term = any(term.start_us <= t_us and check[1] <= term.end_us for term in facts.health.terms)
-            if in_term and pending.start_us <= check[0] and check[1] <= pending.end_us:
-                yield Due(what, pending.tp, check, needs, None)
+
+        for failover_us, (earliest_us, latest_us) in zip(failovers, first_checks, strict=True):
+            in_term = any(term.start_us <= failover_us and latest_us <= term.end_us for term in facts.health.terms)
+            if in_term and pending.start_us <= earliest_us and latest_us <= pending.end_us:
+                yield Due(what, pending.tp, (earliest_us, latest_us), needs, wait_us=None)
 
 
 def _balanced(facts: Facts, node: int) -> list[Span]:
@@ -94,8 +103,10 @@ def _balanced(facts: Facts, node: int) -> list[Span]:
     for period in facts.periods.each_partition():
         if period.assignment and period.assignment.replicas[:1] == (node,) and period.start_us < period.end_us:
             elsewhere = not period.exempt and period.state is not None and period.state.leader != node
-            steps[period.start_us] += max_percent - 100 * elsewhere
-            steps[period.end_us] -= max_percent - 100 * elsewhere
+            margin = max_percent - 100 if elsewhere else max_percent
+            steps[period.start_us] += margin
+            steps[period.end_us] -= margin
+
     times = sorted(steps)
     margins = accumulate(steps[t_us] for t_us in times)
     return merged(span for span, margin in zip(pairwise(times), margins, strict=False) if margin >= 0)
@@ -111,8 +122,9 @@ def unclean_elections(facts: Facts) -> Iterator[Due]:
         allowed = _unclean_allowed(facts, period)
         for node in assignment.replicas:
             what = f"the unclean election of a leader for {period.tp}, whose replica {node} is live,"
-            # As in Kafka, a reassignment that adds a replica triggers no election.
-            spans = [span for span in allowed if node not in assignment.adding or span[0] > period.start_us]
+            spans = allowed
+            if node in assignment.adding:  # as in Kafka, a reassignment that adds a replica triggers no election
+                spans = [(start_us, end_us) for start_us, end_us in allowed if start_us > period.start_us]
             if ALWAYS.within(spans).within([span_of(period)]).spans:
                 yield Due(what, period.tp, span_of(period), facts.health.electable(node).within(spans))
             yield from _on_request(facts, "elect_unclean", period, node, what)
@@ -129,7 +141,8 @@ def _unclean_allowed(facts: Facts, period: PartitionPeriod) -> list[Span]:
     static = settings.UNCLEAN_LEADER_ELECTION.of(facts.health.config)
     own = None
     default = static
-    spans: list[Span] = [(0, FOREVER)] if static else []
+    spans: list[Span] = []
+    since_us = 0 if static else None
     for change in facts_of(facts.history).configs_for(period.tp.topic):
         t_us = change.write.t_us
         path = change.path
@@ -140,17 +153,22 @@ def _unclean_allowed(facts: Facts, period: PartitionPeriod) -> list[Span]:
             triggers = notified and value is True
         elif path == default_path:  # the controller caches it until the notification
             enabled = static if value is None else value
-            default, triggers = enabled and (default or notified), enabled and notified and not default and own is None
+            triggers = enabled and notified and not default and own is None
+            default = enabled and (default or notified)
         elif value is not None:
             return []
         else:
             continue
+
         allowed = default if own is None else own
-        is_open = bool(spans) and spans[-1][1] == FOREVER
-        if is_open and not allowed:
-            spans[-1] = (spans[-1][0], t_us)
-        elif allowed and not is_open and (triggers or t_us < period.start_us - facts.health.bound_us):
-            spans.append((t_us, FOREVER))
+        precedes_leader_loss = t_us < period.start_us - facts.health.bound_us
+        if since_us is not None and not allowed:
+            spans.append((since_us, t_us))
+            since_us = None
+        elif since_us is None and allowed and (triggers or precedes_leader_loss):
+            since_us = t_us
+    if since_us is not None:
+        spans.append((since_us, FOREVER))
     return spans
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from typing import NamedTuple
 
 from kcontroller_chaos.analysis.facts.changes import decoded
 from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod, timelines
@@ -25,7 +26,13 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
 
-Led = tuple[PartitionPeriod, Assignment, LeaderAndIsr]
+
+class Led(NamedTuple):
+    """A period in which a partition has both an assignment and a state."""
+
+    period: PartitionPeriod
+    assignment: Assignment
+    state: LeaderAndIsr
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,16 +60,20 @@ class Facts:
         self.periods = timelines(history)
         self.requests = facts_of(history).requests
         self.maintained = [period for period in self.periods.each_partition() if not period.exempt]
-        self.led: list[Led] = [(p, p.assignment, p.state) for p in self.maintained if p.assignment and p.state]
+        self.led = [
+            Led(period, period.assignment, period.state)
+            for period in self.maintained
+            if period.assignment and period.state
+        ]
         """The periods of partitions that have a state."""
-        self.lasting = [led for led in self.led if self._lasts(led[0])]
+        self.lasting = [led for led in self.led if self._lasts(led.period)]
         """Those that are long enough for work that is attempted only once. Most are not."""
         self.admin_actions: dict[str, list[Event]] = {}
         for event in history.of(AdminInvoke):
             self.admin_actions.setdefault(event["action"], []).append(event)
         self._lasting_of: dict[TopicPartition, list[Led]] = {}
         for led in self.lasting:
-            self._lasting_of.setdefault(led[0].tp, []).append(led)
+            self._lasting_of.setdefault(led.period.tp, []).append(led)
 
     def _lasts(self, period: PartitionPeriod) -> bool:
         return min(period.end_us, self.health.end_us) - period.start_us >= self.health.bound_us
@@ -74,11 +85,11 @@ class Facts:
     def covering(self, start_us: int, end_us: int, tp: TopicPartition | None = None) -> list[Led]:
         """The partitions that did not change between two times, or only `tp` if it did not."""
         lasting = self.lasting if tp is None else self._lasting_of.get(tp, ())
-        return [led for led in lasting if led[0].start_us < start_us and led[0].end_us >= end_us]
+        return [led for led in lasting if led.period.start_us < start_us and led.period.end_us >= end_us]
 
     def has_records(self, topic: str) -> bool:
         """Whether a client may have written to the topic. A user's client need not name its topics."""
-        return not self._used_topics.isdisjoint((topic, None))
+        return topic in self._used_topics or None in self._used_topics
 
     @cached_property
     def _used_topics(self) -> set[str | None]:
@@ -87,17 +98,21 @@ class Facts:
     @cached_property
     def operations(self) -> list[tuple[int, Operation, Operation | None]]:
         """For each batch and fetch that expects to succeed: its start, its result and its client's previous result."""
+        if not self.history.of(WorkloadStarted):
+            return []
+
         started: dict[int, int] = {}
         last: dict[tuple[str, int], Operation] = {}
         completed: list[tuple[int, Operation, Operation | None]] = []
-        for step in self.history.operations() if self.history.of(WorkloadStarted) else ():
+        for step in self.history.operations():
             if step["f"] not in (PRODUCE, CONSUME) or step.get("acks") == 0 or step.get(PROBE) or "batch_index" in step:
                 continue
             if step["type"] == INVOKE:
                 started[step["id"]] = step["t_us"]
             else:
                 client = (step["workload"], step["process"])
-                completed.append((started.pop(step["id"], step["t_us"]), step, last.get(client)))
+                start_us = started.pop(step["id"], step["t_us"])
+                completed.append((start_us, step, last.get(client)))
                 last[client] = step
         return completed
 
@@ -108,8 +123,11 @@ class Facts:
 
     def faults(self, node: int | None = None) -> list[Block]:
         """The periods of all faults, or of those on one node."""
-        faults = (one for one in attempts(self.history) if one.fault is not None)
-        return [Block(one.asked_us, one.end_us, one.name) for one in faults if node is None or node in one.nodes]
+        blocks = []
+        for attempt in attempts(self.history):
+            if attempt.fault is not None and (node is None or node in attempt.nodes):
+                blocks.append(Block(attempt.asked_us, attempt.end_us, attempt.name))
+        return blocks
 
     @cached_property
     def fetch_delay_us(self) -> int:

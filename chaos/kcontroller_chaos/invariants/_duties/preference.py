@@ -41,10 +41,12 @@ def pending_elections(facts: Facts) -> Iterator[PendingElection]:
 
 def _displaced_first_replicas(facts: Facts) -> Iterator[PendingElection]:
     for period, assignment, state in facts.lasting:
-        for node in assignment.replicas[:1]:
-            if node in state.isr and state.leader not in (node, NO_LEADER):
-                target = f"the preferred replica {node} of {period.tp}"
-                yield PendingElection(period.tp, period.start_us, period.end_us, node, target)
+        if not assignment.replicas:
+            continue
+        node = assignment.replicas[0]
+        if node in state.isr and state.leader not in (node, NO_LEADER):
+            target = f"the preferred replica {node} of {period.tp}"
+            yield PendingElection(period.tp, period.start_us, period.end_us, node, target)
 
 
 def _unconfirmed_leaders(facts: Facts) -> Iterator[PendingElection]:

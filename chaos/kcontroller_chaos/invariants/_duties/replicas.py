@@ -37,7 +37,9 @@ def first_leaders(facts: Facts) -> Iterator[Due]:
 def isr_expansions(facts: Facts) -> Iterator[Due]:
     """A follower rejoins the ISR. The leader may be backing off, and so may a follower that has records to fetch."""
     health = facts.health
-    wait_us = MAX_BACKOFF_US + (facts.fetch_delay_us if facts.history.of(WorkloadStarted) else 0)
+    wait_us = MAX_BACKOFF_US
+    if facts.history.of(WorkloadStarted):
+        wait_us += facts.fetch_delay_us
 
     @cache
     def needs(follower: int, leader: int, topic: str) -> Stretches:
@@ -47,15 +49,16 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
 
     for period, assignment, state in facts.led:
         for node in assignment.replicas:
-            pair = (node, state.leader)
             if node in state.isr or state.leader == NO_LEADER or node not in health.nodes:
                 continue
-            if all(facts.periods.orphans.get((one, period.tp), FOREVER) > period.start_us for one in pair):
-                what = f"the return of replica {node} to the ISR {list(state.isr)} of {period.tp}"
-                signs = ("awaited-replica",) if assignment.reassigning and node in assignment.target else ()
-                yield Due(
-                    what, period.tp, span_of(period), needs(*pair, period.tp.topic), wait_us, nodes=pair, signs=signs
-                )
+            pair = (node, state.leader)
+            if any(facts.periods.orphans.get((broker, period.tp), FOREVER) <= period.start_us for broker in pair):
+                continue  # a broker with a replica of an earlier topic of that name rejects this one
+
+            what = f"the return of replica {node} to the ISR {list(state.isr)} of {period.tp}"
+            able = needs(node, state.leader, period.tp.topic)
+            signs = ("awaited-replica",) if assignment.reassigning and node in assignment.target else ()
+            yield Due(what, period.tp, span_of(period), able, wait_us, nodes=pair, signs=signs)
 
 
 def failed_log_dirs(facts: Facts) -> Iterator[Due]:
@@ -67,13 +70,15 @@ def failed_log_dirs(facts: Facts) -> Iterator[Due]:
     for event in facts.history.of(BrokerLogDirOffline):
         if (node := node_of(event)) is None:
             continue
-        starts = (e["t_us"] for e in facts.history.of(NodeStarted) if e["node"] == node and e["t_us"] > event["t_us"])
+        starts_us = (start["t_us"] for start in facts.history.of(NodeStarted) if start["node"] == node)
+        restart_us = next((t_us for t_us in starts_us if t_us > event["t_us"]), FOREVER)
         needs = health.to_broker(node) & health.from_broker(node) & health.connected(node)
-        needs = needs.within([(event["t_us"], next(starts, FOREVER))])
+        needs = needs.within([(event["t_us"], restart_us)])
+
         for period, assignment, state in facts.led:
-            counts = state.leader == node or (node in state.isr and len(state.isr) > 1)
+            must_leave = state.leader == node or (node in state.isr and len(state.isr) > 1)
             settled = node in assignment.replicas and node not in assignment.adding
-            if counts and settled and str(period.tp) in event["partitions"]:
+            if must_leave and settled and str(period.tp) in event["partitions"]:
                 what = f"the removal of replica {node}, whose log directory has failed, from {period.tp}"
                 yield Due(what, period.tp, span_of(period), needs)
 
@@ -85,24 +90,37 @@ def controlled_shutdowns(facts: Facts) -> Iterator[Due]:
     """
     health = facts.health
     for event in facts.history.of(BrokerControlledShutdown):
-        if (node := node_of(event)) is None or not event["tries"]:
+        node = node_of(event)
+        if node is None or not event["tries"]:
             continue
         ended_us = int(event["t_us"])
         began_us = max((end for _, end in health.running(node).spans if end <= ended_us), default=0)
-        if any(began_us < e["t_us"] <= ended_us for kind in INTERRUPTIONS for e in facts.history.of(kind)):
+        if not _is_undisturbed(facts, node, began_us, ended_us):
             continue
-        tenure = next((term for term in health.terms if term.start_us <= began_us and ended_us <= term.end_us), None)
-        if tenure is None or not (tenure.node == node or contains(health.controller, began_us, ended_us)):
-            continue
-        before = (began_us - health.bound_us, began_us)
+
+        since_us = began_us - health.bound_us
+        before = (since_us, began_us)
         if not event["done"] and not event["remaining"]:
             what = f"the controlled shutdown of node {node} ({event['why']})"
-            yield Due(what, f"/brokers/ids/{node}", before, facts.health.serving(node), None)
+            yield Due(what, f"/brokers/ids/{node}", before, facts.health.serving(node), wait_us=None)
+
         if not facts.has_default_selector(ElectionReason.CONTROLLED_SHUTDOWN):
             continue
-        for period, assignment, state in facts.covering(before[0], ended_us):
-            in_sync = [one for one in state.isr if one in assignment.replicas and one in health.nodes]
-            heirs = [one for one in in_sync if one != node and contains(health.eligible(one), before[0], ended_us)]
-            if node in in_sync and heirs:
+        for period, assignment, state in facts.covering(since_us, ended_us):
+            in_sync = [replica for replica in state.isr if replica in assignment.replicas and replica in health.nodes]
+            if node not in in_sync:
+                continue
+            if any(replica != node and contains(health.eligible(replica), since_us, ended_us) for replica in in_sync):
                 what = f"the handover of {period.tp} in the controlled shutdown of node {node}"
-                yield Due(what, period.tp, before, facts.health.serving(node), None)
+                yield Due(what, period.tp, before, facts.health.serving(node), wait_us=None)
+
+
+def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bool:
+    """Whether a shutdown had no interruption and one controller, which was healthy or was the stopping node itself."""
+    for kind in INTERRUPTIONS:
+        if any(began_us < event["t_us"] <= ended_us for event in facts.history.of(kind)):
+            return False
+    for term in facts.health.terms:
+        if term.start_us <= began_us and ended_us <= term.end_us:
+            return term.node == node or contains(facts.health.controller, began_us, ended_us)
+    return False

@@ -28,40 +28,47 @@ def request_znodes(facts: Facts) -> Iterator[Due]:
             topic = path.rpartition("/")[2]
             needs = facts.health.serving(*_replicas(facts, topic, request))
             yield Due(f"the deletion of the topic {topic}", path, span_of(request), needs, signs=("topic-deletion",))
-        elif path != REASSIGN_PARTITIONS and (path != PREFERRED_ELECTION or to_elect(request) is not None):
-            signs = (*["election-request"] * (path == PREFERRED_ELECTION), *_defects(facts, request))
+        elif path == PREFERRED_ELECTION and to_elect(request) is None:
+            continue  # the controller skips an unreadable request
+        elif path != REASSIGN_PARTITIONS:
+            signs = _signs(facts, request)
             yield Due(f"the removal of {path}", path, span_of(request), facts.health.controller, signs=signs)
 
 
-def _defects(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
-    """Recognises a request that raised an error on arrival, with which every later failover fails too."""
+def _signs(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
+    """Marks an election request, and a request that raised an error on arrival with which later failovers fail too."""
     arrival = range(request.start_us, request.start_us + facts.health.bound_us)
     failed = [event for event in facts.history.of(ControllerEventFailed) if event["t_us"] in arrival]
-    fatal = not failover_errors(facts.history).isdisjoint(event["error"] for event in failed)
-    no_leader = request.opened.path == PREFERRED_ELECTION and any(
-        event["exception"] == "NoSuchElementError" for event in failed
-    )
-    return (*(["fails-failovers"] if fatal else ()), *(["leaderless-election"] if no_leader else ()))
+    fatal_errors = failover_errors(facts.history)
+    is_election = request.opened.path == PREFERRED_ELECTION
+
+    signs = []
+    if is_election:
+        signs.append("election-request")
+    if any(event["error"] in fatal_errors for event in failed):
+        signs.append("fails-failovers")
+    if is_election and any(event["exception"] == "NoSuchElementError" for event in failed):
+        signs.append("leaderless-election")
+    return tuple(signs)
 
 
 def _changed_plans(facts: Facts) -> list[RequestPeriod]:
     """The plans that a client wrote into the existing znode."""
-    plans = (one for one in facts.requests if one.opened.path == REASSIGN_PARTITIONS)
-    return [one for one in plans if one.opened.type == "set" and one.opened.own is None]
+    plans = (request for request in facts.requests if request.opened.path == REASSIGN_PARTITIONS)
+    return [plan for plan in plans if plan.opened.type == "set" and plan.opened.own is None]
 
 
 def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
     """The brokers that had a replica of the topic while it was marked, or ever if a tool may have hidden one."""
     periods = [period for own in facts.periods.topics.get(topic, {}).values() for period in own]
     hidden = any(period.exempt and period.start_us < request.start_us <= period.end_us for period in periods)
-    return sorted(
-        {
-            node
-            for period in periods
-            if period.assignment and (hidden or period.end_us >= request.start_us) and period.start_us <= request.end_us
-            for node in period.assignment.replicas
-        }
-    )
+    brokers: set[int] = set()
+    for period in periods:
+        if not period.assignment or period.start_us > request.end_us:
+            continue
+        if hidden or period.end_us >= request.start_us:
+            brokers.update(period.assignment.replicas)
+    return sorted(brokers)
 
 
 def reassignments(facts: Facts) -> Iterator[Due]:
@@ -74,22 +81,24 @@ def reassignments(facts: Facts) -> Iterator[Due]:
         target = assignment.target if assignment and assignment.reassigning else None
         if period.requested not in (None, target):
             what = f"the request in {REASSIGN_PARTITIONS} to move {tp} to {list(period.requested or ())}"
-            is_changed = any(one.start_us <= period.start_us < one.end_us for one in changed)
+            is_changed = any(plan.start_us <= period.start_us < plan.end_us for plan in changed)
             yield Due(what, tp, span_of(period), facts.health.controller, signs=("changed-plan",) if is_changed else ())
         if target and state and all(node in state.isr for node in target):
             what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
-            yield Due(what, tp, span_of(period), reduce(and_, map(facts.health.electable, target)))
+            all_electable = reduce(and_, map(facts.health.electable, target))
+            yield Due(what, tp, span_of(period), all_electable)
 
 
 def accepted_reassignments(facts: Facts) -> Iterator[Due]:
     """A reassignment or cancellation that a controller has accepted from a client is written in that term."""
-    failed = [(e["topic"], e["partition"], e["target"]) for e in facts.history.of(ReassignmentFailed)]
+    failed = [(event["topic"], event["partition"], event["target"]) for event in facts.history.of(ReassignmentFailed)]
     for event in facts.history.of(ReassignmentRequested):
         t_us = event["t_us"]
         tp = TopicPartition(event["topic"], event["partition"])
         target = event["target"]
-        terms = [(t_us, t.end_us) for t in facts.health.terms if t.node == node_of(event) and t.start_us <= t_us]
+        own_terms = (term for term in facts.health.terms if term.node == node_of(event))
+        rest_of_term = [(t_us, term.end_us) for term in own_terms if term.start_us <= t_us < term.end_us]
         for period, assignment, _ in facts.covering(t_us, t_us, tp):
             if list(assignment.target) != target and (tp.topic, tp.partition, target) not in failed:
-                needs = facts.health.controller.within([term for term in terms if term[1] > t_us])
+                needs = facts.health.controller.within(rest_of_term)
                 yield Due(f"the accepted request to move {tp} to {target}", tp, span_of(period), needs)
