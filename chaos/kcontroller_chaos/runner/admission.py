@@ -57,10 +57,10 @@ class Admission:
         """Waits until the fault may start, and returns one Injection per target."""
         if action.if_possible:
             return await self._admit_optional(action, fault)
-        # A user's program may be between two processes or sessions at any time.
-        retry_until_us = (
-            0 if self.cluster.has(BROKERS) else self.clock.now_us() + round(scaled(CONFLICT_TIMEOUT_S) * 1e6)
-        )
+
+        retry_until_us = 0
+        if not self.cluster.has(BROKERS):  # a user's program may be between two processes or sessions at any time
+            retry_until_us = self.clock.now_us() + round(scaled(CONFLICT_TIMEOUT_S) * 1e6)
         members = await self._try_required(action, fault, retry_until_us, waited=self.order.has_waited(action.id))
         while not members:  # every step of the earlier faults has a timeout
             await self.clock.sleep_us(round(RECOVERY_POLL_S * 1e6))
@@ -92,7 +92,7 @@ class Admission:
         """Whether a node without a session gets time to open one: it does, unless the fault is meant to overlap another."""
         if on.session != NO_SESSION or interrupts(action.when):
             return False
-        holders = self.claims.holders([(SESSION, each.session_id) for each in self.cluster.sessions(on.node)])
+        holders = self.claims.holders([(SESSION, session.session_id) for session in self.cluster.sessions(on.node)])
         return not holders or self.order.must_wait_for(action.id, holders)
 
     def _down_by_plan(self, action: Action, nodes: Sequence[int]) -> bool:
@@ -105,7 +105,7 @@ class Admission:
     async def _check_reconnected(self, members: Sequence[Injection]) -> None:
         """Raises if a target has not reconnected since an earlier healing, unless an active fault disconnects it."""
         sessions = map(self.cluster.session, self.cluster.running)
-        if self.claims.is_taken((EVERYTHING, None)) and not any(each and each.connected for each in sessions):
+        if self.claims.is_taken((EVERYTHING, None)) and not any(session and session.connected for session in sessions):
             return  # a fault has made ZooKeeper unavailable
         for on in members:
             if not self.claims.is_taken((SESSION, on.session)) and on.wiped() is None:
@@ -113,19 +113,24 @@ class Admission:
 
     async def _admit_optional(self, action: Action, fault: Fault) -> list[Injection]:
         """Retries an optional fault until the timeout. One with a trigger gets little time, as its moment passes."""
-        timeout_s = scaled(CONFLICT_TIMEOUT_S if action.when is None else RECOVERY_S if interrupts(action.when) else 0)
+        timeout_s = scaled(_optional_timeout_s(action))
         deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
         while True:
             nodes = await self._nodes(action, fault)
             wait_s = (deadline_us - self.clock.now_us()) / 1e6
             try:
                 members = await self._members(action, fault, nodes)
-                if (why := self.conflict(action, fault, members)) is None:
-                    if (earlier := self.order.would_overtake(action, fault)) is None:
+                why = self.conflict(action, fault, members)
+                if why is None:
+                    earlier = self.order.would_overtake(action, fault)
+                    if earlier is None:
                         return members
-                    why, wait_s = f"{earlier} is scheduled first and has not started", min(wait_s, RECOVERY_POLL_S)
+                    why = f"{earlier} is scheduled first and has not started"
+                    wait_s = min(wait_s, RECOVERY_POLL_S)
             except KControllerError as error:
-                why, wait_s = str(error), min(wait_s, RECOVERY_POLL_S)
+                why = str(error)
+                wait_s = min(wait_s, RECOVERY_POLL_S)
+
             if self.clock.now_us() >= deadline_us:
                 raise EnvironmentFailure(f"{why} (waited {timeout_s:g} s)" if timeout_s else why)
             with suppress(TimeoutError):
@@ -136,7 +141,8 @@ class Admission:
         """Returns a message naming an active fault that holds one of this fault's claims, or None."""
         holders = self._firm_holders(fault, members) if interrupts(action.when) else self._holders(fault, members)
         if SESSION in fault.claims and action.if_possible:
-            holders += [other for on in members for other in self._session_holders(on.node)]
+            for on in members:
+                holders += self._session_holders(on.node)
         if not holders:
             return None
         target = "ZooKeeper" if members[0].node == NO_NODE else f"node {members[0].node}"
@@ -161,7 +167,8 @@ class Admission:
         for on in members:
             for claim in self.claims.of(fault.claims, [on], self.cluster.running):
                 others = self.claims.holders([claim])
-                if claim[0] != NETWORK:
+                resource, _ = claim
+                if resource != NETWORK:
                     others = [other for other in others if other not in self.yielding(fault, on.node)]
                 elif NETWORK not in fault.claims:  # two process faults only keep link faults away, not each other
                     others = [other for other in others if other not in self.interruptible]
@@ -197,7 +204,9 @@ class Admission:
         asked = self.feed.find(lambda event: event["kind"] == FaultAsked.kind and event["fault"] == fault)
         if asked is None or not asked["nodes"]:
             raise EnvironmentFailure(f"the target {SAME!r} needs a node, but the fault {fault} has affected none")
-        return (next((node for node in asked["nodes"] if node in self.cluster.running), asked["nodes"][0]),)
+        running = [node for node in asked["nodes"] if node in self.cluster.running]
+        candidates = running or asked["nodes"]
+        return (candidates[0],)
 
     async def _members(self, action: Action, fault: Fault, nodes: Sequence[int]) -> list[Injection]:
         """Creates the Injections. A required fault needs all its nodes; an optional one needs at least one."""
@@ -205,8 +214,8 @@ class Admission:
             of = await self.injection(action, nodes[0]) if nodes else None
             begin = partial(Injection.on_zookeeper, self.cluster, self.feed, self.clock)
             return [begin(fault=action.id, duration_s=action.duration_s, of=of)]
-        members = list[Injection]()
-        errors = list[KControllerError]()
+        members: list[Injection] = []
+        errors: list[KControllerError] = []
         for node in nodes:
             try:
                 members.append(await self.injection(action, node))
@@ -253,10 +262,18 @@ class Admission:
             raise EnvironmentFailure(f"node {on.node} is not connected to ZooKeeper")
 
 
+def _optional_timeout_s(action: Action) -> float:
+    if action.when is None:
+        return CONFLICT_TIMEOUT_S
+    return RECOVERY_S if interrupts(action.when) else 0
+
+
 def reports_disconnected(events: Sequence[Event], node: int, session: int) -> bool:
     """Returns whether the node's latest report, if any, shows that it is not connected in this session.
 
     The proxy's view is not enough: it misses a disconnect behind a cut link, and sees a new session before the node does.
     """
-    reports = (e for e in reversed(events) if e["kind"] == ZkState.kind and writer_is(e["writer"], node))
-    return next(((event["state"], event["session"]) != ("connected", hex(session)) for event in reports), False)
+    for event in reversed(events):
+        if event["kind"] == ZkState.kind and writer_is(event["writer"], node):
+            return (event["state"], event["session"]) != ("connected", hex(session))
+    return False

@@ -34,7 +34,10 @@ class Claims:
         """Returns the ids of the faults that conflict with these claims."""
         if (EVERYTHING, None) in claims:
             return [fault for fault, held in self.taken.items() if held]
-        return [fault for claim in ((EVERYTHING, None), *claims) for fault, held in self.taken.items() if claim in held]
+        holders: list[str] = []
+        for claim in ((EVERYTHING, None), *claims):
+            holders += [fault for fault, held in self.taken.items() if claim in held]
+        return holders
 
     def is_taken(self, claim: Claim) -> bool:
         return any(claim in held for held in self.taken.values())
@@ -62,4 +65,6 @@ class Claims:
 
 def _scope(claim: str, member: Injection) -> int | None:
     """Returns the node or session that a claim applies to. Successive sessions of a node are separate resources."""
-    return {NETWORK: None, EVERYTHING: None, SESSION: member.session}.get(claim, member.node)
+    if claim in (NETWORK, EVERYTHING):
+        return None
+    return member.session if claim == SESSION else member.node

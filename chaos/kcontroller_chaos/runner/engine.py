@@ -96,6 +96,7 @@ class Engine:
             await self._wait_for_brokers()
             await create_initial_topics(self.cluster, schedule, self.record)
             await self.converge()
+
             self._order = Order(schedule, self.clock)
             self._admission = Admission(self.cluster, self.feed, self.clock, schedule, self._order)
             recorder = OperationRecorder(self.operations, self.clock)
@@ -108,11 +109,16 @@ class Engine:
             if schedule.workloads:
                 await self._order.wait_until(round(self.duration_s * 1e6))
                 await workloads.stop()
-            await (self.converge() if self.cluster.has(BROKERS) else self._wait_for_programs())
+
+            if self.cluster.has(BROKERS):
+                await self.converge()
+            else:
+                await self._wait_for_programs()
             await workloads.read_back()
             unread = await workloads.final_reads()
             if schedule.workloads and self.cluster.has(BROKERS):
                 await self.converge()  # a follower may have caught up, and joined an ISR, only during the final reads
+
             await record_recovery(self.cluster, self.feed, self.clock, self.record)
             await self.settle()
             self.feed.poll()
@@ -148,12 +154,18 @@ class Engine:
             return
         if isinstance(action.definition, AdminAction):
             await self._run_admin(action, action.definition, action.definition.execute)
-        elif (why := await self._run_fault(action, action.definition, since)) is not None:
-            fields = {**identity_fields(action.id, action.definition, action.target), "node": None, "session": None}
-            self.record(asked_event(fields, [], self.feed, statuses=None, parameters=action.parameters, effects=[]))
-            self.record((FaultSkipped if action.if_possible else FaultNotApplied)(**fields, why=why))
+        else:
+            why = await self._run_fault(action, action.definition, since)
+            if why is not None:
+                self._record_not_started(action, action.definition, why)
         self._order.end(action.id)
         self._unfinished -= 1
+
+    def _record_not_started(self, action: Action, fault: Fault, why: str) -> None:
+        fields = {**identity_fields(action.id, fault, action.target), "node": None, "session": None}
+        self.record(asked_event(fields, [], self.feed, statuses=None, parameters=action.parameters, effects=[]))
+        outcome = FaultSkipped if action.if_possible else FaultNotApplied
+        self.record(outcome(**fields, why=why))
 
     async def _run_admin(
         self, action: Action, admin: AdminAction, execute: Callable[[Cluster], Awaitable[Sequence[HistoryEvent]]]
@@ -174,11 +186,17 @@ class Engine:
         """Waits for the fault's trigger and target, then runs it. Returns the reason if it could not start."""
         at_point = is_crash_point(action.when)
         if not at_point:
-            if action.when is not None and (why := await self._wait_for(action, action.when, since, self.duration_s)):
-                return why
+            if action.when is not None:
+                why = await self._wait_for(action, action.when, since, self.duration_s)
+                if why:
+                    return why
             await self.clock.sleep_us(action.after_us)
+
         try:
-            members = await (self._reach_crash_point if at_point else self._admission.admit)(action, fault)
+            if at_point:
+                members = await self._reach_crash_point(action, fault)
+            else:
+                members = await self._admission.admit(action, fault)
         except KControllerError as error:
             return str(error)
         await self._inject(action, fault, members, at_point=at_point)
@@ -192,7 +210,7 @@ class Engine:
         point, _, count = str(action.when).partition(":")
         timeout_s = scaled(self.duration_s) if action.within_us is None else action.within_us / 1e6
         points = self.cluster.capability(CRASH_POINTS)
-        nodes = tuple[int, ...]()
+        nodes: tuple[int, ...] = ()
         refusal = ""
         try:
             nodes = await self._admission.resolve(action)
@@ -212,8 +230,10 @@ class Engine:
 
     async def _admit_frozen(self, action: Action, fault: Fault, node: int) -> list[Injection]:
         members = [await self._admission.injection(action, node)]
-        if action.if_possible and (why := self._admission.conflict(action, fault, members)):
-            raise EnvironmentFailure(why)
+        if action.if_possible:
+            why = self._admission.conflict(action, fault, members)
+            if why:
+                raise EnvironmentFailure(why)
         if interrupts(action.when):
             phase, step = self.cluster.capability(CRASH_POINTS).last_step(node)
             self.record(CrashPointReached(fault=action.id, node=node, phase=phase, step=step))
@@ -229,15 +249,18 @@ class Engine:
     async def _inject(self, action: Action, fault: Fault, members: list[Injection], *, at_point: bool) -> None:
         if late_us := self._order.begin(action):
             self.record(ScheduleDelayed(action=action.id, waited_s=round(late_us / 1e6, 3)))
-        may_be_interrupted = fault.interruptible and any(interrupts(a.when) for a in self._admission.schedule.actions)
+
+        actions = self._admission.schedule.actions
+        may_be_interrupted = fault.interruptible and any(interrupts(other.when) for other in actions)
         wrapper = Interruptible(fault) if may_be_interrupted else None
+        noops = (self.noop or "").split(",")
         runner = FaultRunner(
             self._record_step,
             fault,
             members,
             action.target,
             pause_us=action.pause_us if at_point else None,
-            noop=not {action.kind, f"{action.kind}:{action.mode}"}.isdisjoint((self.noop or "").split(",")),
+            noop=action.kind in noops or f"{action.kind}:{action.mode}" in noops,
             if_possible=action.if_possible,
             wrapper=wrapper,
         )
@@ -245,6 +268,7 @@ class Engine:
             self._interrupt_earlier(action, fault, runner.nodes)
         if wrapper is not None:
             self._admission.interruptible[action.id] = wrapper
+
         runner.announce()
         claims = self._admission.claims
         claims.take(claims.of(fault.claims, members, self.cluster.running), action.id)
@@ -276,7 +300,8 @@ class Engine:
         """Waits for a trigger for `timeout_s` times KC_TIMEOUT_SCALE. If it does not fire, records and returns why."""
         why = f"{trigger} can no longer happen"
         waited_s = 0.0
-        if await self._order.wait_for_named(action.id, trigger.partition(":")[2]):
+        _, _, named = trigger.partition(":")
+        if await self._order.wait_for_named(action.id, named):
             began_us = self.clock.now_us()
             try:
                 async with within(scaled(timeout_s)):
@@ -284,8 +309,10 @@ class Engine:
                         return None
                 waited_s = round((self.clock.now_us() - began_us) / 1e6, 3)
             except TimeoutError:
-                why, waited_s = f"{trigger} did not happen in {timeout_s:g} s", scaled(timeout_s)
-                why += explain_missed(trigger, self.feed, since=since) if is_znode_trigger(trigger) else ""
+                waited_s = scaled(timeout_s)
+                why = f"{trigger} did not happen in {timeout_s:g} s"
+                if is_znode_trigger(trigger):
+                    why += explain_missed(trigger, self.feed, since=since)
         self.record(TriggerMissed(trigger=trigger, waited_s=waited_s))
         return why
 

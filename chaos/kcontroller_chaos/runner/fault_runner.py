@@ -102,10 +102,15 @@ class FaultRunner:
         self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
         restarts = fault.on_zookeeper or self.exit_statuses is not None
         self._heal_s = HEAL_TIMEOUT_S + (RESTART_TIMEOUT_S * len(members) if restarts else 0)
-        wrapped: Injectable = wrapper or fault
-        wrapped = wrapped if pause_us is None else AtPoint(wrapped, pause_us)
-        wrapped = wrapped if len(members) == 1 else Group(wrapped, members)
-        self._fault: Injectable = Noop(wrapped) if noop else wrapped
+
+        self._fault: Injectable = wrapper or fault
+        if pause_us is not None:
+            self._fault = AtPoint(self._fault, pause_us)
+        if len(members) > 1:
+            self._fault = Group(self._fault, members)
+        if noop:
+            self._fault = Noop(self._fault)
+
         self._skip_reason: str | None = None
         self._links = LinkWatch(self._withdraw_observation)
         self._observed = False
@@ -203,8 +208,9 @@ class FaultRunner:
     async def _heal(self, applied: bool) -> None:
         try:
             await self._links.close()
-            for note in self._links.notes if self._observed else ():
-                self._write(LinkNote(fault=self._on.fault, why=note))
+            if self._observed:
+                for note in self._links.notes:
+                    self._write(LinkNote(fault=self._on.fault, why=note))
         finally:
             await self._revert(applied)
 
@@ -241,7 +247,9 @@ def _recorded_effects(fault: Fault) -> tuple[list[dict[str, Any]] | None, str]:
     """Returns the fault's effects as the history stores them, and what is wrong with a plugin's declaration."""
     try:
         effects = None if inherits_foreign_effects(type(fault)) else fault.declared_effects()
-        return None if effects is None else [encode_effect(effect) for effect in effects], ""
+        if effects is None:
+            return None, ""
+        return [encode_effect(effect) for effect in effects], ""
     except Exception as error:  # noqa: BLE001 - plugin code
         return None, describe_exception("declared_effects", error)
 
@@ -263,7 +271,8 @@ async def _run_step(step: str, timeout_s: float, work: Callable[[], Awaitable[T]
         async with limit:
             return await await_guarded(work, grace_s=scaled(CANCEL_GRACE_S))
     except CancellationIgnoredError as ignored:
-        task, timed_out = asyncio.current_task(), limit.expired()
+        task = asyncio.current_task()
+        timed_out = limit.expired()
         if not timed_out and task is not None and task.cancelling():
             raise asyncio.CancelledError from ignored
         why = f"{TIMED_OUT[step]} {timeout_s:g} s; " if timed_out else ""
@@ -278,7 +287,8 @@ async def _run_step(step: str, timeout_s: float, work: Callable[[], Awaitable[T]
 
 def describe_exception(step: str, error: BaseException) -> str:
     """Describes an exception from a plugin's method, with file and line, for the plugin's author."""
-    error = error.__cause__ or error if isinstance(error, ContainedError) else error
+    if isinstance(error, ContainedError):
+        error = error.__cause__ or error
     try:
         summary = f"raised {type(error).__name__}: {error}" if str(error) else f"raised {type(error).__name__}"
     except Exception:  # noqa: BLE001 - __str__ is plugin code too

@@ -58,7 +58,8 @@ class Interruptible:
             return False
         if member.interrupted_by is None and member.observing is not None:
             member.observing.cancel()
-        member.interrupted_by, member.taken_over = by, later.ends_process
+        member.interrupted_by = by
+        member.taken_over = later.ends_process
         if member.taken_over:
             _cancel([member.healing, *member.on.kept])  # `restart` keeps the task that would start the node
         return member.taken_over
@@ -77,7 +78,8 @@ class Interruptible:
         return {**exit_evidence(await _exit(on)), "interrupted_by": member.interrupted_by}
 
     async def verify_active(self, on: Injection) -> None:
-        if (member := self._members.get(on.node)) is None or not member.taken_over:
+        member = self._members.get(on.node)
+        if member is None or not member.taken_over:
             await self.fault.verify_active(on)
 
     async def heal(self, on: Injection) -> None:
@@ -102,7 +104,9 @@ class Interruptible:
 
 
 async def _exit(on: Injection) -> Event:
-    return await on.feed.wait(lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node, since=on.since)
+    return await on.feed.wait(
+        lambda event: event["kind"] == ProcessExited.kind and event["node"] == on.node, since=on.since
+    )
 
 
 def _cancel(values: Sequence[object]) -> None:

@@ -60,7 +60,8 @@ class Order:
 
     def apply(self, fault: str) -> None:
         self._applied.add(fault)
-        if isinstance(definition := self._actions[fault].definition, Fault) and definition.needs_workload:
+        definition = self._actions[fault].definition
+        if isinstance(definition, Fault) and definition.needs_workload:
             self._work_due_us[fault] = self._clock.now_us() + round(scaled(WORK_DUE_S) * 1e6)
 
     def observe(self, fault: str) -> None:
@@ -90,7 +91,10 @@ class Order:
     async def _wait_admin_turn(self, action: str) -> None:
         held = [other for other in self._delayed if not isinstance(self._actions[other].definition, Fault)]
         during = self._active_during(*held, action)  # an earlier action's faults may still need workload
-        while not (self._applied.issuperset(held) and (self._applied.issuperset(during) or self._serve_overdue())):
+        while True:
+            is_next = self._applied.issuperset(held)
+            if is_next and (self._applied.issuperset(during) or self._serve_overdue()):
+                return
             self._delayed[action] = None
             await self._clock.sleep_us(POLL_US)
 
@@ -114,7 +118,8 @@ class Order:
         for other in self._active_during(fault):
             if self._is_before(other, fault):  # the seed decides which of two overlapping faults is first
                 await self._wait_for(fault, [self._begun[other]])
-                if other not in self._ended_us and (late_us := self._late_us.get(other)):
+                late_us = self._late_us.get(other)
+                if late_us and other not in self._ended_us:
                     await self.wait_until(at_us + late_us)
         before = [self._actions[other] for other in self._follows.get(fault, ()) if other in self._actions]
         await self._wait_for(fault, [self._begun[other.id] for other in before if not other.if_possible])
@@ -151,13 +156,14 @@ class Order:
         if action.when is not None:
             return None
         for other in self._follows:
-            if self._is_before(other, action.id) and not self._begun[other].is_set():
-                earlier = self._actions[other].definition
-                # A fault that needs workload would miss it by waiting, so it only waits for a real conflict.
-                if not fault.needs_workload or (
-                    isinstance(earlier, Fault) and {*earlier.claims} & {*fault.claims, EVERYTHING}
-                ):
-                    return other
+            if not self._is_before(other, action.id) or self._begun[other].is_set():
+                continue
+            if not fault.needs_workload:
+                return other
+            # A fault that needs workload would miss it by waiting, so it only waits for a real conflict.
+            earlier = self._actions[other].definition
+            if isinstance(earlier, Fault) and {*earlier.claims} & {*fault.claims, EVERYTHING}:
+                return other
         return None
 
     def is_during(self, fault: str, other: str) -> bool:
@@ -171,5 +177,5 @@ class Order:
         now_us = self._clock.now_us()
         return min((now_us - self._ended_us.get(other, now_us) for other in begun), default=None)
 
-    def _is_before(self, one: str, other: str) -> bool:
-        return one in self._positions and self._positions[one] < self._positions[other]
+    def _is_before(self, action: str, other: str) -> bool:
+        return action in self._positions and self._positions[action] < self._positions[other]

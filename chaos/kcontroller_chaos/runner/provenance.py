@@ -86,14 +86,18 @@ def provenance() -> dict[str, str | None]:
 
     With a commit, it adds `branch` and `ancestors`. Raises UsageError if `KC_COMMIT` is not a hash.
     """
-    service = next((one for one in _SERVICES if os.environ.get(one.marker)), _NO_SERVICE)
+    service = next((candidate for candidate in _SERVICES if os.environ.get(candidate.marker)), _NO_SERVICE)
     given = os.environ.get(COMMIT_VARIABLE, "").strip().lower()
     of_service = _fill(service.commit).lower()
     if given and not _HASH.fullmatch(given):
         raise UsageError(f"{given!r} is not a commit hash", where=COMMIT_VARIABLE, hint="use 4 to 64 hex digits")
     directory = _working_directory()
     commit, committed, ancestors = _resolve(directory, given or "HEAD")
-    commit = commit or given or (of_service if _HASH.fullmatch(of_service) else None)
+    if not commit and given:
+        commit = given
+    elif not commit and _HASH.fullmatch(of_service):
+        commit = of_service
+
     commits_url = None
     branch = ""
     if commit and of_service.startswith(commit):  # otherwise the checkout may be of another repository
@@ -103,13 +107,18 @@ def provenance() -> dict[str, str | None]:
         branch = _git(directory, "branch", "--show-current").output
     if committed and not commits_url:
         commits_url = _commits_url(_git(directory, "config", "--get", "remote.origin.url").output)
-    return {
+
+    facts = {
         "commit": commit,
         "committed": committed,
         "commit_url": commits_url and f"{commits_url}/{commit}",
         "job_url": web_url(_fill(service.job_url)),
         "pipeline": _fill(service.pipeline) or None,
-    } | ({"branch": branch or None, "ancestors": ancestors} if commit else {})
+    }
+    if commit:
+        facts["branch"] = branch or None
+        facts["ancestors"] = ancestors
+    return facts
 
 
 def missing_commit_warning() -> str:
@@ -163,7 +172,8 @@ def _commits_url(remote: str) -> str | None:
     found = re.fullmatch(r"(?:[a-z+]+://)?(?:.*@)?([\w.-]+)(?::\d+/|[:/])([\w./%-]+?)(?:\.git)?/?", remote)
     if found is None or found[1] not in _COMMIT_PATHS:
         return None
-    return f"https://{found[1]}/{found[2]}/{_COMMIT_PATHS[found[1]]}"
+    host, repository = found.groups()
+    return f"https://{host}/{repository}/{_COMMIT_PATHS[host]}"
 
 
 def _fill(template: str) -> str:
@@ -184,9 +194,13 @@ def _working_directory() -> Path | None:
 def _resolve(directory: Path | None, name: str) -> tuple[str | None, str | None, str]:
     """Returns a commit's hash, its time, and those of its nearest ancestors that the clone has."""
     words = _list_commits(directory, name).output.split()
-    if len(words) < 2 or not re.fullmatch(r"[0-9]{1,10}", words[0]):
+    timestamps = words[0::2]  # each line has a timestamp and a hash
+    hashes = words[1::2]
+    if not hashes or not re.fullmatch(r"[0-9]{1,10}", timestamps[0]):
         return None, None, ""
-    return words[1], utc_timestamp(int(words[0]) * 10**9), " ".join(commit[:ABBREVIATED] for commit in words[3::2])
+    commit, *ancestors = hashes
+    committed = utc_timestamp(int(timestamps[0]) * 10**9)
+    return commit, committed, " ".join(ancestor[:ABBREVIATED] for ancestor in ancestors)
 
 
 def _list_commits(directory: Path | None, name: str) -> _GitResult:

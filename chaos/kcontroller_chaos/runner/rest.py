@@ -29,7 +29,8 @@ async def record_recovery(cluster: Cluster, feed: Feed, clock: Clock, record: Re
         return
     last_zxid = await _come_to_rest(feed, clock, timing)
     for _ in range(RECHECKS):
-        if not (unfinished := await cluster.unfinished()):
+        unfinished = await cluster.unfinished()
+        if not unfinished:
             break
         await clock.sleep_us(timing["bound_us"])
     else:
@@ -45,9 +46,12 @@ def _stored(cluster: Cluster) -> dict[str, list[str]]:
     if not cluster.has(DISKS):
         return {}
     disks = cluster.capability(DISKS)
-    return {
-        str(node): [name for names in disks.log_dirs_of(node).values() for name in names] for node in cluster.running
-    }
+    stored: dict[str, list[str]] = {}
+    for node in cluster.running:
+        stored[str(node)] = []
+        for partitions in disks.log_dirs_of(node).values():
+            stored[str(node)].extend(partitions)
+    return stored
 
 
 async def _come_to_rest(feed: Feed, clock: Clock, timing: Event) -> int | None:
@@ -56,15 +60,21 @@ async def _come_to_rest(feed: Feed, clock: Clock, timing: Event) -> int | None:
     first_check_us = 0
     if AUTO_LEADER_REBALANCE.of(timing["config"]):
         first_check_us = INITIAL_DELAY_S * 1_000_000 + quiet_us
-        if (interval_s := LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(timing["config"])) <= MAX_INTERVAL_S:
+        interval_s = LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(timing["config"])
+        if interval_s <= MAX_INTERVAL_S:
             quiet_us += interval_s * 1_000_000
     waits_us = {ZkTxn.kind: quiet_us, FaultHealed.kind: quiet_us, ControllerFailover.kind: first_check_us}
     limit_us = clock.now_us() + first_check_us + ROUNDS * quiet_us + RECHECKS * timing["bound_us"]
+
     until_us = 0
     seen = 0
     while True:
-        events, seen = feed.events[seen : (position := feed.position)], position
-        until_us = max([until_us, *(e["t_us"] + waits_us[e["kind"]] for e in events if e["kind"] in waits_us)])
+        position = feed.position
+        for event in feed.events[seen:position]:
+            if event["kind"] in waits_us:
+                until_us = max(until_us, event["t_us"] + waits_us[event["kind"]])
+        seen = position
+
         if until_us <= clock.now_us():
             return None
         if until_us > limit_us:

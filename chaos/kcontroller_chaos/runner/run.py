@@ -113,6 +113,7 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
     if campaign.program is not None:
         backend.check_runs_programs(in_image=bool(campaign.program.image), where=f"{campaign.file}: `system`")
         _check_program_options(options, source)
+
     plugins = load_plugins(options.plugins if options.mutant is None else (*options.plugins, MUTANTS))
     _check_mutant(plugins, options.mutant, f"{source}: `mutant`" if source else "--mutant")
     plugins.selectors_for(options.selectors, where=f"{source}: selectors" if source else "--selector")
@@ -120,6 +121,7 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
         plugins.assignments.make(options.assignment, where=f"{source}: `assignment`" if source else "--assignment")
     if (noop := options.noop_in(campaign)) is not None:
         _check_noop(campaign, noop, f"{source}: `noop_fault`" if source else "--noop-fault")
+
     # Last, so that an error in the input is reported on a machine that lacks the backend too.
     try:
         backend.load().check(options.zookeeper_image, settings.kafka_release)
@@ -239,11 +241,13 @@ def run_facts(
 ) -> dict[str, Any]:
     """Returns what run.json records at the start, as the arguments of `new_run_document`."""
     backend = backends.backend(options.backend).load()
-    notes = [*campaign.notes, *options.notes]
+    campaign_facts: dict[str, Any] = {"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256}
+    if campaign.choices:
+        campaign_facts["choices"] = dict(campaign.choices)
+    if notes := [*campaign.notes, *options.notes]:
+        campaign_facts["notes"] = notes
     return dict(
-        campaign={"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256}
-        | ({"choices": dict(campaign.choices)} if campaign.choices else {})
-        | ({"notes": notes} if notes else {}),
+        campaign=campaign_facts,
         seed=settings.seed,
         start=start,
         selectors=encode_selectors(settings.selectors),

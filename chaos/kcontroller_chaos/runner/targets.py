@@ -45,7 +45,8 @@ async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> 
         racks = cluster.racks
         return tuple(node for node in running if racks.get(node) == argument)
     if name == "node":
-        match = number if (number := int_or_none(argument)) in cluster.nodes else None
+        number = int_or_none(argument)
+        match = number if number in cluster.nodes else None
     elif name in ("controller", "new-controller"):
         match = await cluster.controller()
     elif name == "random":
@@ -62,20 +63,23 @@ async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> 
 async def owner_of(cluster: Cluster, path: str) -> int | None:
     """Returns the running node whose session owns `path`, or None."""
     owner = await cluster.owner_of(path)
-    owners = [node for node in cluster.running if owner in [each.session_id for each in cluster.sessions(node)]]
-    return owners[0] if owners else None
+    for node in cluster.running:
+        if any(session.session_id == owner for session in cluster.sessions(node)):
+            return node
+    return None
 
 
 async def target_session(cluster: Cluster, target: str, node: int) -> NodeSession | None:
     """Returns the session to target. Of a program's several, that is the one in `owner-of`, or the newest connected one."""
     name, _, path = node_target(target).partition(":")
     newest = cluster.session(node)
-    if not (cluster.has(BROKERS) or (newest and newest.connected)) and node in cluster.running:
-        newest = next((each for each in reversed(cluster.sessions(node)) if each.connected), newest)
+    is_connected = newest is not None and newest.connected
+    if not cluster.has(BROKERS) and not is_connected and node in cluster.running:
+        newest = next((session for session in reversed(cluster.sessions(node)) if session.connected), newest)
     if name != "owner-of" or len(cluster.sessions(node)) < 2:
         return newest
     owner = await cluster.owner_of(path)
-    return next((each for each in cluster.sessions(node) if each.session_id == owner), newest)
+    return next((session for session in cluster.sessions(node) if session.session_id == owner), newest)
 
 
 def needs_session(cluster: Cluster, fault: Fault) -> bool:

@@ -55,7 +55,7 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
     elif name == "epoch.changed":
         await feed.wait(changes_epoch, since=since)
     elif name == LeaderElected.kind:
-        await feed.wait(lambda e: e["kind"] == name, since=since)
+        await feed.wait(lambda event: event["kind"] == name, since=since)
     else:
         raise ValueError(f"unknown trigger {trigger!r}")
     return True
@@ -63,7 +63,7 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
 
 async def _step(feed: Feed, fault: str, done: str, *failed: str) -> Event | None:
     """Waits for one step of a fault, recorded as the event kind `done`, past or future. None if it can no longer occur."""
-    event = await feed.wait(lambda e: e["kind"] in (done, *failed, *FINAL_EVENTS) and e["fault"] == fault)
+    event = await feed.wait(lambda event: event["kind"] in (done, *failed, *FINAL_EVENTS) and event["fault"] == fault)
     return event if event["kind"] == done else None
 
 
@@ -76,7 +76,8 @@ async def _recovering(feed: Feed, fault: str) -> bool:
             return event["node"] in asked["nodes"]
         return event["kind"] in (FaultHealed.kind, *FINAL_EVENTS) and event["fault"] == fault
 
-    return (await feed.wait(ends_wait, since=feed.events.index(asked)))["kind"] not in FINAL_EVENTS
+    event = await feed.wait(ends_wait, since=feed.events.index(asked))
+    return event["kind"] not in FINAL_EVENTS
 
 
 async def _answered(feed: Feed, fault: str) -> bool:
@@ -84,8 +85,8 @@ async def _answered(feed: Feed, fault: str) -> bool:
         return False
     session = applied["session"]
     after = feed.events.index(applied)
-    changed = await feed.wait(lambda e: changes_epoch(e) and e["session"] != session, since=after)
-    await feed.wait(lambda e: _is_write_result(e, session), since=feed.events.index(changed))
+    changed = await feed.wait(lambda event: changes_epoch(event) and event["session"] != session, since=after)
+    await feed.wait(lambda event: _is_write_result(event, session), since=feed.events.index(changed))
     return True
 
 
@@ -98,7 +99,7 @@ def changes_epoch(event: Event) -> bool:
 def _is_write_result(event: Event, session: str) -> bool:
     if event["kind"] != ZkTxn.kind or event["session"] != session:
         return False
-    ops = event.get("ops") or [{"type": ""}]
-    if ops[0]["type"] == "error":
+    ops = event.get("ops") or []
+    if ops and ops[0]["type"] == "error":
         return bool(ops[0]["code"] == BadVersionError.code)
     return any(op["type"] in WRITES and parse_state_path(op["path"]) is not None for op in ops)

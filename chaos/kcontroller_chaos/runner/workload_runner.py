@@ -62,7 +62,8 @@ class WorkloadRunner:
         self._record = record
         self._tasks = tasks
         self._recorder = recorder
-        self._first, self._last = _Group(), _Group()
+        self._first = _Group()
+        self._last = _Group()
         """A user's consumers stop last."""
         self._consumers: dict[str, Command] = {}
         self._expected: ExpectedMessages | None = None
@@ -86,7 +87,9 @@ class WorkloadRunner:
             group = self._group(spec)
             if isinstance(spec.workload, Command):
                 group.commands.append(spec.id)
-            group.stop_s, running = max(group.stop_s, spec.stop_s), group.running.setdefault(spec.id, [])
+            group.stop_s = max(group.stop_s, spec.stop_s)
+
+            running = group.running.setdefault(spec.id, [])
             for number in range(spec.processes):
                 work = _call(spec, "run", spec.workload.run, self._process(spec, seed, number))
                 running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
@@ -114,7 +117,8 @@ class WorkloadRunner:
         await self._stop(self._first)
         if self._last.running:
             since_us = self._clock.now_us()
-            for task in [self._tasks.start(self._catch_up(name), name=f"catch-up {name}") for name in self._consumers]:
+            catch_ups = [self._tasks.start(self._catch_up(name), name=f"catch-up {name}") for name in self._consumers]
+            for task in catch_ups:
                 await wait_done(task)
             if self._expected is not None:
                 await self._expected.wait(since_us, self._last.is_running)
@@ -122,10 +126,12 @@ class WorkloadRunner:
 
     async def _stop(self, group: _Group) -> None:
         """Lets the operations in progress finish. Those that take too long are cancelled and recorded as `info`."""
-        for name in () if group.stopping.is_set() else group.commands:
-            exited = [number for number, task in enumerate(group.running[name]) if task.done()]
-            self._record(WorkloadStopping(workload=name, copies=len(group.running[name]), exited_copies=exited))
+        if not group.stopping.is_set():
+            for name in group.commands:
+                exited = [number for number, task in enumerate(group.running[name]) if task.done()]
+                self._record(WorkloadStopping(workload=name, copies=len(group.running[name]), exited_copies=exited))
         group.stopping.set()
+
         running = [task for tasks in group.running.values() for task in tasks]
         with suppress(TimeoutError):
             async with within(scaled(group.stop_s)):
@@ -162,7 +168,8 @@ class WorkloadRunner:
             FinalRead(self._cluster, self._clock, self._recorder, partition, number)
             for number, partition in enumerate(sorted(written))
         ]
-        for task in [self._tasks.start(_read(read), name=f"final read {read.partition}") for read in reads]:
+        reading = [self._tasks.start(_read(read), name=f"final read {read.partition}") for read in reads]
+        for task in reading:
             await wait_done(task)
         if self._expected is not None:
             await self._expected.store_logs()

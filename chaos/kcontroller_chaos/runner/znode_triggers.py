@@ -24,7 +24,10 @@ class _Matcher:
 
     def fires(self, event: Event) -> bool:
         self._to_skip -= 1
-        return event["kind"] == ZkTxn.kind and self._name in self._fired_by(event) and self._to_skip < 0
+        if event["kind"] != ZkTxn.kind:
+            return False
+        fired = self._fired_by(event)  # a skipped transaction changes the existing znodes too
+        return self._name in fired and self._to_skip < 0
 
     def _fired_by(self, txn: Event) -> set[str]:
         """Updates the existing znodes, and returns the names of the triggers that the transaction fires."""
