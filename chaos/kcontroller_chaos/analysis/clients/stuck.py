@@ -14,7 +14,7 @@ from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, seconds
-from kcontroller_chaos.analysis.tolerances import CLIENT_RECOVERY_STEPS
+from kcontroller_chaos.analysis.tolerances import CLIENT_IDLE_INTERVALS, CLIENT_RECOVERY_STEPS
 from kcontroller_chaos.history.operations import CLIENT_PRODUCE, OK, STOPPED
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStopping
@@ -77,7 +77,7 @@ def _had_time_to_recover(history: History, acks: Sequence[Call], chances: Sequen
     acks_us = sorted(ack.end_us for ack in acks)
     intervals_us = [later - earlier for earlier, later in pairwise(acks_us)]
     usual_us = median_low(intervals_us or [0])
-    allowed_us = CLIENT_RECOVERY_STEPS * step_us(history) + 2 * usual_us
+    allowed_us = CLIENT_RECOVERY_STEPS * step_us(history) + CLIENT_IDLE_INTERVALS * usual_us
     for start, end in chances:
         length_us = end - start
         if length_us > allowed_us and length_us - unstalled(history).delay_us(start, end) > allowed_us:

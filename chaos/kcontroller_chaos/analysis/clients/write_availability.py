@@ -19,7 +19,7 @@ from kcontroller_chaos.analysis.clients.stuck import last_outage, producer_outag
 from kcontroller_chaos.analysis.clients.writes import Call, write_analysis
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, seconds
-from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
+from kcontroller_chaos.analysis.tolerances import CLIENT_IDLE_INTERVALS, MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStarted, WorkloadStopping
@@ -104,7 +104,7 @@ def _unobserved(history: History, observed: Iterable[Span]) -> str:
         for start, end in long:
             contains_fault = -FOREVER < start < from_us <= to_us < end
             missed_us = min(end, to_us) - max(start, from_us, started_us)
-            if contains_fault or missed_us > max(MAX_SILENCE_US, 2 * usual_us):
+            if contains_fault or missed_us > max(MAX_SILENCE_US, CLIENT_IDLE_INTERVALS * usual_us):
                 since = "" if start == -FOREVER else f" after {seconds(start)}"
                 until = "" if end == FOREVER else f" until {seconds(end)}"
                 return f"no client tried to write{since}{until}, so none observed {fault}"
