@@ -6,6 +6,7 @@ from kcontroller_chaos.effects import Exit, Halt, LinkCut, Pause, ZooKeeperDown
 from kcontroller_chaos.evaluation.respawns import respawns
 from kcontroller_chaos.invariants import named
 from tests.unit.evaluation.test_fault_periods import action, at, exits, fault, history
+from tests.unit.evaluation.test_znode_invariants import create
 
 ENDED = at(60, "run.ended")
 BUILT_IN = at(0, "node.started", node=1, writer="node-1")
@@ -31,6 +32,11 @@ def last_log_dir_fails(t_s, node=1):
     return at(t_s, "broker.log-dir-failed", writer=f"node-{node}")
 
 
+def registers(t_s, node=1):
+    return create(t_s, f"0x{node}", f"/brokers/ids/{node}")
+
+
+RESTART = [action(10, "kill", "1"), action(10, "restart", "1")]
 EXITS = {
     "no fault": ([], "violated"),
     "kill": (kill(19, 21), "held"),
@@ -66,6 +72,12 @@ EXITS = {
     "test kills another node": ([action(19, "kill", "2")], "violated"),
     "test kills later": ([action(21, "kill", "1")], "violated"),
     "test kills an earlier process": ([action(10, "kill", "1"), exits(11), action(12, "restart", "1")], "violated"),
+    "test restarts a program": (RESTART, "violated"),
+    "test restarts a broker": ([registers(1), *RESTART, registers(11)], "violated"),
+    "restarted broker fails to start": ([registers(1), *RESTART, registers(11, node=2), registers(21)], "held"),
+    "test kills the restarted process": ([*RESTART, action(10, "kill", "1")], "held"),
+    "test restarts another node": ([action(18, "kill", "1"), action(19, "restart", "2")], "held"),
+    "test restarts it afterwards": ([action(19, "kill", "1"), action(21, "restart", "1")], "held"),
     "test kills two nodes": ([action(17, "kill", "1"), action(18, "kill", "2"), exits(19, node=2)], "held"),
     "respawn": ([at(21, "node.respawned", node=1)], "held"),
     "respawn of another node": ([at(21, "node.respawned", node=2)], "violated"),

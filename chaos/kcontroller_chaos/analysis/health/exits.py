@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.tolerances import DEFAULT_SESSION_TIMEOUT_US
-from kcontroller_chaos.checking import ended_by_test, node_of
+from kcontroller_chaos.checking import TERMINATING_ACTIONS, node_of
 from kcontroller_chaos.effects import Exit, Halt
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
@@ -15,6 +15,7 @@ from pytest_kcontroller.model.history import (
     NodeStarted,
     ProcessExited,
     SessionGranted,
+    TestAction,
 )
 
 SIGKILLED = -9
@@ -100,7 +101,38 @@ def _respawned(history: History, exited: Event) -> bool:
 def _ended_by_test(history: History, exited: Event) -> bool:
     """Whether a test killed or stopped this process."""
     began_us = _previous_exit_us(history, exited)
-    return any(began_us <= t_us <= int(exited["t_us"]) for t_us in ended_by_test(history, exited["node"]))
+    for request in _test_actions(history, exited["node"], TERMINATING_ACTIONS):
+        if began_us <= request["t_us"] <= exited["t_us"] and not _restarted_between(history, request, exited):
+            return True
+    return False
+
+
+def _restarted_between(history: History, request: Event, exited: Event) -> bool:
+    """Whether a test restarted the node between these events. The exit of a broker that a test ends is not recorded.
+
+    A broker must also have registered again. If it exits before that, the test gets a StartError, which it may expect.
+    """
+    registrations_us = _registrations_us(history, exited["node"])
+    is_broker = bool(registrations_us)
+    for restart in _test_actions(history, exited["node"], ["restart"]):
+        if not _order(request) < _order(restart) < _order(exited):
+            continue
+        if not is_broker or any(restart["t_us"] < t_us <= exited["t_us"] for t_us in registrations_us):
+            return True
+    return False
+
+
+def _test_actions(history: History, node: int, names: Sequence[str]) -> list[Event]:
+    return [call for call in history.of(TestAction) if call["action"] in names and call["targets"] == [str(node)]]
+
+
+def _registrations_us(history: History, node: int) -> list[int]:
+    times_us = []
+    for txn in history.txns:
+        for op in txn.get("ops", ()):
+            if op["type"].startswith("create") and op["path"] == f"/brokers/ids/{node}":
+                times_us.append(txn["t_us"])
+    return times_us
 
 
 def _previous_exit_us(history: History, exited: Event) -> int:
