@@ -187,7 +187,11 @@ def _causes(limit: Limit, records: RecordCounts | None) -> dict[str, int] | None
 def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     """Checks each recovery. The figure would not do, because it is null as soon as one recovery has no end."""
     recoveries = [entry for entry in measured.recovery if entry["recovered"] != "nothing to recover"]
-    slowest = max(recoveries, key=elapsed_us, default=None)
+    too_slow = []
+    for entry in recoveries:
+        if _unstalled_ms(measured.history, entry["effect_us"], elapsed_us(entry)) > maximum:
+            too_slow.append(entry)
+    slowest = max(too_slow or recoveries, key=elapsed_us, default=None)
     if slowest is not None and elapsed_us(slowest) / 1000 > maximum:
         value = elapsed_us(slowest) / 1000
         took = f"{'' if slowest['recovered'] == 'yes' else 'at least '}{_amount(value, limit)}"
@@ -206,7 +210,12 @@ def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> V
 def _check_failovers(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     """Checks each failover, including the unfinished ones, which the figure lacks."""
     entries = [entry for entry in measured.failovers if entry["outcome"] != "kept"]
-    slowest = max(entries, key=_counted_ms, default=None)
+    too_slow = []
+    for entry in entries:
+        unstalled_ms = _unstalled_ms(measured.history, entry["start_us"], entry["elapsed_us"])
+        if unstalled_ms > maximum and _counted_ms(entry) > maximum:
+            too_slow.append(entry)
+    slowest = max(too_slow or entries, key=_counted_ms, default=None)
     if slowest is not None and _counted_ms(slowest) > maximum:
         value = slowest["elapsed_us"] / 1000
         took = "had not finished after" if slowest["outcome"] == "unfinished" else "took"
@@ -233,6 +242,11 @@ def _check_failovers(limit: Limit, maximum: float, measured: Measurements) -> Ve
     waived = [entry for entry in entries if entry["elapsed_us"] / 1000 > maximum]
     verdict = Verdict.of(len(entries) - len(waived), why)
     return unchecked(verdict, why, [f"the failover of {entry['path']} after {_cause(entry)}" for entry in waived])
+
+
+def _unstalled_ms(history: History, start_us: int, length_us: int) -> float:
+    """Returns the length of a period without the stalls of the host in it."""
+    return unstalled(history).free_us(start_us, start_us + length_us) / 1000
 
 
 def _counted_ms(entry: Failover) -> float:

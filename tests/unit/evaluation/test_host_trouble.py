@@ -90,6 +90,29 @@ def test_a_limit_is_unknown_if_a_stall_accounts_for_the_excess(stalled, verdict)
     assert entry["verdict"] == verdict
 
 
+@pytest.mark.parametrize(
+    ("second_s", "excused_s", "verdict"), [(3, 0, "violated"), (2, 0, "unknown"), (3, 1, "unknown")]
+)
+def test_a_stall_in_the_slowest_failover_does_not_excuse_another(second_s, excused_s, verdict):
+    common = {"outcome": "replaced", "path": "/a", "node": 1, "fault": "f", "kind": "kill", "mode": None}
+    first = common | {"start_us": 10 * S, "elapsed_us": 5 * S}
+    second = common | {"start_us": 40 * S, "elapsed_us": second_s * S, "excused_us": excused_s * S}
+    measured = Measurements(history(STARTED, stall(10, 14)), {}, (), None, [first, second])
+    (entry,) = check_limits({"system": {"command": "x"}, "thresholds": {"max_failover_ms": 2000}}, measured)
+    assert entry["verdict"] == verdict
+
+
+@pytest.mark.parametrize(("done_s", "verdict"), [(43, "violated"), (42, "unknown")])
+def test_a_stall_in_the_slowest_recovery_does_not_excuse_another(done_s, verdict):
+    common = {"recovered": "yes", "fault": "f", "kind": "kill", "mode": None}
+    common |= {"controller_us": None, "published_us": None}
+    first = common | {"effect_us": 10 * S, "answered_us": 15 * S}
+    second = common | {"effect_us": 40 * S, "answered_us": done_s * S}
+    measured = Measurements(history(STARTED, stall(10, 14)), {}, [first, second])
+    (entry,) = check_limits({"thresholds": {"max_recovery_ms": 2000}}, measured)
+    assert entry["verdict"] == verdict
+
+
 def test_a_stall_does_not_excuse_a_count():
     measured = Measurements(history(STARTED, stall(10, 20), ENDED), {"respawns": 2}, ())
     (entry,) = check_limits({"system": {"command": "x"}, "thresholds": {"max_respawns": 1}}, measured)
