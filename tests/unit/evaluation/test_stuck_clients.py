@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from kcontroller_chaos.effects import Exit, LinkDelay, ZooKeeperLag, encode_effect
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.operations import STOPPED
 from kcontroller_chaos.history.read import build_history
@@ -24,12 +25,13 @@ def each_second(from_s, to_s, outcome="ok", **fields):
     return [send(at_s, outcome, **fields) for at_s in range(from_s, to_s)]
 
 
-def judge(*sends, f="client-produce", copies=1, exited=(), fault=(), stops=True, limit=100):
+def judge(*sends, f="client-produce", copies=1, exited=(), fault=(), effect=None, stops=True, limit=100):
     """Returns the verdict of the operations, the figure, and the verdict of its limit. The first 5 s go well."""
     events = [engine("run.started", t_us=0)]
     events.append(engine("workload.started", t_us=0, workload="own", name="command", arguments={}))
+    fields = {"fault": "f", "fault_kind": "mine", "node": 1, "effects": [encode_effect(effect or Exit())]}
     for kind, at_s in zip(("asked", "applied", "healed"), (*fault[:1], *fault), strict=False):
-        events.append(engine(f"fault.{kind}", t_us=at_s * 10**6, fault="kill-0", fault_kind="kill", node=1))
+        events.append(engine(f"fault.{kind}", t_us=at_s * 10**6, **fields))
     if stops:
         stop = {"workload": "own", "copies": copies, "exited_copies": list(exited)}
         events.append(engine("workload.stopping", t_us=60 * 10**6, **stop))
@@ -80,6 +82,22 @@ def test_a_fault_excuses_failed_attempts_but_not_silence(healed_s, verdict):
     assert judge(*each_second(5, 60, "fail"), fault=(5, healed_s))[0] == verdict
     assert judge(hung(5), fault=(5, healed_s))[0] == verdict
     assert judge(send(5, "fail"), fault=(5, healed_s))[0] == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("effect", "verdict"),
+    [
+        (LinkDelay(link="zookeeper", delay_ms=12), "unknown"),
+        (LinkDelay(link="zookeeper", delay_ms=13), "held"),
+        (LinkDelay(link="zookeeper", rate_kb_s=1000), "held"),
+        (LinkDelay(link="data", delay_ms=1), "held"),
+        (ZooKeeperLag(delay_ms=1), "held"),
+    ],
+)
+def test_slight_latency_to_zookeeper_excuses_errors_but_not_a_long_hang(effect, verdict):
+    assert judge(hung(5), fault=(5, 55), effect=effect)[0] == verdict
+    assert judge(hung(47.8), fault=(5, 55), effect=effect)[0] == "held"
+    assert judge(*each_second(5, 60, "fail"), fault=(5, 55), effect=effect)[0] == "held"
 
 
 def test_a_slow_producer_gets_more_time():

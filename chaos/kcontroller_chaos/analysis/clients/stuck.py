@@ -10,11 +10,13 @@ from itertools import pairwise
 from statistics import median_low
 
 from kcontroller_chaos.analysis.clients.writes import Call, calls
-from kcontroller_chaos.analysis.faults import fault_periods
+from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
+from kcontroller_chaos.analysis.health.latency import is_slight_latency
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, seconds
-from kcontroller_chaos.analysis.tolerances import CLIENT_IDLE_INTERVALS, CLIENT_RECOVERY_STEPS
+from kcontroller_chaos.analysis.tolerances import CLIENT_IDLE_INTERVALS, CLIENT_RECOVERY_STEPS, SLOW_ACK_US
+from kcontroller_chaos.effects import ZOOKEEPER
 from kcontroller_chaos.history.operations import CLIENT_PRODUCE, OK, STOPPED
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStopping
@@ -58,14 +60,23 @@ def last_outage(history: History, who: str, sends: Sequence[Call], *, exit_gives
             gave_up = False
 
     stop_us = max(stops[send.workload]["t_us"] for send in failed)
-    calm = ALWAYS.without((fault.applied_us, fault.to_us) for fault in fault_periods(history)).spans
-    chances = [(max(start, from_us), min(end, stop_us)) for start, end in calm]
+    faults = fault_periods(history)
+    chances = _periods_without(faults, from_us, stop_us)
+    if all(send.error == STOPPED for send in failed):  # slight latency can explain a timeout, but not a hang
+        serious = [fault for fault in faults if not is_slight_latency(fault, ZOOKEEPER)]
+        for start, end in _periods_without(serious, from_us, stop_us):
+            chances.append((start + SLOW_ACK_US, end))
     if not any(send.implied for send in failed):  # it was not even trying, so no fault kept it from writing
         chances.append((last_us, stop_us))
 
     is_stuck = _had_time_to_recover(history, acks, chances)
     doubt = f"{who} did not recover: no write succeeded from {seconds(from_us)} until the stop at {seconds(stop_us)}"
     return LastOutage((from_us, to_us), doubt if is_stuck or gave_up else "")
+
+
+def _periods_without(faults: Sequence[FaultPeriod], from_us: int, to_us: int) -> list[Span]:
+    calm = ALWAYS.without((fault.applied_us, fault.to_us) for fault in faults)
+    return list(calm.within([(from_us, to_us)]).spans)
 
 
 def _first_printed_us(send: Call) -> int:
