@@ -84,6 +84,20 @@ def test_a_cut_provokes_an_exit_of_its_node_for_two_more_timeouts(node, exit_s, 
     assert unprovoked == (set() if provoked else {round(exit_s * S)})
 
 
+@pytest.mark.parametrize(
+    ("effect", "provoked"),
+    [
+        (LinkDelay(link="client", delay_ms=12), False),
+        (LinkDelay(link="client", delay_ms=13), True),
+        (LinkDelay(link="zookeeper", delay_ms=1), True),
+        (LinkCut(link="client"), True),
+    ],
+)
+def test_slight_latency_of_its_clients_provokes_no_exit(effect, provoked):
+    unprovoked = unprovoked_exits_us(service(*on(1, effect), exits(15)), 1)
+    assert unprovoked == (set() if provoked else {15 * S})
+
+
 DISCONNECTIONS = {
     "cut": (fault(50, 53, CUT), 50 * S),
     "cut for less than two thirds of the timeout": (fault(50, 52.5, CUT), None),

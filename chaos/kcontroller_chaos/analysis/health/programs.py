@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.impairments import Impairment, Part
+from kcontroller_chaos.analysis.health.latency import is_slight_latency
 from kcontroller_chaos.analysis.health.model import Health
 from kcontroller_chaos.analysis.health.servers import exposure
 from kcontroller_chaos.analysis.health.stalls import unstalled
@@ -13,6 +14,7 @@ from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Span, 
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, PROGRAM_WORK
 from kcontroller_chaos.checking import node_of, nodes_of_sessions
 from kcontroller_chaos.effects import (
+    CLIENT,
     ZOOKEEPER,
     Exit,
     LinkReset,
@@ -124,6 +126,7 @@ def unprovoked_exits_us(history: History, node: int) -> set[int]:
     """Returns the times of the node's exits that no fault on it or on ZooKeeper can have caused."""
     timeout_us = session_timeout_us(history, node)
     faults = [fault for fault in fault_periods(history) if not fault.declared or _concerns(history, fault, node)]
+    faults = [fault for fault in faults if not is_slight_latency(fault, CLIENT)]
     result = set()
     for event in history.of(ProcessExited):
         if event["node"] == node and not any(fault.reaches(event["t_us"], timeout_us) for fault in faults):
