@@ -135,14 +135,12 @@ def recoveries(
         return repairs[effect.fault].setdefault(effect, _Repairs())
 
     for index, election in enumerate(elected):
-        cause: Event = {"type": "election", "zxid": election["zxid"], "t_us": election["elected_us"]}
-        close = closes.get(elected[index - 1]["session"]) if index > 0 else None
-        if close and close["zxid"] < election["zxid"]:
-            cause = close
+        previous = elected[index - 1] if index > 0 else None
+        cause = _election_cause(election, previous, closes)
         ends_us = (later["failover_us"] for later in elected[index:])  # a successor finishes an interrupted failover
-        done_us = next((t_us for t_us in ends_us if t_us is not None), None)
-        waited = waits.for_controller(0, done_us or 0)
-        repairs_after(cause, done_us or 0, waited).failovers_us.append(done_us)
+        failover_us = next((t_us for t_us in ends_us if t_us is not None), None)
+        done_us = failover_us or 0  # no wait is deducted from a failover that never finished
+        repairs_after(cause, done_us, waits.for_controller(0, done_us)).failovers_us.append(failover_us)
 
     for change in leader_changes(history, waits):
         done_us = change.answered_us or change.published_us
@@ -233,6 +231,14 @@ def _effects(history: History, faults: Sequence[FaultRecord], closes: Mapping[st
         for txn in caused:
             if txn["zxid"] > request["zxid"]:
                 yield _Effect(txn["zxid"], after=False, request_seq=seq, t_us=txn["t_us"], fault=key)
+
+
+def _election_cause(election: Election, previous: Election | None, closes: Mapping[str, Event]) -> Event:
+    """Returns the end of the previous controller's session if it came first, or else the election itself."""
+    close = closes.get(previous["session"]) if previous else None
+    if close and close["zxid"] < election["zxid"]:
+        return close
+    return {"type": "election", "zxid": election["zxid"], "t_us": election["elected_us"]}
 
 
 def _effect_behind(cause: Event, effects: Sequence[_Effect]) -> _Effect | None:

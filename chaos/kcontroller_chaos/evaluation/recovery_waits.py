@@ -142,10 +142,12 @@ def _after_round_trip(waits: Iterable[Span], links: Iterable[Impairment]) -> lis
 
 def _gaps(tenures: list[Tenure]) -> list[Span]:
     """Returns the periods without the znode, after it first existed."""
-    starts = [*(tenure.start_us for tenure in tenures[1:]), FOREVER]
-    return [
-        (tenure.end_us, start_us) for tenure, start_us in zip(tenures, starts, strict=False) if tenure.end_us < start_us
-    ]
+    next_starts_us = [tenure.start_us for tenure in tenures[1:]] + [FOREVER]
+    gaps = []
+    for tenure, next_start_us in zip(tenures, next_starts_us, strict=False):
+        if tenure.end_us < next_start_us:
+            gaps.append((tenure.end_us, next_start_us))
+    return gaps
 
 
 def _within(spans: Iterable[Span], from_us: int, to_us: int) -> list[Span]:
