@@ -42,6 +42,7 @@ class MetadataAgreesAfterHealing(Invariant):
                     found.append(Violation(checks=checks, seen=message, where=subject, witness=witness, aspect=aspect))
 
         silent = silent_nodes(history)
-        if silent and not found and history.of(RunEnded):  # a test may have paused it
+        # Only a campaign records `run.ended`. A test may have paused a silent node on purpose.
+        if silent and not found and history.of(RunEnded):
             return Verdict.unknown(f"no metadata of {silent[0]}")
         return first_of(found, checks).except_for(silent)

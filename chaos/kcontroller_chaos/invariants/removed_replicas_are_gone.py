@@ -75,9 +75,10 @@ def _is_offline(request: Event, failed: Sequence[Event]) -> bool:
         return False
     name = f"{request['topic']}-{request['partition']}"
     for failure in failed:
-        is_earlier = failure["writer"] == request["writer"] and failure["seq"] < request["seq"]
+        if failure["writer"] != request["writer"] or failure["seq"] >= request["seq"]:
+            continue
         is_last_directory = "partitions" not in failure
-        if is_earlier and (is_last_directory or name in failure["partitions"]):
+        if is_last_directory or name in failure["partitions"]:
             return True
     return False
 

@@ -24,13 +24,16 @@ def request_znodes(facts: Facts) -> Iterator[Due]:
     """The controller deletes notifications and election requests. It deletes a marked topic once its brokers are live."""
     for request in facts.requests:
         path = request.opened.path
+        if path == REASSIGN_PARTITIONS:
+            continue  # `reassignments` checks its entries
+        if path == PREFERRED_ELECTION and to_elect(request) is None:
+            continue  # the controller leaves an unreadable request in place
+
         if path.startswith(DELETE_TOPICS):
             topic = path.rpartition("/")[2]
             needs = facts.health.serving(*_replicas(facts, topic, request))
             yield Due(f"the deletion of the topic {topic}", path, span_of(request), needs, signs=("topic-deletion",))
-        elif path == PREFERRED_ELECTION and to_elect(request) is None:
-            continue  # the controller skips an unreadable request
-        elif path != REASSIGN_PARTITIONS:
+        else:
             signs = _signs(facts, request)
             yield Due(f"the removal of {path}", path, span_of(request), facts.health.controller, signs=signs)
 
