@@ -1,4 +1,4 @@
-"""Compares what clients wrote and read with the final logs, and attributes each difference to its cause.
+"""Runs the checks of a data workload once, and sums them up for the record invariants and figures.
 
 The result is the key `records` of verdicts.json, whose counts are listed in docs/api/history.md.
 """
@@ -14,41 +14,20 @@ from kcontroller_chaos.analysis.clients.applications import Application, applica
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.completed import Completed
 from kcontroller_chaos.analysis.clients.consumers import Consumers
-from kcontroller_chaos.analysis.clients.ledger import (
-    ACKS_ALL,
-    COMPACTION,
-    MARKER_EPOCH,
-    RECORD_OPERATIONS,
-    TRANSACTIONS,
-    Ledger,
-    PartitionLedger,
+from kcontroller_chaos.analysis.clients.entries import (
     Produced,
-    Read,
-    Record,
-    Sighting,
-    Tally,
-    describe_record,
 )
-from kcontroller_chaos.analysis.clients.replicas import Replicas
+from kcontroller_chaos.analysis.clients.final_logs import TOPIC_DELETED, UNACKNOWLEDGED, FinalLogs
+from kcontroller_chaos.analysis.clients.ledger import COMPACTION, RECORD_OPERATIONS, TRANSACTIONS, Ledger
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stuck import producer_outages
-from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED, Leadership
+from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.checking import Verdict
-from kcontroller_chaos.history.operations import FAIL, OK, PROBE
+from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history import NodeStatus, WorkloadStarted
+from pytest_kcontroller.model.history import NodeStatus
 from pytest_kcontroller.model.wording import abridge
-from pytest_kcontroller.wire.errors import ErrorCode
-
-_DELETED = "the topic's deletion had begun"
-_UNACKNOWLEDGED = "no record was acknowledged"
-_UNRECORDED = "its records come from a client that is not recorded"
-_UNPRINTED = "a `command` may have written records without printing a `produce` invoke"
-_TOMBSTONES = "a tombstone has no value that identifies it"
-_RESENDING = "a producer is not idempotent and does not record `resends`"
-_RETRYING = "a `command` may send a record twice; `max_records_duplicated` limits the copies"
 
 
 class RecordCounts(TypedDict):
@@ -104,31 +83,16 @@ class Analysis:
         consumers = Consumers(history, ledger, causes)
         self.consumers = consumers.tally
         self._idle = not ledger.partitions
-        self._probed_topic = {
-            event["workload"]: event["arguments"]["topic"]
-            for event in history.of(WorkloadStarted)
-            if event["name"] == PROBE and event["arguments"].get("other_topics")
-        }
-        """The own topic of each probe that also writes to other topics, where it records no operation."""
 
-        self._replicas = Replicas(causes)
+        logs = FinalLogs(history, ledger, causes, is_kafka=is_kafka)
         self.order = ledger.order
         self.high_watermark = ledger.high_watermark
-        self.replicas = self._replicas.tally
-        self.survival = Tally()
-        self.duplicates = Tally()
-        self.values = Tally()
-        self.origin = Tally()
-        self._of_final_logs = self.survival, self.duplicates, self.values, self.origin, self.replicas
-        self._lost = Counter[str]()
-        self._rewritten = Counter[str]()
-        self._duplicated = 0
-
-        kept = {tp: ledger.partitions[tp] for tp in sorted(ledger.partitions) if tp.topic not in causes.deleted_topics}
-        for tp in sorted(ledger.partitions.keys() - kept.keys()):
-            for tally in self._of_final_logs:
-                tally.skip(tp, _DELETED)
-        self._check_partitions(kept, ledger, causes, is_kafka=is_kafka)
+        self.survival = logs.survival
+        self.duplicates = logs.duplicates
+        self.values = logs.values
+        self.origin = logs.origin
+        self.replicas = logs.replicas.tally
+        self._of_final_logs = logs.tallies
 
         self.clients = ledger.availability.spans()
         self._unobserved = [
@@ -136,9 +100,8 @@ class Analysis:
             for period in applied_faults(history)
             if ledger.availability.missed(period.applied_us, period.to_us)
         ]
-        produced = [message for partition in kept.values() for message in partition.produced.values()]
-        has_reads = any(partition.reads for partition in kept.values())
-        self.counts = self._count(history, ledger, causes, produced, has_reads=has_reads)
+        produced = [message for partition in logs.partitions.values() for message in partition.produced.values()]
+        self.counts = self._count(history, ledger, causes, logs, produced)
         self._add_command_counts(history, commands, consumers, produced)
 
     @property
@@ -157,16 +120,17 @@ class Analysis:
         if self._idle:
             return Verdict.of(0, "the run has no data workload")
         if tally.first is None and not self.counts["acknowledged"]:
-            kept = " in a topic that was not deleted" if _DELETED in self.survival.skipped else ""
-            return Verdict.unknown(f"{_UNACKNOWLEDGED}{kept}")
+            kept = " in a topic that was not deleted" if TOPIC_DELETED in self.survival.skipped else ""
+            return Verdict.unknown(f"{UNACKNOWLEDGED}{kept}")
         return tally.verdict(idle)
 
     def _count(
-        self, history: History, ledger: Ledger, causes: Causes, produced: list[Produced], *, has_reads: bool
+        self, history: History, ledger: Ledger, causes: Causes, logs: FinalLogs, produced: list[Produced]
     ) -> RecordCounts:
         """A count is None if the run could not measure it."""
         outcomes = Counter(message.outcome for message in produced)
         measured = outcomes[OK] > 0 and not self.survival.undecided
+        has_reads = any(partition.reads for partition in logs.partitions.values())
 
         faults = applied_faults(history)
         during_faults = 0
@@ -185,12 +149,12 @@ class Analysis:
             unknown=len(produced) - outcomes[OK] - outcomes[FAIL],
             acknowledged_during_faults=during_faults,
             consumed=ledger.consumed,
-            lost=self._lost.total() if measured else None,
-            lost_by_cause=dict(sorted(self._lost.items())),
-            rewritten=self._rewritten.total() if measured and has_reads else None,
-            rewritten_by_cause=dict(sorted(self._rewritten.items())),
-            diverged_by_cause=dict(self._replicas.diverged),
-            duplicates=self._duplicated if produced and not self.duplicates.undecided else None,
+            lost=logs.lost.total() if measured else None,
+            lost_by_cause=dict(sorted(logs.lost.items())),
+            rewritten=logs.rewritten.total() if measured and has_reads else None,
+            rewritten_by_cause=dict(sorted(logs.rewritten.items())),
+            diverged_by_cause=dict(logs.replicas.diverged),
+            duplicates=logs.duplicated if produced and not self.duplicates.undecided else None,
             isr_shrinks=causes.isr_shrinks,
             client_unavailable_s=unavailable_s,
         )
@@ -208,272 +172,3 @@ class Analysis:
 
             self.counts["expected"] = arrivals(history).expected
             self.counts["expected_lost"] = arrivals(history).lost
-
-    def _check_partitions(
-        self, partitions: Mapping[TopicPartition, PartitionLedger], ledger: Ledger, causes: Causes, *, is_kafka: bool
-    ) -> None:
-        has_commands = bool(ledger.applications)
-        written_topics = {tp.topic for tp, partition in partitions.items() if partition.produced}
-        for tp, partition in partitions.items():
-            may_expire = is_kafka and (has_commands or causes.settings.limits_retention(tp.topic))
-            if why := _why_unreadable(tp, partition, may_expire=may_expire):
-                for tally in self._of_final_logs:
-                    tally.doubt(why)
-            elif partition.produced or partition.reads or partition.final.complete:  # otherwise it has no known record
-                self._check(tp, ledger, causes, recorded=tp.topic in written_topics)
-            elif has_commands and partition.final.error:  # it may have a record whose partition was not printed
-                self.duplicates.doubt(f"the final read of {tp} failed")
-
-    def _check(self, tp: TopicPartition, ledger: Ledger, causes: Causes, *, recorded: bool) -> None:
-        partition = ledger.partitions[tp]
-        leaders = causes.of(tp)
-        log = partition.final_log()
-        self._check_reads(tp, partition, leaders, log)
-        self._check_resets(tp, partition, leaders)
-        self._replicas.check(tp, partition)
-        if tp.topic in ledger.misreported:
-            why = f"{tp.topic!r} has unknown values, but none that a `command` printed; print the record's exact value"
-            for tally in (self.survival, self.duplicates, self.origin):
-                tally.doubt(why)
-            return
-
-        siblings = {other: sibling for other, sibling in ledger.partitions.items() if other.topic == tp.topic}
-        if recorded:
-            may_have_unprinted = any(command.may_have_written(tp.topic) for command in ledger.applications.values())
-            of_topic = list(siblings.values()) if may_have_unprinted else None
-            self._check_origin(tp, partition, of_topic, has_commands=bool(ledger.applications))
-        else:
-            self.origin.skip(tp, _UNRECORDED)
-
-        log = partition.committed_log()
-        if log is None:
-            for tally in self._of_final_logs:
-                tally.doubt(causes.why_unread(tp))
-            return
-        if next(partition.acknowledgements(), None) is None:
-            self.survival.skip(tp, _UNACKNOWLEDGED)
-
-        topic_leaders: dict[int, Leadership] | None = None
-        if ledger.applications and all(sibling.committed_log() is not None for sibling in siblings.values()):
-            topic_leaders = {other.partition: causes.of(other) for other in siblings}
-        self._check_acknowledged(tp, partition, leaders, log, topic_leaders)
-        self._check_duplicates(tp, partition, leaders, log)
-
-    def _check_acknowledged(
-        self,
-        tp: TopicPartition,
-        partition: PartitionLedger,
-        leaders: Leadership,
-        log: list[Record],
-        of_topic: dict[int, Leadership] | None,
-    ) -> None:
-        """`of_topic` has the leaders of each partition, if all were read, for the records without a known partition."""
-        offsets = {record.value: record.offset for record in log}
-        for value, produced in partition.produced.items():
-            if produced.outcome != OK:
-                continue
-            is_lost = value not in offsets
-            may_be_elsewhere = is_lost and produced.by_command and produced.invocations > 1
-            if (produced.anywhere or may_be_elsewhere) and of_topic is None:
-                self.survival.doubt(f"a final read of {tp.topic!r} is incomplete")
-                continue
-
-            self.survival.checks += 1
-            self.values.checks += 1
-            offset = produced.offset  # negative if the client did not report it
-            found = _at(log, offset)
-            is_in_place = found is not None and found.value == value
-            if not is_lost and (offset < 0 or is_in_place):
-                continue
-
-            seen, cause = _explain_last_ack(produced, found, leaders, of_topic or {})
-            if is_lost and cause != UNEXPLAINED:
-                earlier = _unexplained_earlier_ack(produced, of_topic or {})
-                if earlier is not None:
-                    cause = UNEXPLAINED
-                    seen = earlier
-                    offset = -1
-            if is_lost:
-                self._lost[cause] += 1
-            if cause != UNEXPLAINED:
-                continue
-
-            acks = produced.acks
-            if produced.by_command:
-                acks = ACKS_ALL if seen.committed else 1
-            what = f"{_describe_ack(seen.node, value, offset, acks)}, but the final log"
-            witness = {"value": value, "t_us": seen.t_us, "node": seen.node, "leader_epoch": seen.leader_epoch}
-            if is_lost:
-                if produced.anywhere:
-                    what += " of every partition"
-                has = describe_record(found) if offset >= 0 else "lacks it"
-                self.survival.violate(tp, offset, f"{what} {has}{_forbidden(leaders, seen)}", acks=acks, **witness)
-            else:
-                self.values.violate(tp, offset, f"{what} has it at offset {offsets[value]}", **witness)
-
-    def _check_reads(
-        self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, log: list[Record] | None
-    ) -> None:
-        """Compares each read with the final log or, without one, with the read from the latest leader."""
-        latest: dict[int, Record] = {}
-        if log is None:
-            reads = sorted(partition.reads.values(), key=lambda read: leaders.epoch_at(partition.sighting(read)))
-            latest = {read.record.offset: read.record for read in reads}
-        for read in partition.reads.values():
-            self.values.checks += 1
-            offset, _, value = read.record
-            found = latest[offset] if log is None else _at(log, offset)
-            if found is not None and found.value == value:
-                continue
-            cause = leaders.explain(partition.sighting(read), None if found is None else found.leader_epoch)
-            self._rewritten[cause] += 1
-            if cause == UNEXPLAINED:
-                other = "another read" if log is None else "the final log"
-                seen = f"broker {read.node} returned {value!r} at offset {offset}, but {other} {describe_record(found)}"
-                self.values.violate(tp, offset, seen, value=value, found=found and found.value, **_where(read))
-
-    def _check_resets(self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership) -> None:
-        for last, step in partition.resets:
-            self.order.checks += 1
-            offset = last.record.offset
-            reset_to = step["reset_to"]
-            first = partition.reads[offset, last.record.value]
-            if reset_to <= offset and leaders.explain(partition.sighting(first)) == UNEXPLAINED:
-                seen = f"a consumer had read offset {offset}, and then found the log truncated to {reset_to}"
-                witness = {"t_us": step["t_us"], "node": step.get("node"), "operation": step["id"]}
-                self.order.violate(tp, offset, seen, reset_to=reset_to, **witness)
-
-    def _check_duplicates(
-        self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, log: list[Record]
-    ) -> None:
-        """Uses the final log alone: after a truncation, a retry may rightly give a record a second offset."""
-        copies: dict[str, list[Record]] = {}
-        for record in log:
-            if record.value is not None and record.value in partition.produced:
-                copies.setdefault(record.value, []).append(record)
-        self._duplicated += sum(record.value in partition.stray_values for record in log)
-
-        skipped: set[str] = set()
-        for value, records in copies.items():
-            produced = partition.produced[value]
-            first = records[0]
-            last = records[-1]
-            self._duplicated += len(records) - 1
-            if not produced.idempotent and produced.resends is None:
-                if produced.outcome == OK or len(records) > 1:
-                    skipped.add(_RETRYING if produced.by_command else _RESENDING)
-                continue
-            self.duplicates.checks += 1
-            # A follower that diverged keeps a copy that its leader has lost, and so cannot recognise.
-            deduplicated = produced.idempotent and not leaders.may_differ(first, first)
-            allowed_copies = 1 if deduplicated else produced.max_copies
-            if len(records) > allowed_copies:
-                times = "once" if produced.max_copies == 1 else f"{produced.max_copies} times"
-                source = "from an idempotent producer" if produced.idempotent else f"was sent {times}, but"
-                offsets = f"{', '.join(str(record.offset) for record in records[:-1])} and {last.offset}"
-                seen = f"{value!r} {source} is at the offsets {offsets}"
-                self.duplicates.violate(
-                    tp, last.offset, seen, value=value, first_offset=first.offset, t_us=produced.t_us
-                )
-        for why in sorted(skipped):
-            self.duplicates.skip(tp, why)
-
-    def _check_origin(
-        self, tp: TopicPartition, partition: PartitionLedger, of_topic: list[PartitionLedger] | None, has_commands: bool
-    ) -> None:
-        """With `of_topic`, a command may have written any value that none of these partitions was sent."""
-        final = partition.final
-        reads = {(record.offset, record.value): Read(record, final.t_us, final.node) for record in final.records}
-        reads |= partition.reads
-
-        skipped: set[str] = set()
-        for (offset, value), read in reads.items():
-            if read.record.leader_epoch == MARKER_EPOCH or offset in partition.uncommitted:
-                continue
-            if value is None and has_commands:
-                skipped.add(_TOMBSTONES)
-                continue
-            if of_topic is not None and not any(value in sibling.produced for sibling in of_topic):
-                skipped.add(_UNPRINTED)
-                continue
-            workload, _, _ = (value or "").partition("/")
-            probed_topic = self._probed_topic.get(workload)
-            if probed_topic and probed_topic != tp.topic:  # a probe records only the writes to its own topic
-                continue
-
-            self.origin.checks += 1
-            produced = None if value is None else partition.produced.get(value)
-            if value not in partition.stray_values and (produced is None or produced.outcome == FAIL):
-                why = "was never produced to this partition" if produced is None else "was reported as not written"
-                seen = f"offset {offset} has {value!r}, which {why}"
-                self.origin.violate(tp, offset, seen, value=value, **_where(read))
-        for why in sorted(skipped):
-            self.origin.skip(tp, why)
-
-
-def _why_unreadable(tp: TopicPartition, partition: PartitionLedger, *, may_expire: bool) -> str:
-    """Returns why a correct broker need not have every offset of the partition, if a read shows that it has not."""
-    if partition.has_gaps:
-        return f"{tp} has offsets without a record, as after compaction, so its log cannot be compared"
-    errors = (read.error for read in (partition.final, *partition.replicas.values()))
-    if may_expire and ErrorCode.OFFSET_OUT_OF_RANGE.name in errors:
-        return f"retention or DeleteRecords has removed the first records of {tp}"
-    return ""
-
-
-def _explain_last_ack(
-    produced: Produced, found: Record | None, leaders: Leadership, of_topic: dict[int, Leadership]
-) -> tuple[Sighting, str]:
-    """Returns the record's last acknowledgement, and why the log may have `found` in its place."""
-    ack = produced.acknowledgement
-    if produced.anywhere:  # this partition's leader need not have sent it
-        return ack, _explain(ack, None, of_topic)
-    if produced.by_command:
-        ack = leaders.locate(ack)
-    if leaders.had_to_reject(ack):
-        return ack, UNEXPLAINED
-    replaced_in = None if found is None else found.leader_epoch
-    return ack, leaders.explain(ack, replaced_in)
-
-
-def _unexplained_earlier_ack(produced: Produced, of_topic: dict[int, Leadership]) -> Sighting | None:
-    """If a command's record was acknowledged several times, the loss of each copy needs a cause."""
-    for ack, partition in produced.oks[:-1]:
-        if _explain(ack, partition, of_topic) == UNEXPLAINED:
-            return ack
-    return None
-
-
-def _explain(ack: Sighting, partition: int | None, of_topic: dict[int, Leadership]) -> str:
-    """Returns why a command's record may be lost: in its partition or, if that is not known, in any."""
-    for number, leaders in of_topic.items():
-        if partition in (None, number):
-            cause = leaders.explain(leaders.locate(ack))
-            if cause != UNEXPLAINED:
-                return cause
-    return UNEXPLAINED
-
-
-def _describe_ack(node: int | None, value: str, offset: int, acks: int) -> str:
-    broker = "a broker" if node is None else f"broker {node}"
-    place = f" at offset {offset}" if offset >= 0 else ""
-    setting = "all" if acks == ACKS_ALL else acks
-    return f"{broker} acknowledged {value!r}{place} with acks={setting}"
-
-
-def _forbidden(leaders: Leadership, seen: Sighting) -> str:
-    """Names the likely reason for an unexplained loss, if there is one."""
-    if leaders.had_to_reject(seen):
-        return "; the broker had to reject it, because the ISR was below min.insync.replicas"
-    if (term := leaders.forbidden_election(seen)) is None:
-        return ""
-    election = f"the unclean election of broker {term.leader} in leader epoch {term.leader_epoch}"
-    return f"; neither the config nor a request allowed {election}"
-
-
-def _at(log: list[Record], offset: int) -> Record | None:
-    return log[offset] if 0 <= offset < len(log) else None
-
-
-def _where(read: Read) -> dict[str, int | None]:
-    return {"t_us": read.t_us, "node": read.node, "leader_epoch": read.record.leader_epoch}

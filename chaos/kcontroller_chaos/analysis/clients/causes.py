@@ -15,7 +15,10 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from kcontroller_chaos.analysis.clients.damage import Damage, DiskLoss, disk_losses
-from kcontroller_chaos.analysis.clients.ledger import PartitionLedger, Sighting
+from kcontroller_chaos.analysis.clients.entries import (
+    PartitionLedger,
+    Sighting,
+)
 from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
 from kcontroller_chaos.analysis.clients.terms import (
     DELAYED_ISR_REQUEST,

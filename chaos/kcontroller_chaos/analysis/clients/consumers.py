@@ -4,8 +4,13 @@ from __future__ import annotations
 
 from kcontroller_chaos.analysis.clients.applications import Application
 from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.ledger import Ledger, PartitionLedger, Record, Tally
+from kcontroller_chaos.analysis.clients.entries import (
+    PartitionLedger,
+    Record,
+)
+from kcontroller_chaos.analysis.clients.ledger import Ledger
 from kcontroller_chaos.analysis.clients.progress import Progress, Skip
+from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.history.operations import EXITED, OK
 from kcontroller_chaos.history.read import History

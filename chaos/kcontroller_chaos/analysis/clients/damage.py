@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kcontroller_chaos.analysis.clients.ledger import Sighting
+from kcontroller_chaos.analysis.clients.entries import (
+    Sighting,
+)
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.intervals import FOREVER, Span

@@ -6,7 +6,12 @@ from collections import Counter
 from itertools import zip_longest
 
 from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.ledger import LogRead, PartitionLedger, Tally, describe_record
+from kcontroller_chaos.analysis.clients.entries import (
+    LogRead,
+    PartitionLedger,
+    describe_record,
+)
+from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.clients.terms import RESTART_DURING_FAILOVER
 from kcontroller_chaos.history.read import Event
 from pytest_kcontroller.model.cluster import TopicPartition

@@ -6,7 +6,10 @@ from dataclasses import dataclass, field, replace
 from math import inf
 
 from kcontroller_chaos.analysis.clients.damage import Damage
-from kcontroller_chaos.analysis.clients.ledger import Record, Sighting
+from kcontroller_chaos.analysis.clients.entries import (
+    Record,
+    Sighting,
+)
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
 

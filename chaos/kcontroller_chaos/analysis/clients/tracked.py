@@ -8,25 +8,17 @@ from functools import cached_property
 from itertools import pairwise
 from typing import NamedTuple
 
-from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.ledger import ACKS_ALL, PartitionLedger, Produced
+from kcontroller_chaos.analysis.clients.losses import Losses
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
 from kcontroller_chaos.analysis.clients.messages import Message, Messages, Processing
 from kcontroller_chaos.analysis.clients.progress import Progress
 from kcontroller_chaos.analysis.clients.removals import ANYWHERE, Removals
 from kcontroller_chaos.analysis.clients.terms import (
-    ACKS_BELOW_ALL,
-    DELAYED_ISR_REQUEST,
-    LAST_REPLICA_LOST_DATA,
-    RESTART_DURING_FAILOVER,
-    UNCLEAN_ELECTION,
     UNEXPLAINED,
 )
 from kcontroller_chaos.analysis.clients.topic import Sent, Topic
 from kcontroller_chaos.analysis.faults import describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
-from kcontroller_chaos.analysis.tolerances import CLOCK_SLACK_US
-from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -40,14 +32,6 @@ DECLARED = "declared"
 """The kind of the findings on the keys of `Topic.final`."""
 MAX_IDENTITY_CHARS = 200
 MAX_VALUE_CHARS = 40
-_CAUSES = {
-    ACKS_BELOW_ALL: "with acks=1, a new leader need not have the record",
-    UNCLEAN_ELECTION: "a broker outside the ISR became the leader",
-    LAST_REPLICA_LOST_DATA: "the last in-sync replica lost its data and led again",
-    RESTART_DURING_FAILOVER: "a broker lost its data during a controller failover, stayed in the ISR and led",
-    DELAYED_ISR_REQUEST: "a broker lost its data, joined the ISR through an older request and led",
-    UNEXPLAINED: "no leader change or disk fault allows the loss; is the reported value the one that was sent?",
-}
 
 
 class Finding(NamedTuple):
@@ -93,25 +77,14 @@ class TopicCheck:
         # A wider fixture's records are older than the test.
         self._since_us = min([topic.began_us, *(sent.t_us for sent in topic.sent)])
 
-        ledgers = {TopicPartition(topic.name, number): PartitionLedger() for number in sorted(topic.logs)}
-        for number, sent in enumerate(topic.sent):
-            ledger = ledgers.get(TopicPartition(topic.name, sent.partition or 0))
-            if ledger is not None:
-                ledger.produced[str(number)] = _produced(sent)
-        self._causes = Causes(history, ledgers)
-        self._removals = Removals(topic, self._causes.settings)
-        self._deleted_us = self._causes.deleted_topics.get(topic.name, -FOREVER)
-        self._at = {(record.partition, record.offset): record for log in topic.logs.values() for record in log.records}
-
-        epochs_us: dict[tuple[int, int], int] = {}
-        for tp in ledgers:
-            for term in self._causes.of(tp).terms:
-                epochs_us.setdefault((tp.partition, term.leader_epoch), term.t_us - CLOCK_SLACK_US)
+        self._losses = Losses(topic, history, self._since_us)
+        self._removals = Removals(topic, self._losses.settings)
+        self._deleted_us = self._losses.deleted_us
         self._messages = Messages(
             topic,
-            epochs_us=epochs_us,
+            epochs_us=self._losses.epochs_us,
             deleted_us=self._deleted_us,
-            may_be_replaced=lambda sent: sent.acks is not None or self._cause(sent) != UNEXPLAINED,
+            may_be_replaced=lambda sent: sent.acks is not None or self._losses.cause(sent) != UNEXPLAINED,
         )
         self._aborted = self._messages.aborted
         self._processed = {name: self._messages.processed(name) for name in topic.consumers}
@@ -265,7 +238,7 @@ class TopicCheck:
             if not is_delivered:
                 yield Finding(NOTHING_LOST, "topic-deleted", text)
             yield Finding(NO_DUPLICATES, "topic-deleted", text, is_doubt=True)
-        elif doubt := self._doubt(sent):
+        elif doubt := self._losses.doubt(sent):
             yield Finding(NOTHING_LOST, "unread", f"{what}, but {doubt}", is_doubt=True)
         elif sent.offset is None and sent.value in self._aborted_values:
             yield Finding(NOTHING_LOST, "transaction-aborted", f"{what}, but its transaction was aborted")
@@ -278,13 +251,12 @@ class TopicCheck:
             yield from self._report_loss(sent, identity, what)
 
     def _report_loss(self, sent: Sent, identity: Hashable, what: str) -> Iterator[Finding]:
-        found = self._found_at(sent)
+        found = self._losses.found_at(sent)
         has = "does not have it" if found is None else f"has {format_data(found.value)} there"
         if found and found.value == sent.value:
             has += ", which was written later"
-        cause = self._cause(sent)
-        text = f"{what}, but the log {has}; cause: {cause} ({_CAUSES[cause]})"
-        text += self._faults(sent, cause)
+        cause = self._losses.cause(sent)
+        text = f"{what}, but the log {has}; {self._losses.describe(sent, cause)}"
 
         may_be_resent = sent.value is UNKNOWN and identity is None and self._has_identities
         if not may_be_resent or cause == UNEXPLAINED:
@@ -301,7 +273,7 @@ class TopicCheck:
 
     def _not_arrived(self, message: Message) -> Finding:
         what = f"{_name(message)} was expected in {self._topic.name!r}, but"
-        if doubt := self._doubt(ANYWHERE) or self._removals.describe(ANYWHERE):
+        if doubt := self._losses.doubt(ANYWHERE) or self._removals.describe(ANYWHERE):
             return Finding(NOTHING_LOST, "unread", f"{what} {doubt}", is_doubt=True)
         if message.identity in self._aborted_identities:
             return Finding(NOTHING_LOST, "transaction-aborted", f"{what} its transaction was aborted")
@@ -455,54 +427,6 @@ class TopicCheck:
             elif self._topic.expected is not None and self._messages.identity_of(record) not in self._topic.expected:
                 yield Finding(NOTHING_UNEXPECTED, kind, f"{what}; {cause}")
 
-    def _found_at(self, report: Mention) -> ConsumedRecord | None:
-        if report.partition is None or report.offset is None:
-            return None
-        return self._at.get((report.partition, report.offset))
-
-    def _doubt(self, report: Mention) -> str:
-        """Returns why the logs cannot prove that the record is absent."""
-        logs = self._topic.logs_of(report)
-        if not logs:
-            return "the cluster has no such partition" if self._topic.logs else "the cluster has no such topic"
-        if self._found_at(report):
-            return ""
-        return next((log.doubt for log in logs.values() if log.doubt), "")
-
-    def _cause(self, sent: Sent) -> str:
-        """If the test does not report `acks`, a loss that only acks=1 explains suggests that setting."""
-        found = self._found_at(sent)
-        produced = _produced(sent)
-        leaderships = [self._causes.of(tp) for tp in self._topic.logs_of(sent)]
-        replaced_in = None if found is None else found.leader_epoch
-        possible_acks = (ACKS_ALL, 1) if sent.acks is None else (sent.acks,)
-        for acks in possible_acks:
-            produced.acks = acks
-            for leaders in leaderships:
-                seen = produced.acknowledgement
-                if sent.node is None:
-                    seen = leaders.locate(seen)
-                cause = leaders.explain(seen, replaced_in)
-                if cause != UNEXPLAINED:
-                    return cause
-        return UNEXPLAINED
-
-    def _faults(self, sent: Sent, cause: str) -> str:
-        """Names the first leader change that fits the cause, and the faults up to it."""
-        fitting = []
-        for tp in self._topic.logs_of(sent):
-            for term in self._causes.of(tp).terms:
-                fits_cause = term.cause == cause or (cause == ACKS_BELOW_ALL and term.leader_epoch != 0)
-                if fits_cause and term.t_us >= sent.sent_us:
-                    fitting.append(term)
-        if not fitting:
-            return f"; {self._during(sent.t_us, FOREVER)}"
-
-        # The first one after the acknowledgement, or else the last one before it.
-        term = min(fitting, key=lambda term: (term.t_us < sent.t_us, abs(term.t_us - sent.t_us)))
-        faults = self._during(min(sent.t_us, term.t_us), term.t_us)
-        return f"; broker {term.leader} became the leader at {seconds(term.t_us)}, {faults}"
-
     def _during(self, from_us: int, to_us: int) -> str:
         return describe_faults(self._history, from_us, to_us, self._since_us)
 
@@ -511,16 +435,3 @@ class TopicCheck:
             return f"in {self._topic.name!r}"
         tp = TopicPartition(self._topic.name, record.partition)
         return f"in {tp}" if record.offset is None else f"at {tp} offset {record.offset}"
-
-
-def _produced(sent: Sent) -> Produced:
-    return Produced(
-        sent_us=sent.sent_us,
-        acks=ACKS_ALL if sent.acks is None else sent.acks,
-        idempotent=False,
-        outcome=OK if sent.acknowledged and sent.partition is not None else "info",
-        t_us=sent.t_us,
-        offset=-1 if sent.offset is None else sent.offset,
-        node=sent.node,
-        leader_epoch=sent.leader_epoch,
-    )

@@ -23,7 +23,8 @@ def unstalled(history: History) -> Stretches:
     for event in history.of(HostStalled):
         since_us = event["since_us"]
         until_us = event["until_us"]
-        during_outage = any(fault.asked_us <= until_us and since_us <= fault.end_us for fault in outages)
-        if event["part"] != "zookeeper" or not during_outage:
-            stalls.append((since_us, until_us))
+        of_zookeeper = event["part"] == "zookeeper"
+        if of_zookeeper and any(fault.asked_us <= until_us and since_us <= fault.end_us for fault in outages):
+            continue
+        stalls.append((since_us, until_us))
     return Stretches(ALWAYS.spans, tuple(Slowdown(start, end, FOREVER, CAUSE) for start, end in merged(stalls)))

@@ -221,12 +221,14 @@ def _mark_semaphores(znodes: Collection[Lifetime]) -> None:
     for znode in znodes:
         if not znode.ephemeral:
             continue
+        # If the znode is a lease, these are its semaphore and the internal lock.
         parent, _, name = znode.path.rpartition("/")
-        semaphore = parent
-        lock = parent + KAZOO_GUARD if KAZOO_LEASE.fullmatch(name) else ""
         if parent.endswith(CURATOR_LEASES) and znode.sequence is not None:
             semaphore = parent_of(parent)
-            lock = parent_of(parent) + CURATOR_GUARD
+            lock = semaphore + CURATOR_GUARD
+        else:
+            semaphore = parent
+            lock = semaphore + KAZOO_GUARD if KAZOO_LEASE.fullmatch(name) else ""
 
         waiting = candidates.get((lock, znode.session), [])
         waiting[:] = [guard for guard in waiting if guard.to_zxid is None or guard.to_zxid > znode.from_zxid]
