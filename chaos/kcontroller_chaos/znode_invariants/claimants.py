@@ -43,11 +43,12 @@ class _Findings:
 
 
 class _Meeting(NamedTuple):
-    """Claims of two nodes that overlap or have the same epoch. They conflict unless they have two different epochs."""
+    """Claims of two nodes that overlap or have the same epoch."""
 
     first: Claim
     second: Claim
     conflicts: bool
+    """Whether an epoch is missing or shared. Claims that overlap in one epoch also meet once without a conflict."""
 
 
 @dataclass(kw_only=True, eq=False)

@@ -62,8 +62,8 @@ class OnlyOwnerWrites(ZnodeInvariant):
         doubt = ""
         for zxid, session, path in own:
             locks = [owned[lock] for lock in locks_of[path]]
-            set_up = [_precedes_first_owner(timeline, zxid, wipes) for timeline in locks]
-            if all(set_up):
+            before_first_owner = [_precedes_first_owner(timeline, zxid, wipes) for timeline in locks]
+            if all(before_first_owner):
                 continue
             checked.add(zxid)
 
@@ -72,7 +72,7 @@ class OnlyOwnerWrites(ZnodeInvariant):
             owns = [not allowed.isdisjoint(sessions) for sessions in owners]
             if all(owns):
                 continue
-            if any(owns) or any(set_up):
+            if any(owns) or any(before_first_owner):
                 doubt = doubt or (
                     f"the name {path} does not show which of the locks {self.path} protects it; "
                     "add an only_owner_writes for each lock, with its own written_path"
