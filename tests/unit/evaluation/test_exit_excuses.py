@@ -52,6 +52,8 @@ EXITS = {
     "two long timeouts after a kill": ([session(1, 5), *kill(9, 10)], "held"),
     "long timeout of another node": ([session(2, 5), *kill(9, 10)], "violated"),
     "stop": (stop(19, 21), "held"),
+    "slow shutdown after a healed stop": (stop(1, 2), "held"),
+    "stop of a process that the test replaced": ([*stop(1, 2), *RESTART], "violated"),
     "stop of another node": (stop(19, 21, node=2), "violated"),
     "stop, and another node exits first": ([*stop(18, 21), *kill(18, 21, node=2), exits(19, node=2)], "held"),
     "pause": (fault(19, 21, Pause()), "violated"),

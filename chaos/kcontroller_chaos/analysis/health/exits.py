@@ -71,7 +71,8 @@ def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
     exits = (event for event in history.of(ProcessExited) if event["node"] == exited["node"])
     is_first = not any(_order(period.request) < _order(other) < _order(exited) for other in exits)
     if any(effect.graceful for effect in period.effects_of(Exit)):
-        return is_first
+        # No time limit: a plugin's fault may heal without waiting for a slow shutdown.
+        return is_first and (is_active or not _restarted_between(history, period.request, exited))
     if is_active:
         return True
 
