@@ -115,6 +115,9 @@ def able(history: History, node: int) -> Stretches:
             slowdowns.append(Slowdown(from_us, to_us, wait_us, impairment.cause))
         elif fault.has(LinkReset) and impairment.end_us == fault.applied_us:
             blocking.append(impairment)  # a reset is over once it is applied
+        elif impairment.node not in (None, node) and _only_ends_other_sessions(fault, node):
+            for start, end in _lingering(history, fault):
+                blocking.append(impairment._replace(start_us=start, end_us=end))
         else:
             blocking.append(impairment._replace(end_us=to_us))
 
@@ -139,6 +142,22 @@ def _concerns(history: History, fault: FaultPeriod, node: int) -> bool:
         return bool(exposed.get(node))
     lingers = any(end.linger_ms for end in fault.effects_of(SessionEnd))
     return node in fault.nodes or not fault.nodes or lingers or fault.has(ZooKeeperDown)
+
+
+def _only_ends_other_sessions(fault: FaultPeriod, node: int) -> bool:
+    return node not in fault.nodes and all(isinstance(effect, SessionEnd) for effect in fault.effects)
+
+
+def _lingering(history: History, fault: FaultPeriod) -> Iterator[Span]:
+    """Yields the parts of the fault in which any node may have to wait for the znodes of an ended session."""
+    linger_us = round(1000 * max(effect.linger_ms for effect in fault.effects_of(SessionEnd)))
+    removals_us = [txn["t_us"] for txn in history.txns if txn["type"] == "close-session"]
+    removals_us.append(end_us(history))  # a removal may still be due
+    for removed_us in removals_us:
+        from_us = max(fault.asked_us, removed_us - linger_us)
+        to_us = min(fault.to_us, removed_us)
+        if from_us <= to_us:
+            yield from_us, to_us
 
 
 def _spares_the_quorum(history: History, fault: FaultPeriod) -> bool:
