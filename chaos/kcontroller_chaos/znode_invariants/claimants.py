@@ -126,7 +126,9 @@ class OneClaimant(ZnodeInvariant):
             if pair is not None:
                 return self._fallen(checks, *pair)
 
-        if timeline.owners and not findings.doubts:
+        # A doubt about sequential znodes does not concern a lock that `path` itself matches.
+        is_in_doubt = bool(findings.doubts) and not Pattern(self.path).matches(timeline.lock)
+        if timeline.owners and not is_in_doubt:
             unfounded = next(_unfounded_claims(timeline), None)
             if unfounded is not None:
                 return self._unfounded(timeline, checks, unfounded)

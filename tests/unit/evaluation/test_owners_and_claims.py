@@ -15,6 +15,7 @@ from kcontroller_chaos.znode_invariants import (
     only_owner_writes,
     owned_after_healing,
 )
+from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from tests.unit.evaluation.test_deadline_invariants import CLAIM, FAILOVER, IDLE, fault, granted, moves
 from tests.unit.evaluation.test_host_trouble import stall
 from tests.unit.evaluation.test_service_excuses import (
@@ -247,3 +248,19 @@ def test_another_layout_is_unknown(invariant, layout, seen):
 )
 def test_an_empty_persistent_znode_may_be_an_unused_lock(path, lines, verdict, seen):
     check(one_owner(path)[0], [OWNS, directory("/my/idle"), *lines], verdict, seen)
+
+
+@pytest.mark.parametrize("doubt_s", [1, 8])
+@pytest.mark.parametrize(
+    ("claimant", "verdict", "seen"), [(0, UNKNOWN, "which are sequential znodes"), (1, VIOLATED, "had never owned")]
+)
+def test_a_doubt_about_sequential_znodes_hides_no_violation_on_another_lock(doubt_s, claimant, verdict, seen):
+    events = [
+        create(doubt_s, "0xa", "/jobs/n0000000000"),
+        create(doubt_s + 0.1, "0xb", "/jobs/n0000000001"),
+        printed(0, doubt_s + 0.2, leads="/jobs/n0000000000"),
+        printed(1, doubt_s + 0.3, leads="/jobs/n0000000001"),
+        create(4, "0xa", "/service/leader"),
+        printed(claimant, 5, leads="/service/leader"),
+    ]
+    check(OneClaimant(path="/*/*"), events, verdict, seen)
