@@ -131,6 +131,7 @@ class Arrivals:
     def _excuses(self, entry: Expectation, topic: Topic) -> dict[str, str]:
         """Returns, by check, why the source's final log cannot prove a violation."""
         excuses = {NOTHING_UNEXPECTED: self._why_incomplete(entry.source) or self._why_truncated(entry.source)}
+        excuses[IN_ORDER] = self._why_removed(entry.source)  # the first copy of a message may be gone
 
         inputs = entry.inputs(self._logs)
         ends = self._due_ends[entry.source]
@@ -154,9 +155,13 @@ class Arrivals:
         return excuses
 
     def _why_incomplete(self, source: str) -> str:
-        for partition, log in self._logs[source].items():
+        for log in self._logs[source].values():
             if log.doubt:
                 return log.doubt
+        return self._why_removed(source)
+
+    def _why_removed(self, source: str) -> str:
+        for partition, log in self._logs[source].items():
             has_gaps = log.first_gap(log.start) is not None
             if log.start or (has_gaps and Settings(self._history).may_compact(source)):
                 return f"retention or compaction may have removed messages of {source}-{partition}"
