@@ -196,3 +196,7 @@ def test_only_a_tombstone_may_lack_the_identity(word):
 def test_an_unread_output_is_not_blamed_on_a_dropped_tombstone():
     run = relay("k=a k=-", logs("k=a", doubt="cut"), final_values=True)
     assert found(run, FINAL_VALUES)[0] == "unknown: cut"
+
+
+def test_final_values_need_keys_only_if_requested():
+    assert found(relay("a", "a"), FINAL_VALUES) == []
