@@ -117,3 +117,12 @@ def test_an_invalid_entry_is_rejected(entry, message):
     key, what, _ = Command(command="billing", expect=(entry,)).check({"in": 1, "out": 1})
     assert key == "expect"
     assert message in what
+
+
+def test_each_violated_check_has_its_own_example_and_count():
+    (entry,) = evaluate(RELAY, [read("in", b"abc"), read("out", b"az")])["invariants"]
+    lost, _, unexpected = entry["seen"].partition("; nothing-unexpected: ")
+    assert lost.startswith("nothing-lost: ")
+    assert lost.endswith("(and 1 more)")
+    assert "z" in unexpected
+    assert not unexpected.endswith("more)")
