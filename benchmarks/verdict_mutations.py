@@ -7,7 +7,7 @@ Run it in the root of a checkout that does not change meanwhile. It mutates temp
 inherit its cached bytecode, so in a new checkout, `pytest --collect-only` beforehand saves much time.
 
 A run without mutations comes first, and records which passing tests reach each mutation. Only those run against it, the
-nearest and cheapest files first, until one fails. Tests that need real ZooKeeper sessions or a JVM are left out.
+nearest and cheapest files first, until one fails. Tests marked `sessions` run only if `--tests` names their file.
 
 With `--state`, a second call continues the first, also with a higher limit or further `--tests`. A mutation that is given
 by NUMBER starts again. After a change to the product or the tests, use a new directory.
@@ -68,13 +68,15 @@ TESTS = (
     "tests/unit/conformance",
     "tests/unit/fixtures",
     "tests/integration/fixtures",
+    "tests/integration/fixtures/cluster/test_record_check.py",
+    "tests/integration/fixtures/cluster/test_record_logs.py",
     "tests/integration/search",
     "tests/integration/reports",
     "tests/integration/chaos",
     "tests/integration/cli",
 )
-"""The folders that test that code."""
-MARKERS = "simulated and not slow and not sessions and not jvm"
+"""The folders and files that test that code."""
+FAST = "not slow and not jvm"
 PACKAGE_PARENTS = ("plugins", "chaos", "reports")
 PRODUCT = package_directory().parent
 QUICK_S = 0.5
@@ -183,7 +185,8 @@ def probe(sources: Mapping[str, str], path: str, state: Path) -> Session:
     stored = state / f"probe-{path.replace('/', '-')}.json"
     if stored.exists():
         return Session(**json.loads(stored.read_text()))
-    session = run_pytest(sources, [path])
+    markers = f"{FAST} and not sessions" if Path(path).is_dir() else FAST
+    session = run_pytest(sources, ["-m", markers, path])
     if session.status not in (0, 1) or not session.passed:
         sys.exit(f"the fast tests in {path} do not run:\n{session.output}")
     for test in session.failed:
@@ -259,7 +262,7 @@ def run_pytest(
 
         import_path = [copy, *(copy / folder for folder in PACKAGE_PARENTS), Path.cwd()]
         environment = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, import_path)), DIRECTORY_VARIABLE: scratch}
-        command = [sys.executable, "-P", "-m", "pytest", "-p", "mutation_plugin", "-q", "--tb=line", "-m", MARKERS]
+        command = [sys.executable, "-P", "-m", "pytest", "-p", "mutation_plugin", "-q", "--tb=line", "-m", FAST]
         command += [f"--basetemp={copy / 'tmp'}", "-o", f"cache_dir={copy / 'cache'}", *arguments]
         with subprocess.Popen(command, env=environment, stdout=output, stderr=output, process_group=0) as process:
             _, status, usage = os.wait4(process.pid, 0)
