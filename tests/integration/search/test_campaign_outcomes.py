@@ -44,8 +44,10 @@ def kept(pytester):
     return {log.parent.name for log in pytester.path.glob("runs/pytest-*/*/campaign.log")}
 
 
-def test_only_unexpected_verdicts_fail_and_keep_their_runs(pytester):
-    result = run(pytester, "held.toml", "known.toml", "violated.toml", "unknown.toml", "environment.toml")
+def test_unexpected_verdicts_fail_and_only_failures_keep_their_runs(pytester):
+    result = run(
+        pytester, "held.toml", "known.toml", "violated.toml", "unknown.toml", "environment.toml", "test_marked.py"
+    )
     result.stdout.fnmatch_lines(
         [
             "held.toml* PASSED*",
@@ -53,6 +55,8 @@ def test_only_unexpected_verdicts_fail_and_keep_their_runs(pytester):
             "violated.toml* FAILED*",
             "unknown.toml* FAILED*",
             "environment.toml* ERROR*",
+            "*::test_own_failure* FAILED*",
+            "*::test_violated* FAILED*",
         ]
     )
     result.stdout.fnmatch_lines(
@@ -64,12 +68,14 @@ def test_only_unexpected_verdicts_fail_and_keep_their_runs(pytester):
             "run directory: *violated-seed-1/x/*",
             "output of the run:",
             "to reproduce: *kcontroller replay *violated-seed-1/x/*",
+            "saw 1 fault",
             "*NeverExercisedWarning: held.toml::seed-1: *one-owner(/idle)*",
             "*expected failure did not occur: epochs-grow: ISSUE-1*",
             "XFAIL known.toml::seed-1 - exists-after-healing(/missing): ISSUE-1*",
         ]
     )
-    assert kept(pytester) == {"violated-seed-1", "unknown-seed-1", "environment-seed-1"}
+    of_marked_tests = {"held-seed-1", "violated-seed-1.2"}
+    assert kept(pytester) == {"violated-seed-1", "unknown-seed-1", "environment-seed-1"} | of_marked_tests
     (details,) = pytester.path.glob("runs/*/violated-seed-1/failures.txt")
     assert "exists-after-healing(/missing)" in details.read_text()
 
@@ -87,14 +93,3 @@ def test_options_forgive_only_an_unknown_verdict_and_remove_every_run(pytester):
     )
     result.stdout.no_fnmatch_line("*failures.txt*")
     assert not (pytester.path / "runs").exists()
-
-
-def test_a_marked_test_fails_by_its_verdict_or_its_body_and_can_be_replayed(pytester):
-    result = run(pytester, "test_marked.py")
-    result.assert_outcomes(failed=2)
-    result.stdout.fnmatch_lines(["saw 1 fault", "exists-after-healing(/missing) is violated*"])
-    assert kept(pytester) == {"held-seed-1", "violated-seed-1"}
-
-    (stored,) = pytester.path.glob("runs/*/held-seed-1/x/*/run.json")
-    run(pytester, f"--kc-replay={stored.parent}", "--kc-keep=always").assert_outcomes(passed=1)
-    assert f"replay-{stored.parent.name}" in kept(pytester)

@@ -49,6 +49,7 @@ DELETED = {b"k": None}
         rule("unknown start of the test", topic("a", **after_earlier_test(None, "cut")), "unknown: cut"),
         rule("unread", topic(logs("a", doubt="cut"), expect="a"), "unknown: cut"),
         rule("emptied by retention", topic(logs("_", start=1), expect=""), "unknown: the topic must stay empty, but*"),
+        rule("retention in a topic with messages", topic(logs("_ a", start=1), expect="a")),
         rule("never created", topic({}, expect="")),
         rule("missing topic", topic({}, expect="a"), "unknown: the topic 't' does not exist"),
         rule(

@@ -78,6 +78,7 @@ def test_acknowledged_records(tracked, patterns):
         rule("in any partition", topic("b / a", expect="a b")),
         rule("none expected", topic("", expect="")),
         rule("absent", topic("b !c", expect="a b"), NOT_ARRIVED),
+        rule("sent in vain", topic("", expect="a", sent=sends("a", acknowledged=False)), NOT_ARRIVED),
         rule("acknowledged too", topic("", expect="a", sent="a"), "violated: b'a' was acknowledged*"),
         rule("aborted", topic("!a", expect="a"), ABORTED),
         rule("unread", topic(logs("", doubt="cut"), expect="a"), "unknown: *, but cut"),
@@ -127,8 +128,9 @@ def test_a_key_can_vanish_if_tombstones_expire_early():
     [
         rule("equal record in the new topic", topic("a", sent="a@0"), "violated: *the topic was deleted at 20.000 s"),
         rule("equal abort in the new topic", topic("!a", sent="a@0"), "violated: *the topic was deleted*"),
+        rule("equal record is not due", topic("a", sent="a@0", processed=""), "violated: *the topic was deleted*"),
         rule("delivered before", topic({}, sent="a@0", processed="a@0")),
-        rule("not acknowledged", topic({}, sent=sends("a", acknowledged=False)), IDLE),
+        rule("not acknowledged", topic("", expect="a", sent=sends("a", acknowledged=False)), NOT_ARRIVED),
         rule("kept by the new topic", topic("a !b", sent=sends("a@0 b@1", at_s=20))),
         rule("lost by the new topic", topic("", sent=sends("a@0", at_s=20)), LOST),
     ],

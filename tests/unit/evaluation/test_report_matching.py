@@ -50,6 +50,7 @@ def test_a_report_is_not_older_than_its_record(t_us, index):
         pytest.param("a#1", "a#1", {}, b"1", 0, id="same header"),
         pytest.param("a#1", "a#2", {}, b"2", None, id="another header"),
         pytest.param("a#1", "a#2@0", {}, b"1", 0, id="the offset outranks a header"),
+        pytest.param("a#1", "a", {}, b"1", 0, id="no header"),
         pytest.param("a#1 a#2", "a", {"sent": "a@1"}, b"2", 1, id="tracked record first"),
         pytest.param("a#1 a#2", "a", after_earlier_test(1), b"2", 1, id="earlier test's record last"),
         pytest.param("a#1 a#1", "a@9", {}, b"1", None, id="equal records agree"),

@@ -108,7 +108,7 @@ def test_the_last_commit_and_runs_without_one_are_current(setups, current):
 
 
 def test_the_verdict_counts_only_the_last_commit():
-    summary = report(failure(OLD, known=1), failure(NEW, known=1), failure(NEW, verdict="unknown", known=1))
+    summary = report(failure(OLD, known=5), failure(NEW, known=1), failure(NEW, verdict="unknown", known=3))
     counts = "2 of 3 runs violated (1 of them known), 1 held"
     assert status_of(summary).latest == f"{counts} at the last tested commit new ({NEXT_DAY})"
 
