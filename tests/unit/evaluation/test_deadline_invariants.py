@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from kcontroller_chaos.analysis.ownership.failovers import failovers
@@ -18,6 +16,7 @@ from kcontroller_chaos.znode_invariants import (
     steps_down_within,
     value_never_decreases,
 )
+from tests.tools.service_events import IDLE, fault, granted, moves
 from tests.unit.evaluation.test_write_invariants import Call, history, write
 from tests.unit.evaluation.test_znode_invariants import (
     ELECTION,
@@ -39,30 +38,10 @@ from tests.unit.evaluation.test_znode_invariants import (
 (STEPS_DOWN,) = steps_down_within(LEADER, "3s")
 
 
-def granted(t_s: float, node: int, session: str) -> Event:
-    return engine(t_s, "session.granted", node=node, session=session, timeout_ms=4000)
-
-
-def fault(name: str, from_s: float, to_s: float, node: int | None = 0, **parameters: Any) -> list[Event]:
-    kind, _, mode = name.partition(":")
-    named = {"fault": f"f{from_s}", "fault_kind": kind, "mode": mode or None, "node": node}
-    asked = {"nodes": [] if node is None else [node], "zxid": round(from_s * 1000), "parameters": parameters}
-    return [
-        engine(from_s, "fault.asked", **named, **asked, ends_process=kind == "kill"),
-        engine(from_s, "fault.applied", **named),
-        engine(to_s, "fault.healed", **named),
-    ]
-
-
-def moves(lost_s: float, taken_s: float, session: str = "0xb") -> list[Event]:
-    return [expired(lost_s, "0xa"), create(taken_s, session, LEADER)]
-
-
 LEADING = [granted(0.1, 0, "0xa"), granted(0.1, 1, "0xb"), create(1, "0xa", LEADER)]
 CUT = fault("partition:zookeeper", 2, 15)
 CLAIM = printed(0, 1.1, leads=LEADER)
 AGAIN = granted(5, 0, "0xc")
-IDLE = "never exercised"
 
 FAILOVERS = {
     "in time": ([*CUT, *moves(6, 6.5)], "held", ""),

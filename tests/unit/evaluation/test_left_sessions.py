@@ -2,13 +2,10 @@
 
 import pytest
 
+from tests.tools.service_events import candidate
 from tests.unit.evaluation.test_deadline_invariants import fault, granted
 from tests.unit.evaluation.test_service_excuses import HELD, UNKNOWN, VIOLATED, check, follows, leads
-from tests.unit.evaluation.test_znode_invariants import CLAIMANT, LEADER, OWNED, create, delete, expired, put
-
-
-def candidate(t_s, session, number, lock=LEADER):
-    return create(t_s, session, f"{lock}/n-{number:010d}")
+from tests.unit.evaluation.test_znode_invariants import CLAIMANT, LEADER, OWNED, delete, expired, put
 
 
 def queues(t_s, session="0xc", number=2, *, node=0, lock=LEADER):

@@ -17,6 +17,7 @@ from kcontroller_chaos.znode_invariants import (
     steps_down_within,
     value_never_decreases,
 )
+from tests.tools.service_events import OWNS, SESSIONS, directory, ends, follows, leads
 from tests.unit.evaluation.test_deadline_invariants import (
     CLAIM,
     CUT,
@@ -40,43 +41,22 @@ from tests.unit.evaluation.test_znode_invariants import (
     RECREATED,
     WRITES,
     Event,
-    S,
     create,
     delete,
     exited,
     expired,
-    of_node,
     printed,
     put,
     txn,
 )
 
 HELD, VIOLATED, UNKNOWN = "held", "violated", "unknown"
-SESSIONS = [granted(0.1, 0, "0xa"), granted(0.1, 1, "0xb")]
-OWNS = create(1, "0xa", LEADER)
-
-
-def ends(t_s: float, node: int = 0, *, alive_s: float | None = None) -> list[Event]:
-    alive_us = round((t_s - 0.05 if alive_s is None else alive_s) * S)
-    return [of_node(node, t_s, "program.ended", node=node, last=[], alive_us=alive_us), exited(t_s + 0.01, node)]
-
-
-def directory(path: str, t_s: float = 0.2) -> Event:
-    return create(t_s, "0xa", path, ephemeral=False)
 
 
 def check(invariant: ZnodeInvariant, events: list[Event], verdict: str, seen: str = "") -> None:
     result = invariant.evaluate(history([], *SESSIONS, *events))
     assert result["verdict"] == verdict, result["seen"]
     assert seen in "; ".join((result["seen"], *result.get("unchecked", ())))
-
-
-def leads(node: int, t_s: float, epoch: int | None = None) -> Event:
-    return printed(node, t_s, leads=LEADER, epoch=epoch)
-
-
-def follows(node: int, t_s: float) -> Event:
-    return printed(node, t_s, follows=LEADER)
 
 
 EXPIRES = [OWNS, CLAIM, *moves(5, 5.1), leads(1, 5.2)]

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.writes import write_analysis
-from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.znode_invariants import no_lost_writes, one_writer
+from tests.tools.service_events import Call, history, read, write
 from tests.unit.evaluation.test_znode_invariants import (
-    END,
     LEADER,
     NODES,
-    Event,
-    S,
     create,
     delete,
     engine,
@@ -24,24 +19,6 @@ from tests.unit.evaluation.test_znode_invariants import (
 
 (NO_LOSS,) = no_lost_writes()
 (ONE_WRITER,) = one_writer()
-Call = tuple[float, float, str, Event]
-
-
-def write(t_s: float, node: int | None, outcome: str = "ok", *, took_s: float = 0.01, **fields: Any) -> Call:
-    return t_s, t_s + took_s, outcome, {"f": "write", "node": node, "value": f"{node}@{t_s}", **fields}
-
-
-def read(value: Any, node: int = 1, outcome: str = "ok", *, t_s: float = 19, **fields: Any) -> Call:
-    return t_s, t_s + 0.1, outcome, {"f": "read", "node": node, "value": value, "final": True, **fields}
-
-
-def history(calls: list[Call], *events: Event) -> History:
-    steps = []
-    for number, (from_s, to_s, outcome, fields) in enumerate(calls):
-        common = {"id": number, "workload": "command-0", "process": number, **fields}
-        steps.append({**common, "type": "invoke", "t_us": round(from_s * S)})
-        steps.append({**common, "type": outcome, "t_us": round(to_s * S)})
-    return build_history([*events, END], operations=sorted(steps, key=lambda step: step["t_us"]))
 
 
 def test_reports_who_acknowledged_lost_writes_and_when() -> None:

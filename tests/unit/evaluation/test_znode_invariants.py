@@ -26,63 +26,29 @@ from kcontroller_chaos.znode_invariants import (
 )
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import FaultAsked
+from tests.tools.service_events import (
+    END,
+    Event,
+    S,
+    by_test,
+    create,
+    delete,
+    engine,
+    exited,
+    expired,
+    has_session,
+    of_node,  # noqa: F401 (other test modules import it from here)
+    printed,
+    put,
+    txn,
+)
 
-S = 1_000_000
 LEADER, ELECTION, DATA = "/my/leader", "/my/election", "/my/data/x"
 FIRST, SECOND = f"{ELECTION}/a__lock__0000000000", f"{ELECTION}/b__lock__0000000001"
-Event = dict[str, Any]
-
-
-def txn(t_s: float, session: str, type: str, *ops: Event, cxid: int = 1) -> Event:
-    """A ZooKeeper transaction whose zxid is its run time in milliseconds."""
-    at = {"writer": "zookeeper", "seq": round(t_s * 1000), "t_us": round(t_s * S), "kind": "zk.txn"}
-    return {**at, "zxid": round(t_s * 1000), "session": session, "type": type, "cxid": cxid, "ops": list(ops)}
-
-
-def create(t_s: float, session: str, path: str, data: str = "", *, ephemeral: bool = True) -> Event:
-    return txn(t_s, session, "create", {"type": "create", "path": path, "data": data, "ephemeral": ephemeral})
-
-
-def put(t_s: float, session: str, path: str, data: str = "") -> Event:
-    return txn(t_s, session, "set", {"type": "set", "path": path, "data": data, "version": 1})
-
-
-def delete(t_s: float, session: str, path: str) -> Event:
-    return txn(t_s, session, "delete", {"type": "delete", "path": path})
 
 
 def opened(t_s: float, session: str) -> Event:
     return txn(t_s, session, "create-session")
-
-
-def expired(t_s: float, session: str) -> Event:
-    return txn(t_s, session, "close-session", cxid=0)
-
-
-def of_node(number: int, t_s: float, kind: str, **fields: Any) -> Event:
-    return {"writer": f"node-{number}", "seq": 0, "t_us": round(t_s * S), "kind": kind, **fields}
-
-
-def has_session(node: int, t_s: float, session: str) -> Event:
-    return of_node(node, t_s, "zk.state", state="connected", session=session)
-
-
-def printed(node: int, t_s: float, late_s: float = 0.0, at_us: int | None = None, **what: Any) -> Event:
-    """A line that was read at `t_s`, and written at `at_us` or up to `late_s` earlier."""
-    since_us = round((t_s - late_s) * S)
-    return of_node(node, t_s, "program.said", node=node, said=what, since_us=since_us, at_us=at_us)
-
-
-def engine(t_s: float, kind: str, **fields: Any) -> Event:
-    return {"writer": "engine", "seq": round(t_s * 1000), "t_us": round(t_s * S), "kind": kind, **fields}
-
-
-def exited(t_s: float, node: int) -> Event:
-    return engine(t_s, "process.exited", node=node, status=-9)
-
-
-def by_test(t_s: float, action: str, node: int) -> Event:
-    return engine(t_s, "test.action", action=action, arguments=str(node))
 
 
 def fault(from_s: float, to_s: float, node: int, end: str = "healed") -> list[Event]:
@@ -95,7 +61,6 @@ def kill_requested(t_s: float, node: int) -> Event:
     return engine(t_s, "fault.asked", **{**names, "fault": "k", "nodes": [node], "ends_process": True})
 
 
-END = engine(20, "run.ended")
 NODES = [has_session(0, 0.1, "0xa"), has_session(1, 0.1, "0xb"), has_session(0, 6, "0xc")]
 """Node 0 has session 0xa and then 0xc. Session 0xf belongs to no node."""
 HANDED_OVER = [create(1, "0xa", LEADER), expired(5, "0xa"), create(5.5, "0xb", LEADER)]
