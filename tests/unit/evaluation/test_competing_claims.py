@@ -47,6 +47,8 @@ CLAIMS = {
     "only the second claim has an epoch": ([leads(0, 1), leads(1, 5, 2)], VIOLATED),
     "only the first claim has an epoch": ([leads(0, 1, 1), leads(1, 5)], VIOLATED),
     "a second claimant that never owned": ([OWNS, leads(0, 1), leads(1, 5)], VIOLATED),
+    "a first claimant that never owned": ([OWNS, leads(1, 2), leads(0, 5)], VIOLATED),
+    "a lower epoch within one term": ([OWNS, leads(0, 2, 2), leads(0, 3, 1)], HELD),
     "a non-owner claims 100 ms before the end": ([OWNS, follows(0, 1), leads(1, 19.9)], VIOLATED),
     "its transaction may be missing from the log": ([OWNS, follows(0, 1), leads(1, 19.95)], HELD),
     "a former owner's claim leaves a buffer at once": ([OWNS, expired(5, "0xa"), leads(0, 15), follows(0, 15)], HELD),

@@ -52,6 +52,7 @@ def outage(from_s, to_s):
 
 EXPIRIES = {
     "no fault": ([], (12, None)),
+    "an owner exits well after a pause": ([*fault("pause", 2, 5), exited(9, 0)], (2, "pause")),
     "an outage within two timeouts": (outage(2, 4), (12, "zookeeper_restart")),
     "an older outage": (outage(2, 3.9), (12, None)),
     "the first stop that lasts until the loss": ([*fault("pause", 2, 12), *fault("kill", 5, 15)], (2, "pause")),

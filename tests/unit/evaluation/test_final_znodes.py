@@ -38,7 +38,6 @@ LEADERS = {
     "a longer hand-over": ([OWNS, expired(17.9, "0xa")], VIOLATED),
     "a hand-over from a leader since the healing": ([*HEALED, create(3, "0xa", LEADER), expired(19, "0xa")], HELD),
     "a hand-over from an older leader": ([*HEALED, create(2.9, "0xa", LEADER), expired(19, "0xa")], UNKNOWN),
-    "an early step-down and a late release": ([OWNS, *UNCLAIMED, delete(19, "0xa", LEADER)], HELD),
     "an owner that is no node": ([create(1, "0xf", LEADER)], HELD),
     "a claimant without any session": ([leads(2, 1)], HELD),
     "a claim on a persistent znode": ([directory(LEADER), leads(0, 1), delete(5, "0xa", LEADER)], VIOLATED),

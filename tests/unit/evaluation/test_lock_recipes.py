@@ -111,3 +111,7 @@ SURVIVALS = {
 def test_what_does_not_end_a_znode(creation, event):
     (znode,) = lifetimes(run_of(creation, event))
     assert znode.to_us is None
+
+
+def test_the_data_of_a_read_lock_is_no_limit():
+    assert len(owners(create(0.5, "0xa", LEADER, "1", ephemeral=False), reader(1, "0xa", 0), reader(2, "0xb", 1))) == 2
