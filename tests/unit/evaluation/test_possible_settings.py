@@ -4,6 +4,7 @@ from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
 from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.effects import DataLoss, Exit, Halt, LinkCut, Pause
+from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from tests.tools.histories import made, write
 from tests.tools.record_histories import UNCLEAN, Run
@@ -124,3 +125,11 @@ DELAYS = {
 def test_faults_that_can_delay_a_config(effects, delays):
     (period,) = attempts(history(*fault(10, 20, *effects)))
     assert can_delay(period) is delays
+
+
+@table("schema,allowed", {"settings were not always recorded": (4, True), "defaults apply": (5, False)})
+def test_old_run_without_settings_may_have_allowed_unclean_elections(schema, allowed):
+    unrecorded = History((), (), None, (), schema)
+    recorded = History(tuple(Run({}).events), (), None, (), schema)
+    assert Settings(unrecorded).allows_unclean_election("t", S) is allowed
+    assert not Settings(recorded).allows_unclean_election("t", S)

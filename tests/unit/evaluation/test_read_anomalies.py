@@ -25,6 +25,7 @@ def poll(values, at_s=5, **fields):
 COUNTS = {
     "each value once": ([put(1), poll([1, 1]), read([1, 1, 1])], DUPLICATED, 1),
     "true is not 1": ([put(1), put(True), read([1, True])], DUPLICATED, 0),
+    "a written list is no read": ([put([1, 1]), read([[1, 1]])], DUPLICATED, 0),
     "overlapping pages": ([put(1), read([1]), read([1])], DUPLICATED, None),
     "no successful read": ([put(1), read([1, 1], outcome="fail"), read("11")], DUPLICATED, None),
     "foreign value": ([put(1), read([1, 2])], NEVER_WRITTEN, 1),
@@ -64,6 +65,8 @@ LOSSES = {
     "acknowledged when the read began": ([put(1), read([], t_s=2)], [1], 1),
     "acknowledged later": ([put(1), read([], t_s=1.9)], None, 0),
     "only final reads count": ([put(1), poll([]), read([1])], [], 1),
+    "an earlier read hides no loss": ([put(1), poll([1]), read([])], [1], 1),
+    "one node has another type": ([put(1), read([1]), read(["1"], node=2)], None, 1),
     "pages": ([put(1), put(2), read([1]), read([2])], [], 2),
     "one node lacks it": ([put(1), read([1]), read([], node=2)], [1], 1),
     "failed read": ([put(1), read([], outcome="fail")], None, 0),

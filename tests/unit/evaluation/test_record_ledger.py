@@ -97,6 +97,7 @@ def test_sends_that_measure_availability(operations, unavailable_s):
 IN_SECOND = final("a", partition=1)
 PLACES = {
     "reported partition": ([send(partition=0, offset=7), IN_SECOND], 0, 7, [1]),
+    "a later failure does not move it": ([send(partition=1), send("fail"), final("")], 1, -1, []),
     "where it is found": ([send(), final(""), IN_SECOND], 1, -1, []),
     "where a consumer read it": ([send(), final(""), read("a", partition=1)], 1, -1, []),
     "where a replica has it": ([send(), final(""), replica("a", partition=1)], 1, -1, []),
@@ -197,6 +198,7 @@ WATERMARKS = {
     "still uncommitted": ([AHEAD, AHEAD], True, 4, 2, 1),
     "partly committed since": ([AHEAD, read("", high_watermark=2)], True, 2, 1, 1),
     "the high watermark fell": ([AHEAD, read("", high_watermark=0)], True, 1, 0, 1),
+    "another broker": ([AHEAD, read("", high_watermark=1, node=2)], True, 1, 0, 1),
     "another consumer": ([AHEAD, read("", high_watermark=1, process=1)], True, 1, 0, 1),
 }
 
@@ -212,3 +214,22 @@ def test_reset_counts_once_and_for_the_consumer_that_had_read():
     reset = read("", reset_to=0)
     partition = ledger(read("a"), read("b", 1), reset | {"process": 1}, reset, reset).partitions[TP]
     assert [(last.record.value, step["id"]) for last, step in partition.resets] == [("b", 3)]
+
+
+@table("error,unavailable_s", {"stopped": (STOPPED, 1), "failed": ("timeout", 8)})
+def test_send_that_is_open_at_the_stop_is_no_outage_if_another_has_delivered(error, unavailable_s):
+    common = {"workload": "w", "process": 0, "topic": "t"}
+    steps = [
+        send("invoke", id=0, t_us=S, **common),
+        send("invoke", id=1, t_us=2 * S, **common),
+        send("ok", id=0, t_us=2 * S, **common),
+        send("info", id=1, t_us=9 * S, error=error, **common),
+    ]
+    assert Ledger(steps, {}, lambda topic: None).availability.unavailable_s([]) == unavailable_s
+
+
+def test_reads_after_healing_are_no_consumption():
+    result = ledger(final("a"), replica("a"), replica("", node=2, type="fail", error="timeout"))
+    partition = result.partitions[TP]
+    assert (result.consumed, partition.final.t_us) == (0, 2 * S)
+    assert (partition.replicas[2].error, partition.replicas[2].t_us) == ("timeout", 6 * S)
