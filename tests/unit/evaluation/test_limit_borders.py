@@ -1,5 +1,7 @@
 """When a limit of `[thresholds]` holds, is exceeded, or cannot be decided."""
 
+from dataclasses import replace
+
 import pytest
 
 from kcontroller_chaos.evaluation.figures import unmeasured
@@ -127,3 +129,12 @@ def test_a_failover_that_a_stall_just_excuses_does_not_hide_a_shorter_one():
     failovers = [failover(5, start_us=10 * S), failover(3)]
     result = check("failover_ms", 2000, cluster(stall(10, 13)), system=True, failovers=failovers)
     assert result["verdict"] == "violated"
+
+
+def test_a_limit_on_losses_does_not_cover_a_node_whose_final_read_failed():
+    run = Service().write(1, 0, "ok").final_read([0]).history()
+    steps = list(run.operations())
+    failed_read = steps[-1] | {"id": 99, "node": 2, "type": "fail"}
+    run = replace(run, operation_source=[*steps, failed_read | {"type": "invoke"}, failed_read])
+    verdict = ClientLimit("max_writes_lost", 0).check(run)
+    assert list(verdict.unchecked) == ["node 2, whose final read failed"]

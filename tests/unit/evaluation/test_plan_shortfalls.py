@@ -123,3 +123,13 @@ def test_known_violations_do_not_hide_a_shortfall(names, expected):
     verdicts = evaluate(rule("a", VIOLATED), rule("b", VIOLATED), expected=[known(name) for name in names])
     assert verdicts["unexpected"] == expected
     assert verdicts["parts"]["invariants"]["verdict"] == expected
+
+
+def test_an_exercised_limit_has_no_note():
+    assert evaluate(thresholds={"max_leaderless_partition_s": 1})["notes"] == []
+
+
+def test_an_expired_known_failure_is_listed_only_if_it_occurred():
+    verdicts = evaluate(rule("a", VIOLATED), expected=[known("a", "2029-12-31"), known("sound", "2029-12-31")])
+    assert verdicts["unexpected"] == "violated"
+    assert verdicts["lapsed"] == ["a: a bug, until 2029-12-31"]

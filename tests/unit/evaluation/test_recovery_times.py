@@ -200,3 +200,20 @@ def test_only_observed_faults_have_an_entry_in_the_order_of_their_effects():
 def test_a_controller_znode_in_another_format_is_no_election(node, epoch):
     run = cluster(expires(10, 0), controls(11, node, epoch))
     assert [election["node"] for election in elections(run)] == [0]
+
+
+def test_an_election_belongs_to_the_fault_that_removed_the_controller():
+    between = fault(12.5, 50, node=3, name="g")
+    assert result_of([*CONTROLLER_LOST, *between, controls(13, 2, 2), fails_over(15, 2, 2)]) == 3
+
+
+def test_an_unlogged_election_is_not_matched_with_the_write_of_another_epoch():
+    unlogged = of_partition(16, "leader.elected", 2, reason="offline")
+    assert result_of([*LEADER_LOST, *REPAIR, unlogged]) == 3
+
+
+def test_a_recovery_without_an_end_still_leaves_out_its_waits():
+    pause = fault(12.5, 13.5, Pause(), node=0, name="g")
+    recovery, _ = recoveries_of([*LEADER_LOST, *pause, *elects(14), controls(15, 3, 2)])
+    assert recovery["recovered"] == "no"
+    assert recovery["effect_us"] == 13 * S

@@ -57,3 +57,14 @@ def test_an_anomaly_in_the_reads_has_a_note():
     (note,) = Service().write(1, 0, "ok").final_read([0, 0]).verdicts()["notes"]
     assert note.startswith("duplicated values: 1; ")
     assert not note.endswith("; ")
+
+
+def test_only_a_respawn_without_a_fault_is_unexplained():
+    service = Service().exits(1, 1, 1).exits(3, 1, 1).fault(10, "pause", 1, until_s=12).exits(11, 1, 1)
+    assert service.verdicts()["figures"]["unexplained_respawns"] == 2
+
+
+def test_there_is_no_failover_time_while_one_failover_is_unfinished():
+    service = Service().fault(2, "kill", 0, until_s=4).loses(3, 0).owns(4, 1)
+    service.fault(10, "kill", 1, until_s=12).loses(11, 1)
+    assert service.verdicts()["figures"]["failover_ms"] is None

@@ -6,7 +6,7 @@ from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.effects import Pause, encode_effect
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.host_trouble import Trouble
-from kcontroller_chaos.evaluation.outcome import reported_verdict
+from kcontroller_chaos.evaluation.outcome import overall_verdict, reported_verdict
 from kcontroller_chaos.evaluation.parts import injected_part, invariants_part, observed_part, operations_part
 from kcontroller_chaos.evaluation.recovery import fault_records
 from kcontroller_chaos.evaluation.verdict import evaluate_history
@@ -138,3 +138,8 @@ def test_only_liveness_shows_that_there_was_nothing_to_recover(events, invariant
 def test_only_lost_sessions_are_listed_as_overloaded():
     run = cluster(stall(19, 20), expires(20, 1), exits(20, 2))
     assert evaluate_history(run, invariants=[])["overloaded"] == ["0x1"]
+
+
+def test_ignoring_the_violations_of_an_invariant_keeps_its_other_results():
+    verdicts = evaluate_history(cluster(), invariants=[rule("a", HELD)])
+    assert overall_verdict(verdicts, ignore=["a"]) == "held"
