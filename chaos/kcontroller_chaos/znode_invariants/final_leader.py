@@ -12,6 +12,7 @@ from kcontroller_chaos.analysis.intervals import FOREVER, end_us, seconds
 from kcontroller_chaos.analysis.ownership.owners import Ownership
 from kcontroller_chaos.analysis.ownership.sessions import expiring_sessions, sessions
 from kcontroller_chaos.analysis.ownership.timelines import Timeline
+from kcontroller_chaos.analysis.ownership.znodes import EXPIRED
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import RUN_LONGER, abandoned, session_name, session_nodes
@@ -57,12 +58,22 @@ def _check_owners(timeline: Timeline, checks: int) -> Verdict:
     else:
         seen = f"{timeline.lock} has had no owner since {seconds(since_us)}, when {name} lost it"
     if not _is_overdue(timeline, since_us):
+        if _was_leaderless_before(timeline, since_us):
+            return _too_early(seen)
         return _check_handover(history, checks, seen, (lead.from_us for lead in timeline.leads))
 
     witness = {"zxid": hex(last.to_zxid or last.from_zxid), "session": last.session, "path": last.znode}
     if last.end:
         witness["how"] = last.end
     return Verdict.violated(checks, seen=seen, where=seconds(end_us(history)), witness=witness)
+
+
+def _was_leaderless_before(timeline: Timeline, handover_us: int) -> bool:
+    """Whether a leader was already overdue when the last hand-over began. The wait for an expiry does not count."""
+    ends_us = [lead.to_us for lead in timeline.leads]
+    ends_us += [owner.to_us or 0 for owner in timeline.owners if owner.end == EXPIRED]
+    since_us = max(ends_us, default=handover_us)
+    return unstalled(timeline.history).free_us(since_us, handover_us) > timeline.takeover_us
 
 
 def _expiring(timeline: Timeline, owner: Ownership, *, leads: bool) -> Verdict | None:

@@ -17,7 +17,7 @@ from tests.unit.evaluation.test_service_excuses import (
     leads,
 )
 from tests.unit.evaluation.test_write_invariants import history
-from tests.unit.evaluation.test_znode_invariants import LEADER, OWNED, create, expired, printed
+from tests.unit.evaluation.test_znode_invariants import LEADER, OWNED, create, delete, expired, printed
 
 WITHOUT_ZNODE = {
     "keeps leading": ([], HELD, "by claims alone"),
@@ -38,6 +38,20 @@ WITHOUT_ZNODE = {
 @pytest.mark.parametrize(("events", "verdict", "seen"), WITHOUT_ZNODE.values(), ids=WITHOUT_ZNODE)
 def test_a_leader_without_a_znode_is_checked_by_its_claims(events, verdict, seen):
     check(OWNED, [leads(0, 1), *events], verdict, seen)
+
+
+LAST_HANDOVERS = {
+    "a prompt release": ([follows(0, 17.2), delete(19, "0xa", LEADER)], HELD),
+    "a late release": ([follows(0, 16.8), delete(19, "0xa", LEADER)], UNKNOWN),
+    "a prompt successor": ([follows(0, 17.2), delete(17.3, "0xa", LEADER), create(19, "0xb", LEADER)], HELD),
+    "a late successor": ([follows(0, 5), delete(5.1, "0xa", LEADER), create(19, "0xb", LEADER)], UNKNOWN),
+    "a wait for the expiry": ([*ends(15), expired(19, "0xa")], HELD),
+}
+
+
+@pytest.mark.parametrize(("events", "verdict"), LAST_HANDOVERS.values(), ids=LAST_HANDOVERS)
+def test_a_handover_at_the_end_holds_only_if_no_leader_was_overdue(events, verdict):
+    check(OWNED, [create(1, "0xa", LEADER), leads(0, 1), follows(1, 1), *events], verdict)
 
 
 def test_the_run_waits_until_a_path_without_a_znode_is_claimed():
