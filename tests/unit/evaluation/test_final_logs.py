@@ -84,6 +84,30 @@ def test_election_excuses_no_record_that_the_leader_had_to_reject():
     assert "had to reject it" in analysis(run.end(*log("a"))).survival.verdict("").seen
 
 
+SENDS_WITHOUT_PARTITION = {
+    "acks=all": ([{"acks": -1}], 2, True),
+    "the ISR is large enough": ([{"acks": -1}], 1, False),
+    "acks=1": ([{"acks": 1}], 2, False),
+    "acks was not printed": ([{}], 2, False),
+    "the invoke was not printed": ([{"acks": -1, "implied": True}], 2, False),
+    "the first of two sends": ([{"acks": -1}, {"acks": 1}], 2, True),
+    "the second of two sends": ([{"acks": 1}, {"acks": -1}], 2, False),
+}
+
+
+@table("sends,minimum,is_violated", SENDS_WITHOUT_PARTITION)
+def test_record_without_a_partition_may_have_required_a_rejection(sends, minimum, is_violated):
+    run = Application(config={UNCLEAN: True, "min.insync.replicas": minimum})
+    run.state(1, [1])
+    run.now += 3
+    for fields in sends:
+        run.send("b", **fields)
+    run.state(2, [2])
+    verdict = analysis(run.end(*log("a"))).survival.verdict("")
+    assert verdict.verdict == ("violated" if is_violated else "held")
+    assert ("had to reject it" in verdict.seen) == is_violated
+
+
 COPIES = {
     "idempotent": ({"resends": 1}, "abb", 1, False),
     "idempotent without a count of resends": ({"resends": None}, "abb", 1, False),

@@ -47,6 +47,8 @@ class Sighting:
     """When the record was produced."""
     committed: bool = True
     """False for an acknowledgement with acks=1, which promises nothing about the followers."""
+    is_explicit: bool = False
+    """Whether a command printed both `acks` and the invoke, so that neither `committed` nor `sent_us` is assumed."""
 
 
 class Read(NamedTuple):
@@ -81,6 +83,8 @@ class Produced:
     """Whether a command's last send ended in an error, and none was acknowledged."""
     resent_us: int | None = None
     """When the send began that `acknowledgement` describes, if a command reported it."""
+    is_explicit: bool = False
+    """See `Sighting`. False after a second `ok`, which may have been paired with another send's invoke."""
     oks: list[tuple[Sighting, int | None]] = field(default_factory=list)
     """Each acknowledgement that a command reported, with its partition."""
 
@@ -99,6 +103,7 @@ class Produced:
             self.t_us = step["t_us"]
             self.offset = step.get("offset", -1)
             self.resent_us = invoked_us
+            self.is_explicit = "acks" in step and not step.get("implied") and not was_acknowledged
             self.oks.append((self.acknowledgement, step.get("partition")))
         elif not was_acknowledged:
             self.outcome = FAIL if self.failures >= self.invocations else INFO
@@ -127,6 +132,7 @@ class Produced:
             leader_epoch=self.leader_epoch,
             sent_us=self.resent_us or self.sent_us,
             committed=self.acks == ACKS_ALL,
+            is_explicit=self.is_explicit,
         )
 
 

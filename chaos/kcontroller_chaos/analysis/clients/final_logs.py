@@ -311,7 +311,10 @@ def _explain(ack: Sighting, partition: int | None, topic_leaders: dict[int, Lead
     """Returns why a command's record may be lost: in its partition or, if that is not known, in any."""
     for number, leaders in topic_leaders.items():
         if partition in (None, number):
-            cause = leaders.explain(leaders.locate(ack))
+            located = leaders.locate(ack)
+            if ack.is_explicit and leaders.had_to_reject(located):
+                continue
+            cause = leaders.explain(located)
             if cause != UNEXPLAINED:
                 return cause
     return UNEXPLAINED
@@ -326,7 +329,7 @@ def _describe_ack(node: int | None, value: str, offset: int, acks: int) -> str:
 
 def _forbidden(leaders: Leadership, seen: Sighting) -> str:
     """Names the likely reason for an unexplained loss, if there is one."""
-    if leaders.had_to_reject(seen):
+    if leaders.had_to_reject(leaders.locate(seen) if seen.is_explicit else seen):
         return "; the broker had to reject it, because the ISR was below min.insync.replicas"
     if (term := leaders.forbidden_election(seen)) is None:
         return ""
