@@ -78,6 +78,15 @@ def test_what_the_logs_do_not_show_is_unknown(keys, steps, reason):
     assert reason in violated_checks(verdicts)
 
 
+@pytest.mark.parametrize("option", ["final_values", "in_order"])
+@pytest.mark.parametrize("doubt", ["", "no leader"])
+def test_only_a_complete_log_shows_that_an_option_is_useless(option, doubt):
+    steps = [read("in", b"a"), read("out", b"a", key=None, doubt=doubt)]
+    reason = violated_checks(evaluate(RELAY | {option: True}, steps))
+    assert doubt in reason
+    assert (f"remove `{option}`" in reason) == (not doubt)
+
+
 def test_the_summary_counts_the_expected_messages():
     printed = [step("client-expect", "out", value=value) for value in "ab"]
     summary = list(_figure_items(evaluate({"topic": "out"}, [*printed, read("out", b"a")])))

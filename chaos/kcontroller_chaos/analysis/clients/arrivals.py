@@ -118,6 +118,8 @@ class Arrivals:
                 if finding.kind == DECLARED and not finding.is_doubt:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
+        if any(log.doubt for log in topic.logs.values()):
+            return  # the findings say so, and the unread records may have keys
         if entry.in_order and not check.ordered_pairs:
             why = f"no two messages in {entry.topic!r} have the same key"
             yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
