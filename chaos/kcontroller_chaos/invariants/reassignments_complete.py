@@ -100,6 +100,7 @@ def _requested_targets(history: History) -> Targets:
         if max(written_us, requested_us) < withdrawn_us:
             targets.pop(name, None)
 
+    # A controller removes a rejected entry by its target, so a repeated removal may drop a later, equal entry too.
     rejected = []
     for failure in history.of(ReassignmentFailed):
         if not _starts(history, failure):
