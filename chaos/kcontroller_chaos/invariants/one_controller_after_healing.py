@@ -30,7 +30,7 @@ class OneControllerAfterHealing(Invariant):
             return Verdict.unknown("the run did not finish: no node.status or zk.tree event")
         active = {node: status["session"] for node, status in sorted(history.statuses.items()) if status["active"]}
         owner = tree["controller_owner"]
-        if len(active) == 1 and owner is not None and list(active.values()) == [owner]:
+        if owner is not None and list(active.values()) == [owner]:
             return Verdict.of(len(history.statuses)).except_for(silent_nodes(history))
 
         named = ", ".join(f"node {node} ({session})" for node, session in active.items()) or "none"

@@ -132,7 +132,7 @@ class Ledger:
             if found_in and home not in found_in and produced.invocations > 1:  # an earlier attempt has survived
                 home = None
                 produced.offset = -1
-            found_in += [number for number in partitions if value in values[number] and number not in found_in]
+            found_in += [number for number in partitions if value in values[number]]
 
             produced.anywhere = home is None and not found_in
             if home is None:

@@ -38,7 +38,7 @@ def last_outage(history: History, who: str, sends: Sequence[Call], *, exit_gives
 
     failed = []
     for send in sends:
-        if send.outcome == OK or send.workload not in stops or send.end_us <= ok_us:
+        if send.workload not in stops or send.end_us <= ok_us:
             continue
         # An invoke without a completion is abandoned, and not hung, if a later one has succeeded.
         is_abandoned = send.error == STOPPED and send.start_us < ok_start_us

@@ -76,11 +76,6 @@ class Timeline:
             leads.append(Lead(owned, max(owned.from_us, claim.earliest_us), min(until_us, claim.to_us or FOREVER)))
         return leads
 
-    def next_lead(self, owned: Ownership) -> Lead | None:
-        """Returns the first lead of a later ownership."""
-        index = bisect_right(self.leads, owned.from_zxid, key=lambda lead: lead.owned.from_zxid)
-        return self.leads[index] if index < len(self.leads) else None
-
     def latest(self, node: int, t_us: int) -> Ownership | None:
         """Returns the last ownership that the node can have begun by this time."""
         own = self.owners_of.get(node, [])
