@@ -71,7 +71,6 @@ TESTS = (
     "tests/integration/fixtures/cluster/test_record_check.py",
     "tests/integration/fixtures/cluster/test_record_logs.py",
     "tests/integration/search",
-    "tests/integration/reports",
     "tests/integration/chaos",
     "tests/integration/cli",
 )
