@@ -14,8 +14,8 @@ from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
 from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.processes import session_id
-from pytest_kcontroller.infra.zookeeper.ports import INIT_TICKS, SYNC_TICKS, EnsembleMember, ReservedPort
-from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, TICK_MS, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.ports import INIT_TICKS, SYNC_TICKS, TICK_MS, EnsembleMember, ReservedPort
+from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, ZooKeeper
 from pytest_kcontroller.model.cluster import Address
 
 DEFAULT_IMAGE = "zookeeper:3.9"

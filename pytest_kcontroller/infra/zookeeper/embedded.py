@@ -14,8 +14,8 @@ from pytest_kcontroller.infra.jvm.java import fetch_zookeeper, find_java, in_pro
 from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember, ReservedPort
-from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, TICK_MS, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.ports import TICK_MS, EnsembleMember, ReservedPort
+from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, ZooKeeper
 from pytest_kcontroller.model.cluster import Address
 
 STOP_S = 5.0

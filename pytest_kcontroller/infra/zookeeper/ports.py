@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
 
-from pytest_kcontroller.infra.zookeeper.server import TICK_MS
-
+TICK_MS = 200
+"""ZooKeeper's tickTime. The minimum session timeout is two ticks, or 400 ms; the maximum is configured separately."""
 INIT_TICKS = 50
 """ZooKeeper's initLimit: the ticks that a follower may take to connect."""
 SYNC_TICKS = 10

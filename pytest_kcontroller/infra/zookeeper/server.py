@@ -27,8 +27,6 @@ START_S = 30.0
 POLL_S = 0.02
 RESPONSE_TIMEOUT_S = 2.0
 
-TICK_MS = 200
-"""ZooKeeper's tickTime. The minimum session timeout is two ticks, or 400 ms; the maximum is configured separately."""
 SNAP_COUNT = 1_000_000
 """Transactions per log file. It is high so that no snapshot rolls the log during a test."""
 SUPERUSER = "super:kcontroller"
