@@ -15,11 +15,14 @@ The public modules are:
 
 docs/compatibility.md has the full list and the aliases. Everything else may move. Importing this package is cheap: each
 type is loaded on first access.
+
+PYTEST_DONT_REWRITE
 """
 
 from __future__ import annotations
 
 import importlib
+import sys
 from typing import TYPE_CHECKING
 
 from pytest_kcontroller.compat.imports import add_moved_modules
@@ -41,9 +44,27 @@ if TYPE_CHECKING:
     from pytest_kcontroller.fixtures.proxy.zk_proxy import ProxySession, ZkProxy
     from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
 
+_PACKAGES = ("pytest_kcontroller", "kcontroller_chaos", "kcontroller_plugins", "kcontroller_reports")
+
+
+def skip_assert_rewriting() -> None:
+    """Makes pytest import our modules from their ordinary bytecode. It still rewrites the assertions of the contracts.
+
+    pytest marks all packages of a plugin's distribution for rewriting, and has no public way to remove a mark. If its
+    import hook changes, the imports are only slower. The marker in a docstring does not prevent compiling, and covers
+    one module. Each package has it so that pytest does not warn if the package was imported earlier.
+    """
+    for finder in sys.meta_path:
+        marked = getattr(finder, "_must_rewrite", None)
+        if isinstance(marked, set) and not marked.isdisjoint(_PACKAGES):
+            marked.difference_update(_PACKAGES)
+            marked.add("pytest_kcontroller.testing")
+
+
+skip_assert_rewriting()
 add_moved_modules()
 
-__version__ = "0.6.0.dev0"
+__version__ = "0.7.0.dev0"
 __all__ = [
     "Chaos",
     "ConsumedRecord",

@@ -1,6 +1,8 @@
 """The pytest plugin: registers the fixtures and implements the hooks.
 
 pytest loads it in every run once the package is installed, so heavy modules are imported only where they are needed.
+
+PYTEST_DONT_REWRITE
 """
 
 # ruff: noqa: F401 - importing a fixture registers it
@@ -19,6 +21,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from kcontroller_chaos.backends import backend
+from pytest_kcontroller import skip_assert_rewriting
 from pytest_kcontroller.errors import InvariantError, KControllerError, UsageError
 from pytest_kcontroller.fixtures import patches
 from pytest_kcontroller.fixtures.campaigns import items as campaign_items
@@ -110,6 +113,7 @@ FIXTURES = (
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
+    skip_assert_rewriting()  # each further run in this process has a new import hook
     add_options(parser)
 
 

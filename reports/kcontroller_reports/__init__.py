@@ -1,6 +1,8 @@
 """Everything that uses Spark: the report over many runs, and the executor that distributes seeds.
 
 Only `SparkExecutor` and the files of a report (docs/reports.md) are a stable interface.
+
+PYTEST_DONT_REWRITE
 """
 
 from __future__ import annotations
