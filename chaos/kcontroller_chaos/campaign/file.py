@@ -19,7 +19,6 @@ from kcontroller_chaos.campaign.builtin import campaign_path
 from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.entry_notes import entry_notes
 from kcontroller_chaos.campaign.expansion import expand_files
-from kcontroller_chaos.campaign.pacing import stretchable_keys
 from kcontroller_chaos.campaign.plans import check_plan
 from kcontroller_chaos.campaign.retention import check_records_stay
 from kcontroller_chaos.campaign.seeds import parse_seeds
@@ -128,7 +127,7 @@ def _build(
             check_program_support(document, program, campaign.faults, campaign.generator, catalogue)
         campaign = replace(campaign, program=program)
         if campaign.generator is not None:
-            generator = replace(campaign.generator, stretchable=stretchable_keys(document["generator"]))
+            generator = replace(campaign.generator, stretchable="every_s" not in document["generator"])
             campaign = replace(campaign, generator=generator)
     check_commands(rows["workload"], campaign.program)
     return campaign

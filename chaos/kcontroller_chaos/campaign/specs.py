@@ -86,8 +86,8 @@ class GeneratorSpec:
     follow_ups: float = 0
     episodes: float = 0
     quiet_s: float = 0
-    stretchable: tuple[str, ...] = ()
-    """The ranges that follow the session timeout of a service (pacing.py). This is not a campaign key."""
+    stretchable: bool = False
+    """Whether `every_s` follows the session timeout of a service (pacing.py). This is not a campaign key."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -186,7 +186,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     """
     campaign = campaign.for_seed(seed)
     settings = replace(check(campaign, options), seed=seed)
-    may_stretch = schedule is None and campaign.generator is not None and bool(campaign.generator.stretchable)
+    may_stretch = schedule is None and campaign.generator is not None and campaign.generator.stretchable
     schedule = schedule or build_schedule(campaign, seed)
     backend = backends.backend(options.backend).load()
     start = RunStart.now()

@@ -20,16 +20,18 @@ def campaign_of(duration_s, tables):
 @pytest.mark.parametrize(
     ("duration_s", "timeout_ms", "keys", "every_s", "lasting_s"),
     [
-        (300, 30_000, "", (10, 30), (5, 30)),
+        (300, 30_000, "", (10, 30), (0.5, 3)),
         (300, 1000, "", (1, 3), (0.5, 3)),
-        (41, 30_000, "", (4, 12), (2, 12)),
+        (41, 30_000, "", (4, 12), (0.5, 3)),
         (10, 30_000, "", (1, 3), (0.5, 3)),
         (300, 30_000, "every_s = [1, 3]", (1, 3), (0.5, 3)),
-        (300, 30_000, "lasting_s = [0.5, 3]", (10, 30), (0.5, 3)),
-        (185, 30_000, "[thresholds]\nfaults_applied = 10", (2, 6), (1, 6)),
+        (300, 30_000, "lasting_s = [5, 30]", (10, 30), (5, 30)),
+        (185, 30_000, "[thresholds]\nfaults_applied = 10", (2, 6), (0.5, 3)),
     ],
 )
-def test_defaults_are_stretched_as_far_as_the_run_has_room(duration_s, timeout_ms, keys, every_s, lasting_s):
+def test_only_the_default_pace_is_stretched_as_far_as_the_run_has_room(
+    duration_s, timeout_ms, keys, every_s, lasting_s
+):
     campaign = campaign_of(duration_s, SERVICE + GENERATOR + keys)
     spec = paced(campaign, campaign.generator, timeout_ms)
     assert spec.every_s == every_s
@@ -41,6 +43,12 @@ def test_the_requested_timeout_stands_in_until_one_is_negotiated():
     default = campaign_of(300, SERVICE + GENERATOR)
     assert build_schedule(requested, 1) == build_schedule(default, 1, session_timeout_ms=30_000)
     assert build_schedule(requested, 1) != build_schedule(default, 1)
+
+
+def test_a_long_timeout_does_not_lengthen_the_faults():
+    campaign = campaign_of(300, SERVICE + GENERATOR.replace("kill", "zookeeper_pause"))
+    actions = build_schedule(campaign, 1, session_timeout_ms=30_000).actions
+    assert 500_000 <= max(action.duration_us for action in actions) <= 3_000_000
 
 
 def test_builtin_nodes_keep_their_pace():
