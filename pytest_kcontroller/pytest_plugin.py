@@ -24,6 +24,7 @@ from kcontroller_chaos.backends import backend
 from pytest_kcontroller import skip_assert_rewriting
 from pytest_kcontroller.errors import InvariantError, KControllerError, UsageError
 from pytest_kcontroller.fixtures import patches
+from pytest_kcontroller.fixtures.calls.errors import add_protocol_hint
 from pytest_kcontroller.fixtures.campaigns import items as campaign_items
 from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
@@ -443,6 +444,8 @@ def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     patch = None if call.excinfo is None else patches.interfering_patch(call.excinfo)
+    if call.excinfo is not None:
+        add_protocol_hint(call.excinfo.value)
     if call.excinfo is not None and not item.config.getoption("fulltrace", False):  # -p no:terminal has none
         _trim_traceback(call.excinfo.value)
     report = yield
