@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from kcontroller_chaos.analysis.clients.matching import match
-from kcontroller_chaos.analysis.clients.messages import Messages, as_identity
+from kcontroller_chaos.analysis.clients.messages import Messages
+from kcontroller_chaos.analysis.clients.reported_identities import as_identity
+from pytest_kcontroller import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
-from tests.tools.tracked_topics import SECOND, after_earlier_test, header, reports, sends, topic
+from tests.tools.tracked_topics import SECOND, after_earlier_test, assert_finds, header, reports, sends, topic
 
 
 @pytest.mark.parametrize(
@@ -66,6 +70,94 @@ def test_the_message_of_a_report_with_the_identity_in_a_header(log, report, decl
     (processing,) = Messages(topic(log, processed=report, identity=header, **declared)).processed("c")
     assert getattr(processing.message, "identity", None) == identity
     assert getattr(processing.record, "offset", None) == offset
+
+
+def order(record):
+    """The value `a2` is the second attempt at the order `a`."""
+    return record.value[:1]
+
+
+def key_or_order(record):
+    return record.key or order(record)
+
+
+def by_pattern(record):
+    match record:
+        case ConsumedRecord(value=bytes(value)):
+            return value[:1]
+    return "not a record"
+
+
+def by_copy(record):
+    return replace(record, value=order(record)).value
+
+
+def key_and_order(record):
+    return record.key, order(record)
+
+
+def key_and_value(record):
+    return record.key, record.value
+
+
+def key_after_parsing(record):
+    number = int(record.value or 0)
+    return record.key or number
+
+
+def header_or_order(record):
+    return header(record) or order(record)
+
+
+RETRIED = [order, key_or_order, by_pattern, by_copy, key_and_order, header_or_order]
+
+
+@pytest.mark.parametrize("identity", RETRIED)
+def test_a_changed_copy_is_the_same_message(identity):
+    assert_finds(topic("a1 b1", processed="a1 b2", identity=identity), "nothing-lost", [])
+    assert_finds(topic("a1 b1", processed="a1 a2", identity=identity), "nothing-lost", ["violated: *offset 1*never*"])
+    assert_finds(topic("a1", processed="a1 a2", identity=identity), "no-duplicates", ["violated: *2 times*"])
+
+
+@pytest.mark.parametrize("identity", RETRIED)
+def test_a_lost_record_that_was_sent_again_with_a_change_is_not_lost(identity):
+    assert_finds(topic("b2", sent="b1@0", identity=identity), "nothing-lost", [])
+    assert_finds(topic("a2", sent="b1@0", identity=identity), "nothing-lost", ["violated: b'b1'*acknowledged*"])
+
+
+@pytest.mark.parametrize("identity", RETRIED)
+def test_a_changed_copy_shows_that_an_absent_record_was_delivered(identity):
+    messages = Messages(topic("", sent="a1@0 b1@1", processed="b2", identity=identity))
+    assert [message.first.value for message in messages.missing("c")] == [b"a1"]
+
+
+@pytest.mark.parametrize(
+    ("log", "sent", "identity", "is_lost"),
+    [
+        pytest.param("k=1", "k=?@5", key_after_parsing, False, id="the value does not matter"),
+        pytest.param("k=-", "k=?@5", key_and_value, True, id="an unknown value is no tombstone"),
+        pytest.param("a2 b#1", "a1@5", header_or_order, True, id="unknown headers may hold the identity"),
+        pytest.param("k=a2", "a1@5", key_and_order, True, id="an unknown key is not any key"),
+    ],
+)
+def test_only_a_key_is_assumed_to_be_null(log, sent, identity, is_lost):
+    messages = Messages(topic(log, sent=sent, identity=identity))
+    assert any(not message.copies for message in messages.all) == is_lost
+
+
+def test_an_assumed_key_creates_no_message():
+    tracked = topic("", sent="a@0 a@1", processed="a a", identity=key_and_value)
+    assert [message.identity for message in Messages(tracked).all] == [None, None]
+
+
+def test_headers_that_the_identity_ignores_contradict_nothing():
+    assert_finds(topic("a b", processed="a#1 b#1", identity=lambda record: record.offset), "nothing-lost", [])
+
+
+@pytest.mark.parametrize("reported", [{"processed": "x"}, {"sent": "x@5"}], ids=["consumer", "producer"])
+def test_a_failure_names_the_exception_of_the_identity(reported):
+    tracked = topic("1", identity=key_after_parsing, **reported)
+    assert_finds(tracked, "nothing-lost", ["violated: *; `identity` failed on the report of b'x': ValueError(*"])
 
 
 @pytest.mark.parametrize(

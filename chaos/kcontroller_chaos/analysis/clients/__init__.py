@@ -8,5 +8,6 @@ Users' clients: `writes` compares their `write` operations with the final reads.
 `command` clients, `consumers` checks what they processed, and `progress` finds where a consumer skipped.
 
 Tests: `tracked` checks a topic's `messages`. `matching` finds their records in the logs, and `losses` explains those that
-are gone. `arrivals` gives a campaign's `expectation` and `stored_logs` to `tracked`.
+are gone. `reported_identities` gives the message of a report without a record. `arrivals` gives a campaign's `expectation`
+and `stored_logs` to `tracked`.
 """

@@ -10,11 +10,12 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
-from types import SimpleNamespace
-from typing import NamedTuple, cast
+from itertools import chain
+from typing import NamedTuple
 
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
 from kcontroller_chaos.analysis.clients.ownership import Ownership
+from kcontroller_chaos.analysis.clients.reported_identities import ReportedIdentities, as_identity
 from kcontroller_chaos.analysis.clients.topic import Sent, Topic
 from kcontroller_chaos.analysis.intervals import FOREVER
 from pytest_kcontroller.cluster.records import ConsumedRecord
@@ -54,20 +55,6 @@ class Processing(NamedTuple):
     record: ConsumedRecord | None
 
 
-def as_identity(value: object) -> Hashable:
-    """A string stands for its bytes, at any depth. Raises TypeError if the value is not hashable."""
-    if isinstance(value, str):
-        return value.encode(errors="surrogatepass")
-    if isinstance(value, bytearray | memoryview):
-        return bytes(value)
-    if isinstance(value, tuple):
-        return tuple(map(as_identity, value))
-    if isinstance(value, frozenset):
-        return frozenset(map(as_identity, value))
-    hash(value)
-    return value
-
-
 class Messages:
     """The messages of one topic. Without its logs, they rest on the reports alone.
 
@@ -93,6 +80,8 @@ class Messages:
         foreign_aborted = ownership.foreign(aborted)
         self.aborted = [record for index, record in enumerate(aborted) if index not in foreign_aborted]
         """The aborted records, except for those of earlier tests."""
+        own = [record for index, record in enumerate(self._stored) if index not in self._foreign]
+        self._reported = ReportedIdentities(topic, own, self.aborted)
         self._owners: dict[int, Sent] = {}
         """The report of each tracked record in the log, by its index."""
         self._absent = self._find_records(deleted_us, may_be_replaced)
@@ -100,6 +89,7 @@ class Messages:
         for identity in topic.expected or ():
             self._named(identity).expected = True
         self._of_record = self._group_records()
+        self._known = self._known_identities()
         self._of_absent = self._group_absent()
         self.all = list(dict.fromkeys((*self._identified.values(), *self._of_absent, *self._of_record.values())))
 
@@ -134,22 +124,20 @@ class Messages:
             else:
                 index = order[position]
                 record = self._stored[index]
-                if self._contradicts(report, record):
+                if self._reported.contradicts(report, record):
                     result.append(self._without_record(report))
                 else:
                     result.append(Processing(report.t_us, self._of_record.get(index), record))
         return result
 
     def _without_record(self, report: Mention) -> Processing:
-        identity = self._reported_identity(report)
+        identity = self._reported.find(report, self._known)
         message = None if identity is None else self._named(identity)
         return Processing(report.t_us, message, None)
 
-    def _contradicts(self, report: Mention, record: ConsumedRecord) -> bool:
-        """Whether a report without an offset is of another message, which differs only in its headers."""
-        if report.offset is not None or not report.headers:
-            return False
-        return self._reported_identity(report) not in (None, self._optional_identity(record))
+    def identity_error(self, report: Mention) -> str | None:
+        """Returns the exception of `identity`, if that left a report without a message. Call it after `processed`."""
+        return self._reported.errors.get(report)
 
     def unexpected(self) -> list[ConsumedRecord]:
         """Returns the first record of each message that is not expected. An empty topic has no record of any kind."""
@@ -226,35 +214,15 @@ class Messages:
             return self.identity_of(record)
         return None
 
-    def _reported_identity(self, report: Mention) -> Hashable:
-        """If the report lacks a field that the identity reads, the records that fit it decide. They must agree."""
-        if self._topic.identity is None:
-            return None
-        headers = UNKNOWN if report.headers is None else report.headers
-        fields = {"key": report.key, "value": report.value, "headers": headers}
-        known = {name: value for name, value in fields.items() if value is not UNKNOWN}
-        partial = SimpleNamespace(
-            topic=self._topic.name, partition=-1, offset=-1, leader_epoch=-1, timestamp_ms=-1, **known
-        )
-        with suppress(UsageError):
-            return self.identity_of(cast("ConsumedRecord", partial))
-        place = report.partition, report.offset
-        candidates = self._candidates.get(place) or self._candidates.get(report.value, [])
-        fitting = [record for record in candidates if report.key in (UNKNOWN, record.key)]
-        identities = list(dict.fromkeys(map(self._optional_identity, fitting)))
-        return identities[0] if len(identities) == 1 else None
-
-    @cached_property
-    def _candidates(self) -> dict[object, list[ConsumedRecord]]:
-        """The records by value, and the aborted ones by partition and offset too."""
-        candidates = defaultdict[object, list[ConsumedRecord]](list)
-        for index, record in enumerate(self._stored):
-            if index not in self._foreign:
-                candidates[record.value].append(record)
-        for record in self.aborted:
-            candidates[record.value].append(record)
-            candidates[record.partition, record.offset].append(record)
-        return candidates
+    def _known_identities(self) -> set[Hashable]:
+        """Returns the identities that the log or the test has, or that a send shares with a consumer's changed copy."""
+        known = set(self._identified).union(*self._topic.expected_by.values())
+        if self._absent and self._topic.identity is not None:
+            values = {sent.value for sent in self._absent}
+            reports = chain.from_iterable(self._topic.consumers.values())
+            changed = {self._reported.assumed(report) for report in reports if report.value not in values}
+            known |= changed.intersection(map(self._reported.assumed, self._absent))
+        return known
 
     def _named(self, identity: Hashable) -> Message:
         return self._identified.setdefault(identity, Message(identity))
@@ -330,7 +298,7 @@ class Messages:
         result: list[Message] = []
         placed = defaultdict[object, Message](Message)
         for sent in self._absent:
-            identity = self._reported_identity(sent)
+            identity = self._reported.find(sent, self._known)
             if identity is not None:
                 message = self._named(identity)
             elif sent.offset is None:

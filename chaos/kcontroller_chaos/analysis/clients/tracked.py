@@ -110,8 +110,19 @@ class TopicCheck:
         if self._topic.expected is not None:
             yield from self._check_expected()
         for consumer, processed in self._processed.items():
-            yield from self._check_progress(consumer, processed)
+            findings = self._check_progress(consumer, processed)
+            yield from self._with_identity_error(findings, self._topic.consumers[consumer])
             yield from self._check_processed(consumer, processed)
+
+    def _with_identity_error(self, findings: Iterable[Finding], reports: Iterable[Mention]) -> Iterator[Finding]:
+        """A message may only seem to be missing, because `identity` failed on its report."""
+        remark = ""
+        for report in reports:
+            if error := self._messages.identity_error(report):
+                remark = f"; `identity` failed on the report of {format_data(report.value)}: {error}"
+                break
+        for finding in findings:
+            yield finding._replace(text=finding.text + remark)
 
     def _check_idle(self) -> Iterator[Finding]:
         """A check that has nothing to compare cannot hold."""
@@ -227,7 +238,8 @@ class TopicCheck:
             delivered &= {processing.message for processing in processed}
         for message in absent:
             for sent in message.sends:
-                yield from self._check_acknowledged(sent, message.identity, is_delivered=message in delivered)
+                findings = self._check_acknowledged(sent, message.identity, is_delivered=message in delivered)
+                yield from self._with_identity_error(findings, [sent])
             if not message.sends:
                 yield self._not_arrived(message)
 

@@ -1,0 +1,151 @@
+"""Finds the identity of a client's report that has no record in the log, and that may lack a key, a value or headers."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Sequence
+from dataclasses import replace
+from functools import cached_property
+from itertools import islice
+from types import SimpleNamespace
+from typing import Any, cast
+
+from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
+from kcontroller_chaos.analysis.clients.topic import Topic
+from pytest_kcontroller.cluster.records import ConsumedRecord
+from pytest_kcontroller.model.text import safe_repr
+
+MAX_SAMPLES = 3
+"""How many keys, values and headers of the log are tried in place of those that a report lacks."""
+
+
+def as_identity(value: object) -> Hashable:
+    """A string stands for its bytes, at any depth. Raises TypeError if the value is not hashable."""
+    if isinstance(value, str):
+        return value.encode(errors="surrogatepass")
+    if isinstance(value, bytearray | memoryview):
+        return bytes(value)
+    if isinstance(value, tuple):
+        return tuple(map(as_identity, value))
+    if isinstance(value, frozenset):
+        return frozenset(map(as_identity, value))
+    hash(value)
+    return value
+
+
+class ReportedIdentities:
+    """Applies a topic's `identity` to reports. The records exclude those of earlier tests."""
+
+    def __init__(self, topic: Topic, stored: Sequence[ConsumedRecord], aborted: Sequence[ConsumedRecord]) -> None:
+        self._topic = topic
+        self._stored = stored
+        self._aborted = aborted
+        self.errors: dict[Mention, str] = {}
+        """What `identity` raised for each report that got no identity."""
+
+    def find(self, report: Mention, known: Collection[Hashable]) -> Hashable:
+        """Returns the report's identity, or None. `known` has the identities of the messages that it may refer to."""
+        if self._topic.identity is None:
+            return None
+        identity, error = self._from_reported_fields(report)
+        if identity is not None and (error or identity in known):
+            return identity
+
+        # The function may need a real record, or read a field that does not change its result.
+        record = self._as_record(report)
+        assumed, record_error = self._apply(record)
+        if assumed is not None:
+            guessed = self._guessed_fields(report, record, assumed)
+            if assumed in known and guessed <= {"key"}:  # many records have no key, but few have no value
+                return assumed
+            if identity is None and not guessed:
+                return assumed
+
+        if identity is None and (record_error or error):
+            self.errors[report] = record_error or error
+        return identity
+
+    def assumed(self, report: Mention) -> Hashable:
+        """Returns the identity that the report has if the fields that it lacks are null."""
+        return self._of(self._as_record(report))
+
+    def contradicts(self, report: Mention, record: ConsumedRecord) -> bool:
+        """Whether a report without an offset is of another message, which differs only in its headers."""
+        if report.offset is not None or not report.headers:
+            return False
+        same = (None, self._of(record))
+        as_reported = replace(record, **_reported_fields(report))
+        identity, _ = self._from_reported_fields(report)
+        return identity not in same and self._of(as_reported) not in same
+
+    def _from_reported_fields(self, report: Mention) -> tuple[Hashable, str]:
+        """If the identity reads a field that the report lacks, the records that fit it decide. They must agree."""
+        partial = SimpleNamespace(**self._unplaced, **_reported_fields(report))
+        identity, error = self._apply(cast("ConsumedRecord", partial))
+        if not error:
+            return identity, ""
+        place = report.partition, report.offset
+        candidates = self._candidates.get(place) or self._candidates.get(report.value, [])
+        fitting = [record for record in candidates if report.key in (UNKNOWN, record.key)]
+        identities = list(dict.fromkeys(map(self._of, fitting)))
+        return identities[0] if len(identities) == 1 else None, error
+
+    def _guessed_fields(self, report: Mention, record: ConsumedRecord, identity: Hashable) -> set[str]:
+        """Returns the fields that the report lacks, and that change the identity."""
+        reported = _reported_fields(report)
+        guessed = set[str]()
+        for name, samples in self._samples.items():
+            if name in reported:
+                continue
+            if any(self._of(replace(record, **{name: sample})) != identity for sample in samples):
+                guessed.add(name)
+        return guessed
+
+    def _as_record(self, report: Mention) -> ConsumedRecord:
+        fields = {"key": None, "value": None} | _reported_fields(report)
+        return ConsumedRecord(**self._unplaced, **fields)
+
+    def _apply(self, record: ConsumedRecord) -> tuple[Hashable, str]:
+        """Returns the record's identity, or None and the exception."""
+        function = self._topic.identity
+        try:
+            return None if function is None else as_identity(function(record)), ""
+        except Exception as error:  # noqa: BLE001  # the test's own function
+            return None, safe_repr(error)
+
+    def _of(self, record: ConsumedRecord) -> Hashable:
+        identity, _ = self._apply(record)
+        return identity
+
+    @cached_property
+    def _unplaced(self) -> dict[str, Any]:
+        return {"topic": self._topic.name, "partition": -1, "offset": -1, "leader_epoch": -1, "timestamp_ms": -1}
+
+    @cached_property
+    def _candidates(self) -> dict[object, list[ConsumedRecord]]:
+        """The records by value, and the aborted ones by partition and offset too."""
+        candidates = defaultdict[object, list[ConsumedRecord]](list)
+        for record in self._stored:
+            candidates[record.value].append(record)
+        for record in self._aborted:
+            candidates[record.value].append(record)
+            candidates[record.partition, record.offset].append(record)
+        return candidates
+
+    @cached_property
+    def _samples(self) -> dict[str, list[Any]]:
+        """A few contents of each field that are not null. They come from the log, so that the identity can parse them."""
+        keys = dict.fromkeys(record.key for record in self._stored if record.key)
+        values = dict.fromkeys(record.value for record in self._stored if record.value)
+        headers_by_names = {tuple(dict(record.headers)): record.headers for record in self._stored if record.headers}
+        return {
+            "key": list(islice(keys, MAX_SAMPLES)) or [b"?"],
+            "value": list(islice(values, MAX_SAMPLES)) or [b"?"],
+            "headers": list(islice(headers_by_names.values(), MAX_SAMPLES)),
+        }
+
+
+def _reported_fields(report: Mention) -> dict[str, Any]:
+    headers = UNKNOWN if report.headers is None else report.headers
+    fields = {"key": report.key, "value": report.value, "headers": headers}
+    return {name: value for name, value in fields.items() if value is not UNKNOWN}
