@@ -1,31 +1,33 @@
 """The stored runs of tests/data/stored_runs, and the description of a format that pins it to its schema number.
 
-After raising the schema number, `python -m tests.tools.stored_runs` stores a run and the description of the new format.
+python -m tests.tools.stored_runs          # stores a run and the description of the current, unreleased schema
+python -m tests.tools.stored_runs 0.5.0    # derives the description of a release's schema from its code in git
 """
 
 from __future__ import annotations
 
 import contextlib
 import json
+import re
 import shutil
+import subprocess
 import sys
 import tarfile
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any, get_type_hints
+from typing import Any
 
-from kcontroller_chaos.history import read_history
 from kcontroller_chaos.history.upgrade import SCHEMA
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.model.history.event import Batch, field_names, kinds
-from pytest_kcontroller.model.history.fields import COLUMNS
+from tests.tools import declared_format
 
 DATA = Path(__file__).parents[1] / "data" / "stored_runs"
 LEGACY = DATA / "schema-1-release-0.1.0"
 CURRENT = DATA / f"schema-{SCHEMA}"
 FORMAT = DATA / f"schema-{SCHEMA}.txt"
 RUNS = sorted(path.parent for path in DATA.glob("*/run.json"))
+RELEASED_SCHEMAS = {"0.1.0": 1, "0.2.0": 2, "0.3.0": 4, "0.4.0": 6, "0.5.0": 8, "0.6.0": 10}
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
     "0.4.0": dict.fromkeys(("drain", "durable", "explore", "records"), "held")
@@ -37,12 +39,13 @@ RELEASED_VERDICTS = {
         "records": "held",
         "smoke": "held",
     },
+    "0.6.0": dict.fromkeys(("explore", "kazoo-ensemble", "many-topics", "records", "smoke"), "held")
+    | {"KAFKA-14140": "violated"},
 }
 """The archive of a release has one complete run of each of these campaigns.
 
-`smoke`, `durable` and `kazoo-election` ran on real processes, and the others on `sim`. The archive of 0.4.0 also has
-`election.py`, the program of `kazoo-election`, and a recording in `conformance`. Its `zombie` run has a shrunk campaign
-and a regression test.
+The archives of 0.4.0 and 0.6.0 also have `election.py`, the program of their kazoo runs. That of 0.4.0 has a recording in
+`conformance`, and its `zombie` run has a shrunk campaign and a regression test. `smoke` of 0.6.0 has chosen plugins.
 """
 
 _FREE_FORM = (
@@ -75,17 +78,36 @@ def new_run(directory: Path) -> Path:
     return run
 
 
+def sample_of(schema: int) -> Path:
+    """The stored run of a schema. For schema 2 it is that of 0.2.0, which wrote the number 1."""
+    return {1: LEGACY, 2: DATA / "schema-1-release-0.2.0"}.get(schema, DATA / f"schema-{schema}")
+
+
+def description_of(schema: int) -> Path:
+    return DATA / f"schema-{schema}.txt"
+
+
+def stored_events(run: Path) -> list[dict[str, Any]]:
+    """The lines of a run's history as they were written."""
+    files = sorted((run / "history").glob("*.jsonl"))
+    return [json.loads(line) for file in files for line in file.read_text().splitlines()]
+
+
 def format_of(run: Path) -> list[str]:
-    """One line for each declared kind and field of the history, and for each key in the other files of `run`."""
-    lines = set(_declarations())
+    """The description of the current format: what the code declares, and the files and keys of `run`."""
+    return sorted({*declared_format.lines(), *_contents(run)})
+
+
+def _contents(run: Path) -> Iterator[str]:
+    for file in (*run.glob("*.*"), *run.glob("history/*")):
+        yield "file " + re.sub(r"node-[\d.]+", "node-N.", str(file.relative_to(run)))
     for name in ("run.json", "verdicts.json", "timeline.json"):
-        lines.update(key_paths(json.loads((run / name).read_text()), f"{name} "))
+        yield from key_paths(json.loads((run / name).read_text()), f"{name} ")
     for line in (run / "schedule.jsonl").read_text().splitlines():
-        lines.update(key_paths(json.loads(line), "schedule.jsonl "))
-    history = read_history(run / "history")
-    for kind, field in (("zk.tree", "partitions"), ("zk.txn", "ops")):
-        lines.update(key_paths([event.get(field) for event in history.of(kind)], f"history {kind} {field}"))
-    return sorted(lines)
+        yield from key_paths(json.loads(line), "schedule.jsonl ")
+    for event in stored_events(run):
+        if field := {"zk.tree": "partitions", "zk.txn": "ops"}.get(event["kind"]):
+            yield from key_paths(event.get(field), f"history {event['kind']} {field}")
 
 
 def key_paths(value: Any, path: str = "") -> Iterator[str]:
@@ -99,24 +121,34 @@ def key_paths(value: Any, path: str = "") -> Iterator[str]:
                 yield from key_paths(item, f"{path}.{key}")
 
 
-def _declarations() -> Iterator[str]:
-    for kind in kinds():
-        if not kind.__module__.startswith(("pytest_kcontroller.", "kcontroller_chaos.")):
-            continue  # declared by a test
-        hints = get_type_hints(kind)
-        fields = {name: hints[name] for name in field_names(kind)}
-        if issubclass(kind, Batch):
-            fields |= {f"topics.{name}": COLUMNS[name].__origin__ for name in kind.columns}
-        yield f"history {kind.kind}"
-        for name, hint in fields.items():
-            text = hint.__name__ if type(hint) is type else str(hint)
-            yield f"history {kind.kind} {name}: {text.replace('collections.abc.', '').replace('typing.', '')}"
+def _describe(schema: int, lines: Iterable[str]) -> None:
+    description_of(schema).write_text("".join(f"{line}\n" for line in sorted(set(lines))))
+
+
+def _describe_release(version: str) -> None:
+    from benchmarks.revisions import ROOT, commit_of, environment_of  # tests do not need the benchmarks
+
+    schema = RELEASED_SCHEMAS[version]
+    with tempfile.TemporaryDirectory() as tree:
+        archive = subprocess.check_output(["git", "-C", ROOT, "archive", commit_of(version)])
+        subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+        command = [sys.executable, "-P", declared_format.__file__]
+        declared = subprocess.check_output(command, cwd=tree, env=environment_of(Path(tree)), text=True)
+    _describe(schema, [*declared.splitlines(), *_contents(sample_of(schema))])
+
+
+def _store_current() -> None:
+    if SCHEMA in RELEASED_SCHEMAS.values():
+        sys.exit(f"schema {SCHEMA} is released: raise SCHEMA in history/upgrade.py first")
+    with tempfile.TemporaryDirectory() as scratch:
+        made = new_run(Path(scratch))
+        shutil.rmtree(CURRENT, ignore_errors=True)
+        shutil.copytree(made, CURRENT, ignore=shutil.ignore_patterns("logs", "zookeeper"))
+    _describe(SCHEMA, format_of(CURRENT))
 
 
 if __name__ == "__main__":
-    if CURRENT.exists():
-        sys.exit(f"{CURRENT} exists: raise SCHEMA, or remove the directory if schema {SCHEMA} is not released yet")
-    with tempfile.TemporaryDirectory() as scratch:
-        made = new_run(Path(scratch))
-        shutil.copytree(made, CURRENT, ignore=shutil.ignore_patterns("logs", "zookeeper"))
-        FORMAT.write_text("".join(f"{line}\n" for line in format_of(made)))
+    for release in sys.argv[1:]:
+        _describe_release(release)
+    if not sys.argv[1:]:
+        _store_current()

@@ -42,6 +42,22 @@ SCHEMA = 10
 Json = dict[str, Any]
 E = TypeVar("E", bound=Mapping[str, Any])
 
+ADDED_FIELDS: Mapping[str, Mapping[str, int]] = {
+    "fault.asked": {"effects": 5},
+    "node.status": {"stray_logs": 4},
+    "node.stopping": {"error": 5},
+    "plugin.chosen": {"module": 9, "choice": 9},
+    "process.exited": {"logged": 5},
+    "program.ended": {"alive_us": 5},
+    "run.audited": {"unchecked": 6, "obligations": 7},
+    "selector.bad-answer": {"reason": 9, "traceback": 9, "input": 9},
+    "strategy.bad-answer": {"traceback": 9, "input": 9},
+}
+"""Kind -> field -> the schema that added it. Older events are valid without such a field, so read it with `get`.
+
+The field's default is not filled in, because an empty value would claim that the run recorded that there was none.
+"""
+
 _FIGURES_OF_SCHEMA_3 = (
     "leaderless_partition_s",
     "recovery_ms",

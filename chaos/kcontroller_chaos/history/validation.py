@@ -13,16 +13,8 @@ from typing import Any, get_type_hints
 
 from kcontroller_chaos.effects import decode_effect
 from kcontroller_chaos.history.transactions import ZkTxn
-from pytest_kcontroller.model.history import (
-    FaultAsked,
-    NodeMetadata,
-    NodeStatus,
-    NodeStopping,
-    ProcessExited,
-    ProgramEnded,
-    RunAudited,
-    ZkTree,
-)
+from kcontroller_chaos.history.upgrade import ADDED_FIELDS
+from pytest_kcontroller.model.history import FaultAsked, NodeMetadata, ZkTree
 from pytest_kcontroller.model.history.engine import AdminEvent
 from pytest_kcontroller.model.history.event import TOPICS, Batch, HistoryEvent, declared, field_names
 from pytest_kcontroller.model.history.fields import COLUMNS
@@ -99,12 +91,7 @@ _METADATA_PARTITION = record(
 )
 _REFINED: Mapping[type[HistoryEvent], Mapping[str, Shape]] = {
     ZkTxn: {"error": optional(nullable(INTEGER)), "ops": optional(list_of(replace(OBJECT, content=_operation)))},
-    FaultAsked: {"effects": optional(nullable(list_of(replace(OBJECT, content=_effect))))},  # since schema 5
-    ProgramEnded: {"alive_us": optional(nullable(INTEGER))},  # since schema 5
-    NodeStatus: {"stray_logs": optional(list_of(STRING))},  # since schema 4
-    NodeStopping: {"error": optional(STRING)},  # since schema 5
-    ProcessExited: {"logged": optional(STRING)},  # since schema 5
-    RunAudited: {"unchecked": optional(list_of(STRING)), "obligations": optional(OBJECT)},  # the latter since schema 7
+    FaultAsked: {"effects": nullable(list_of(replace(OBJECT, content=_effect)))},
     ZkTree: {"partitions": list_of(_TREE_PARTITION)},
     NodeMetadata: {
         "metadata": record(
@@ -125,6 +112,8 @@ def _event_shape(kind_name: str) -> Shape:
             name: shape_of(hints[name]) for name in field_names(kind) if name != TOPICS or not issubclass(kind, Batch)
         }
         fields |= _REFINED.get(kind, {})
+        for name in ADDED_FIELDS.get(kind_name, ()):
+            fields[name] = optional(fields[name])
         if issubclass(kind, Batch):
             fields[TOPICS] = mapping_of(_columns(kind.columns))
         if issubclass(kind, AdminEvent):

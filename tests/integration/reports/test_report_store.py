@@ -296,16 +296,17 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
     assert (merged.added, merged.stored) == (7, 26)
 
 
-def test_the_store_of_0_5_0_gives_its_summary_and_takes_a_night(spark, tmp_path):
-    store = stored_stores.unpacked("0.5.0", tmp_path) / "store"
+@pytest.mark.parametrize(("version", "added", "stored"), [("0.5.0", 5, 12), ("0.6.0", 6, 13)])
+def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark, tmp_path, version, added, stored):
+    store = stored_stores.unpacked(version, tmp_path) / "store"
     write_report(spark, None, tmp_path / "report", store=store, everything=True)
     expected = json.loads((tmp_path / "expected-summary.json").read_text())
     actual = json.loads((tmp_path / "report/summary.json").read_text())
     assert with_keys_of(expected, actual) == expected
 
-    night = stored_runs.unpacked("0.5.0", tmp_path / "runs")
+    night = stored_runs.unpacked(version, tmp_path / "runs")
     merged = call(spark, store, night)
-    assert (merged.added, merged.stored) == (5, 12)
+    assert (merged.added, merged.stored) == (added, stored)
 
 
 def test_the_columns_of_the_current_format_keep_their_names_and_types(spark: SparkSession) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history import read_history
+from kcontroller_chaos.history.upgrade import ADDED_FIELDS
 from kcontroller_chaos.history.validation import event_problem
 from kcontroller_reports.inputs.scan import find_runs
 from pytest_kcontroller.cli import main
@@ -90,7 +91,7 @@ def test_every_field_of_a_real_event_is_checked(stored):
         assert event_problem(dict(event)) is None
         if event["kind"].startswith("admin."):
             continue  # the action's arguments are free-form
-        for name in event.keys() - {"ops", "effects", "error", "logged", "stray_logs", "unchecked", "obligations"}:
+        for name in event.keys() - {"ops", "error", *ADDED_FIELDS.get(event["kind"], ())}:
             assert f"`{name}` is missing" in event_problem({key: event[key] for key in event if key != name})
             assert f"`{name}` must be" in event_problem({**event, name: "1.5" if type(event[name]) is float else 1.5})
 
@@ -99,6 +100,14 @@ def test_every_field_of_a_real_event_is_checked(stored):
 def test_every_declared_kind_can_be_checked(kind):
     problem = event_problem({**HEADER, "kind": kind.kind})
     assert problem.endswith("is missing") if field_names(kind) else problem is None
+
+
+def test_a_field_that_a_later_schema_added_may_be_absent_but_not_mistyped():
+    old = {**HEADER, "kind": "plugin.chosen", "plugin": "mine", "reason": None}
+    assert event_problem(old) is None
+    assert "`module` must be a string" in event_problem({**old, "module": 1})
+    del old["plugin"]
+    assert "`plugin` is missing" in event_problem(old)
 
 
 def test_unknown_kinds_and_extra_fields_are_accepted():

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import gzip
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -12,15 +14,21 @@ import pytest
 from kcontroller_chaos import search
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history import read_history
+from kcontroller_chaos.history.committed import read_all
 from kcontroller_chaos.history.rundir import RunDirectory, read_document
+from kcontroller_chaos.history.schedule_file import read_actions
+from kcontroller_chaos.history.shard_summary import read_summary
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
+from kcontroller_chaos.search import StoredRun
 from kcontroller_reports.inputs.scan import find_runs
 from kcontroller_reports.output.timelines import read_timeline
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.cluster.khistory import KHistory
+from pytest_kcontroller.model.history.event import parsed
 from tests.tools.stored_runs import (
     CURRENT,
+    DATA,
     FORMAT,
     LEGACY,
     RELEASED_VERDICTS,
@@ -28,10 +36,16 @@ from tests.tools.stored_runs import (
     format_of,
     key_paths,
     new_run,
+    stored_events,
     unpacked,
 )
 
-RELEASED = [f"{version}/{name}" for version, names in RELEASED_VERDICTS.items() for name in names]
+RELEASED = [
+    pytest.param(f"{version}/{name}", marks=() if name == "smoke" or name.startswith("KAFKA") else pytest.mark.slow)
+    for version, names in RELEASED_VERDICTS.items()
+    for name in names
+]
+ARCHIVES = sorted(DATA.parent.glob("stored_*/*.tar.xz"))
 VIOLATED = "dead-leave-isr-at-failover"
 TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}"
 
@@ -78,7 +92,7 @@ def replayed():
 def test_the_format_changes_only_with_the_schema_number(tmp_path):
     advice = (
         "the format of stored runs has changed: raise SCHEMA in history/upgrade.py, add the upgrade there, and run "
-        "`python -m tests.tools.stored_runs` (docs/formats.md, Schema versions)"
+        "`python -m tests.tools.stored_runs` (CONTRIBUTING.md, Changing the format of stored runs)"
     )
     created = new_run(tmp_path)
     assert format_of(created) == FORMAT.read_text().splitlines(), advice
@@ -108,15 +122,52 @@ def test_a_replay_gives_the_original_verdict_of_each_recorded_invariant(run, cap
     assert [fault["kind"] for fault in replayed()["faults"]] == ["kill", "graceful_stop"]
 
 
-def test_a_run_of_a_release_opens_whole_and_keeps_its_verdicts(released_run):
-    history = read_history(released_run / "history")
-    lines = sum(len(path.read_text().splitlines()) for path in (released_run / "history").iterdir())
-    assert len(history.events) == lines
-    operations = [line for path in released_run.glob("operations.jsonl") for line in path.read_text().splitlines()]
+def assert_opens_whole(run):
+    history = read_history(run / "history")
+    assert len(history.events) == len(stored_events(run))
+    assert all(parsed(event).describe() for event in history.events)
+    operations = [line for path in run.glob("operations.jsonl") for line in path.read_text().splitlines()]
     assert len(list(history.operations())) == len(operations)
-    assert len(read_timeline(released_run).faults) == len(load(released_run / "timeline.json")["faults"])
-    assert find_runs([released_run]).remarks == ()
+    if any(run.glob("zookeeper/**/log.*")):
+        assert len(read_all(run / "zookeeper")) == len(history.txns)
+    assert len(read_timeline(run).faults) == len(load(run / "timeline.json")["faults"])
+    assert read_document(run / "verdicts.json")["overall"] == RunDirectory.open(run).read_run()["verdict"]
+    assert len(list(read_actions(run / "schedule.jsonl"))) == len((run / "schedule.jsonl").read_text().splitlines())
+    if not load(run / "run.json")["plugins"]:  # the archives do not have the users' plugins
+        assert not [warning for warning in StoredRun.load(run).warnings if "the program ran in" not in warning]
 
+
+@pytest.mark.slow
+@pytest.mark.parametrize("archive", ARCHIVES, ids=lambda path: f"{path.parent.name}/{path.name}")
+def test_every_run_and_shard_summary_in_an_archive_opens_whole(archive):
+    folder = unpacked(archive.name.removeprefix("release-").removesuffix(".tar.xz"), Path("all"), archive.parent)
+    runs = [file.parent for file in folder.rglob("run.json")]
+    assert runs or (folder / "store").exists()  # the tests of the report open the stores
+    for run in runs:
+        assert_opens_whole(run)
+        assert find_runs([run]).remarks == ()
+    for summary in folder.rglob("*.runs.jsonl.gz"):
+        assert len(list(read_summary(summary))) == len(gzip.decompress(summary.read_bytes()).splitlines())
+
+
+@pytest.mark.parametrize("stored", RUNS, ids=lambda path: path.name)
+def test_the_run_of_each_schema_opens_whole(stored):
+    assert_opens_whole(stored)
+
+
+def test_a_run_of_0_5_0_with_a_chosen_selector_is_checked_again_and_compared_with_its_replay(capsys):
+    (run,) = unpacked("0.5.0-selector", Path("old")).glob("*/*")
+    assert by_name(load(run / "verdicts.json")) == by_name(evaluate_run(run))
+
+    first = run / "history" / "node-0.jsonl"
+    first.write_text(re.sub(r'("kind":"leader.elected".*?"leader":\[)\d', r"\g<1>7", first.read_text(), count=1))
+    assert main(["replay", str(run)]) == 1
+    output = "".join(capsys.readouterr())
+    assert "in the original: leader 7" in output
+    assert "damaged" not in output
+
+
+def test_a_run_of_a_release_keeps_its_verdicts(released_run):
     original = load(released_run / "verdicts.json")
     again = evaluate_run(released_run)
     assert again["overall"] == original["overall"] == RELEASED_VERDICTS[released_run.parts[0]][released_run.parent.name]
@@ -131,7 +182,7 @@ def test_a_run_of_a_release_opens_whole_and_keeps_its_verdicts(released_run):
     assert original["figures"].items() <= again["figures"].items()
 
 
-@pytest.mark.parametrize("released_run", [name for name in RELEASED if "kazoo" not in name], indirect=True)
+@pytest.mark.parametrize("released_run", [one for one in RELEASED if "kazoo" not in one.values[0]], indirect=True)
 def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
     change(released_run / "run.json", backend="sim")  # a run on real processes would take 20 s
     original = load(released_run / "verdicts.json")
@@ -139,6 +190,11 @@ def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
     assert by_name(replayed()) == by_name(original)
 
 
+@pytest.mark.parametrize(
+    "run",
+    [pytest.param(path, id=path.name, marks=() if path == LEGACY else pytest.mark.slow) for path in RUNS],
+    indirect=True,
+)
 def test_shrinking_leaves_the_fault_that_causes_the_violation(run, monkeypatch):
     if load(run / "run.json")["schema"] != SCHEMA:  # one run is enough to test the new worker, which costs a second
         monkeypatch.setattr(search, "LocalExecutor", lambda: contextlib.nullcontext(search.InProcessExecutor()))
