@@ -9,19 +9,21 @@ SEEDS ?= 1..3
 RUNS ?= runs
 REPORT ?= report
 RANGES ?= 1
+SCOPE ?= local
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALLED := $(VENV)/.kcontroller-installed
 DEV_TOOLS := $(VENV)/.kcontroller-dev-tools
 TOX := $(VENV)/.kcontroller-tox
 
-.PHONY: help setup demo test test-slow test-jvm test-sessions test-installs test-all tox unit sim twin hunt lint docs bench generated sim-proof clean
+.PHONY: help setup demo test test-slow test-jvm test-sessions test-installs test-all test-releases tox unit sim twin hunt lint docs bench generated sim-proof clean
 
 help:
 	@echo "make demo    set up, run the example selector under session expiry and a partition with seeds $(SEEDS), report"
 	@echo "make test    set up, lint, check types, run the fast tests on the built wheel"
 	@echo "make test-all   make test, then make test-slow"
 	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python"
+	@echo "make test-releases  the fixture tests and examples of earlier releases, on this tree (SCOPE=sim, local or all)"
 	@echo "make unit    the unit tests and the rules of the code base"
 	@echo "make sim     the tests in simulated time"
 	@echo "make twin    run every recorded Kafka scenario on the built-in controller, simulated and on real processes"
@@ -87,6 +89,9 @@ test-installs: $(TOX) $(INSTALLED)
 test-all:
 	$(MAKE) test
 	$(MAKE) test-slow
+
+test-releases: $(DEV_TOOLS)
+	$(BIN)/python -m tests.tools.release_tests --scope $(SCOPE)
 
 # For quick feedback: one environment, no wheel and no Java.
 unit: $(DEV_TOOLS)
