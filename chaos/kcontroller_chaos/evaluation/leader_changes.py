@@ -36,7 +36,7 @@ class LeaderChange:
     answered_us: int | None
     """When this leader, or a later one that replaced it first, responded to LeaderAndIsr."""
     waits: Sequence[Span]
-    """When the partition waited for a controller or leader that was down, or for a healing to stop its leader."""
+    """When the partition waited for a leader that was down, for a later election, or for a healing to stop its leader."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,7 @@ def leader_changes(history: History, waits: Waits) -> Iterator[LeaderChange]:
         takeover = _first(takeovers[partition], t_us, epoch)
         answered_us = _answered_us(response, takeover)
 
-        waited = [*waits.for_controller(0, t_us), *_leader_waits(write, later, waits, answered_us or t_us)]
+        waited = list(_leader_waits(write, later, waits, answered_us or t_us))
         if row["reason"] == ElectionReason.CONTROLLED_SHUTDOWN and index > 0:
             former_leader = writes[partition][index - 1].leader
             waited += waits.for_shutdown(former_leader, write.txn["t_us"])
@@ -98,7 +98,8 @@ def _leader_waits(write: _LeaderWrite, later: Sequence[_LeaderWrite], waits: Wai
     for term, end_us in zip((write, *later), ends_us, strict=True):
         if term.returned_us is not None:
             yield term.loss["t_us"], term.returned_us
-        yield from waits.for_leader(term.leader, term.txn["t_us"], min(end_us, until_us))
+        if term.txn["t_us"] < until_us:
+            yield from waits.for_leader(term.leader, term.txn["t_us"], min(end_us, until_us))
 
 
 def _steps(rows: Iterable[Event]) -> Mapping[_Partition, list[_Step]]:

@@ -124,14 +124,20 @@ def recoveries(
     repairs = defaultdict[FaultKey, dict[_Effect, _Repairs]](dict)
     waits = Waits(history)
 
-    def repairs_after(cause: Event, done_us: int, waited: Sequence[Span], returned_us: int | None = None) -> _Repairs:
-        """Returns the repairs of the effect behind `cause`. If no fault caused it, they belong to no recovery."""
+    def repairs_after(
+        cause: Event, written_us: int, done_us: int, waited: Sequence[Span] = (), returned_us: int | None = None
+    ) -> _Repairs:
+        """Returns the repairs of the effect behind `cause`. If no fault caused it, they belong to no recovery.
+
+        The repair needed a controller until `written_us`.
+        """
         effect = _effect_behind(cause, effects) if cause["t_us"] <= end_us else None
         if effect is None:
             return _Repairs()
         # How long a node stays away is the campaign's choice.
         from_us = effect.t_us if returned_us is None else returned_us
-        effect = replace(effect, t_us=from_us + waited_us(waited, from_us, done_us))
+        controller_waits = waits.for_controller(waits.controller_wait_start_us(from_us), written_us)
+        effect = replace(effect, t_us=from_us + waited_us((*controller_waits, *waited), from_us, done_us))
         return repairs[effect.fault].setdefault(effect, _Repairs())
 
     for index, election in enumerate(elected):
@@ -140,11 +146,13 @@ def recoveries(
         ends_us = (later["failover_us"] for later in elected[index:])  # a successor finishes an interrupted failover
         failover_us = next((t_us for t_us in ends_us if t_us is not None), None)
         done_us = failover_us or 0  # no wait is deducted from a failover that never finished
-        repairs_after(cause, done_us, waits.for_controller(0, done_us)).failovers_us.append(failover_us)
+        repairs_after(cause, done_us, done_us).failovers_us.append(failover_us)
 
     for change in leader_changes(history, waits):
         done_us = change.answered_us or change.published_us
-        repairs_after(change.cause, done_us, change.waits, change.returned_us).leaders.append(change)
+        repairs_after(change.cause, change.published_us, done_us, change.waits, change.returned_us).leaders.append(
+            change
+        )
 
     observed = [fault for fault in faults if fault.begun_us is not None and fault.observed_us is not None]
     return [

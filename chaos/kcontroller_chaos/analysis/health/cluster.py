@@ -7,7 +7,7 @@ docs/deadlines.md defines *connected*, *healthy* and *reachable*, and what each 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property, lru_cache, wraps
 from typing import Any, NamedTuple, TypeVar, cast
@@ -48,10 +48,10 @@ _Method = TypeVar("_Method", bound=Callable[..., Stretches])
 
 def _cached(method: _Method) -> _Method:
     @wraps(method)
-    def cached(self: ClusterHealth, *nodes: int) -> Stretches:
-        key = (method.__name__, *nodes)
+    def cached(self: ClusterHealth, *arguments: Hashable) -> Stretches:
+        key = (method.__name__, *arguments)
         if key not in self.cache:
-            self.cache[key] = method(self, *nodes)
+            self.cache[key] = method(self, *arguments)
         return self.cache[key]
 
     return cast(_Method, cached)
@@ -108,7 +108,11 @@ class ClusterHealth(Health):
     @_cached
     def registered(self, node: int) -> Stretches:
         """The node's current session owns its registration."""
-        return self.suspects(node, *_LOSES_SESSION).within(map(self.held, self.registrations.get(node, ())))
+        return self._session_suspects(node).within(map(self.held, self.registrations.get(node, ())))
+
+    @_cached
+    def _session_suspects(self, node: int) -> Stretches:
+        return self.suspects(node, *_LOSES_SESSION)
 
     @_cached
     def eligible(self, node: int) -> Stretches:
@@ -201,7 +205,7 @@ class ClusterHealth(Health):
 
     def in_term(self, term: Tenure) -> Stretches:
         assert term.node is not None
-        able = self.responsive(term.node).within([self.held(term)]) & self.suspects(term.node, *_LOSES_SESSION)
+        able = self.responsive(term.node).within([self.held(term)]) & self._session_suspects(term.node)
         during = (block for block in able.blocks if block.reaches(term.start_us, term.end_us))
         return replace(able, blocks=tuple(during))
 
@@ -220,7 +224,12 @@ class ClusterHealth(Health):
         return stretches
 
     def _per_term(self, also: Callable[[int], Stretches]) -> Stretches:
-        return Stretches.joined(self.in_term(term) & also(term.node) for term in self.terms if term.node is not None)
+        by_node = {node: also(node) for node in dict.fromkeys(node for node, _ in self._in_terms)}
+        return Stretches.joined(able & by_node[node] for node, able in self._in_terms)
+
+    @cached_property
+    def _in_terms(self) -> list[tuple[int, Stretches]]:
+        return [(term.node, self.in_term(term)) for term in self.terms if term.node is not None]
 
     # --- links
 
@@ -280,6 +289,7 @@ class ClusterHealth(Health):
                 throttles.append(Block(impairment.start_us, impairment.end_us, impairment.cause))
         return self._working(Part.APPENDS, follower).blocked(throttles)
 
+    @_cached
     def _working(self, part: Part, node: int, peer: int | None = None) -> Stretches:
         if node == peer and part in (Part.CONTROL, Part.DATA):
             return ALWAYS

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable
-from functools import cached_property
+from functools import cached_property, lru_cache
 
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.health.impairments import Impairment, Part, fault_impairments
@@ -82,6 +82,11 @@ class Health:
 
 def undisturbed(faults: Iterable[FaultPeriod]) -> Stretches:
     """For work that may need any node or link: returns when none of the faults lasts, except those on clients alone."""
+    return _undisturbed(tuple(faults))
+
+
+@lru_cache(maxsize=64)  # the record checks ask at every partition state, mostly with the same faults
+def _undisturbed(faults: tuple[FaultPeriod, ...]) -> Stretches:
     return ALWAYS.blocked(Block(*fault.possible, fault.name) for fault in faults if not fault.affects_only_clients)
 
 
