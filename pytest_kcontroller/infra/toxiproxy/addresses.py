@@ -122,18 +122,29 @@ def _is_short_ipv4(host: str) -> bool:
 
 def bind(address: TcpAddress) -> socket.socket:
     """Returns a listening socket. Raises OSError."""
+    sock = reserve(address)
+    try:
+        sock.listen(BACKLOG)
+    except OSError:
+        sock.close()
+        raise
+    return sock
+
+
+def reserve(address: TcpAddress) -> socket.socket:
+    """Returns a socket that refuses connections, and keeps the kernel from handing out its port. Raises OSError."""
     if address.is_wildcard and socket.has_dualstack_ipv6():
-        return _listening(socket.AF_INET6, ("::", address.port), dual_stack=True)
+        return _bound(socket.AF_INET6, ("::", address.port), dual_stack=True)
     if address.ip is None:
-        return _listening(socket.AF_INET, ("0.0.0.0", address.port))
+        return _bound(socket.AF_INET, ("0.0.0.0", address.port))
     if isinstance(address.ip, ipaddress.IPv4Address):
-        return _listening(socket.AF_INET, (str(address.ip), address.port))
+        return _bound(socket.AF_INET, (str(address.ip), address.port))
     scope = socket.if_nametoindex(address.ip.scope_id) if address.ip.scope_id else 0
     plain = str(address.ip).partition("%")[0]
-    return _listening(socket.AF_INET6, (plain, address.port, 0, scope))
+    return _bound(socket.AF_INET6, (plain, address.port, 0, scope))
 
 
-def _listening(family: int, address: tuple[object, ...], *, dual_stack: bool = False) -> socket.socket:
+def _bound(family: int, address: tuple[object, ...], *, dual_stack: bool = False) -> socket.socket:
     sock = socket.socket(family, socket.SOCK_STREAM)
     try:
         sock.setblocking(False)
@@ -141,7 +152,6 @@ def _listening(family: int, address: tuple[object, ...], *, dual_stack: bool = F
         if family == socket.AF_INET6:
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if dual_stack else 1)
         sock.bind(address)
-        sock.listen(BACKLOG)
     except OSError:
         sock.close()
         raise

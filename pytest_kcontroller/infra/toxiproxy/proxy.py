@@ -5,16 +5,20 @@ from __future__ import annotations
 import asyncio
 import random
 import socket
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import cast
 
 from pytest_kcontroller.infra.toxiproxy.addresses import (
     BACKLOG,
     AddressError,
+    TcpAddress,
     bind,
     bound_address,
     dial,
     format_bind_error,
+    reserve,
     resolve,
 )
 from pytest_kcontroller.infra.toxiproxy.connection import Connection, Endpoint, ToxicEntry
@@ -46,6 +50,9 @@ class Proxy:
         self.toxics: list[ToxicEntry] = []
         self._rng = rng
         self._listening: socket.socket | None = None
+        self._ephemeral: TcpAddress | None = None
+        """The proxy's address, if the kernel picked its port."""
+        self._reservation: socket.socket | None = None
         self._dialling: dict[socket.socket, asyncio.Task[None]] = {}
         self._connections: dict[Connection, None] = {}
         self._healed = asyncio.Event()
@@ -71,11 +78,14 @@ class Proxy:
             address = await resolve(self.listen)
         except AddressError as error:
             raise ListenError(f"listen tcp: {error}") from None
+        self._release_port()
         try:
             listening = bind(address)
         except OSError as bind_error:
             raise ListenError(format_bind_error(address, bind_error)) from None
         self.listen = bound_address(listening)
+        if address.port == 0:
+            self._ephemeral = replace(address, port=listening.getsockname()[1])
         self._listening = listening
         self._accept_from(listening)
 
@@ -85,6 +95,7 @@ class Proxy:
             self._stop()
 
     def _stop(self) -> None:
+        self._release_port()
         if self._listening is not None:
             asyncio.get_running_loop().remove_reader(self._listening)
             self._listening.close()
@@ -94,6 +105,17 @@ class Proxy:
         for connection in self._connections:
             connection.abort()
 
+    def _reserve_port(self) -> None:
+        """Keeps an ephemeral port while the proxy is disabled. Otherwise any process could get it in the meantime."""
+        if self._ephemeral is not None:
+            with suppress(OSError):  # enabling the proxy reports a port that is taken
+                self._reservation = reserve(self._ephemeral)
+
+    def _release_port(self) -> None:
+        if self._reservation is not None:
+            self._reservation.close()
+            self._reservation = None
+
     async def change(self, listen: str, upstream: str, enabled: bool) -> None:
         """Updates the proxy. Changing an address closes its connections; toxics stay.
 
@@ -102,12 +124,15 @@ class Proxy:
         async with self._changes:
             if await self.differs(listen, upstream):
                 self._stop()
+                if listen != self.listen:
+                    self._ephemeral = None
                 self.listen = listen
                 self.upstream = upstream
             if enabled:
                 await self._start()
             else:
                 self._stop()
+                self._reserve_port()
 
     async def differs(self, listen: str, upstream: str) -> bool:
         """Returns whether the addresses differ from the proxy's; `listen` is resolved first. Raises AddressError."""

@@ -6,6 +6,7 @@ import socket
 import subprocess
 import sys
 
+import psutil
 import pytest
 
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
@@ -147,6 +148,24 @@ def is_affected(near: socket.socket, far: socket.socket) -> bool:
     """Returns whether the connection closes after one byte."""
     near.sendall(b"xy")
     return far.recv(1) + far.recv(1) == b"x"
+
+
+def test_a_disabled_proxy_keeps_its_ephemeral_port_until_it_is_deleted() -> None:
+    with embedded() as server:
+        config = {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"}
+        port = int(server.call("POST", "/proxies", config).json()["listen"].rpartition(":")[2])
+        descriptors = psutil.Process(server.process.pid).num_fds
+        before = descriptors()
+        for _ in range(2):
+            server.call("PATCH", "/proxies/p", {"enabled": False})
+            with socket.socket() as other, pytest.raises(OSError, match="Address already in use"):
+                other.bind(("127.0.0.1", port))
+            with pytest.raises(ConnectionRefusedError):
+                socket.create_connection(("127.0.0.1", port))
+        assert server.call("PATCH", "/proxies/p", {"enabled": True}).json()["listen"] == f"127.0.0.1:{port}"
+        server.call("PATCH", "/proxies/p", {"enabled": False})
+        server.call("DELETE", "/proxies/p")
+        assert descriptors() == before - 1
 
 
 def test_port_in_use_is_a_one_line_error() -> None:
