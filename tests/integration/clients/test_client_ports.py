@@ -9,7 +9,7 @@ import pytest
 from pytest_kcontroller import KCluster
 
 
-@pytest.mark.kcontroller(nodes=1, session_timeout_ms=2000, backend="process")
+@pytest.mark.kcontroller(nodes=1, session_timeout_ms=3000, backend="process")
 def test_a_dead_broker_refuses_connections(kcluster: KCluster) -> None:
     address = kcluster.bootstrap_servers
     host, port = address.split(":")

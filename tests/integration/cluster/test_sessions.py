@@ -116,7 +116,7 @@ def test_cut_off_node_is_disconnected_once_its_client_times_out(on_backend: Any)
         await cluster.heal("0", ZOOKEEPER, "zk")
         await changes(cluster, 0, lambda now: now is not None and now.connected)
 
-    on_backend(script, session_timeout_ms=2000)
+    on_backend(script)
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ import pytest
 
 from pytest_kcontroller.infra.docker import reachability
 from pytest_kcontroller.infra.docker.diagnosis import MISSING_SOURCE, denial_note, engine_failure, engine_limits
+from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 
 pytest.importorskip("docker")
 
@@ -73,8 +74,12 @@ def test_a_port_that_opens_late_is_reachable(server, stop_fd, monkeypatch, liste
     assert not reachability.is_unreachable(server.getsockname()[1], lambda: listening, stop_fd)
 
 
-def test_a_bound_port_counts_only_once_it_listens(server):
-    port = server.getsockname()[1]
-    assert not reachability.listens(None, port, os.getpid())
-    server.listen()
-    assert reachability.listens(None, port, os.getpid())
+def test_a_bound_port_counts_only_once_it_listens():
+    """`listens` looks at every address of the network, so the port must be ours on all of them."""
+    reserved = ReservedPort()
+    try:
+        assert not reachability.listens(None, reserved.number, os.getpid())
+        with socket.create_server(("127.0.0.1", reserved.number)):
+            assert reachability.listens(None, reserved.number, os.getpid())
+    finally:
+        reserved.release()

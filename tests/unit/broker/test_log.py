@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+import psutil
 import pytest
 
 from pytest_kcontroller.broker.log import Appended, FlushLimits, Log, LogError
@@ -281,10 +282,10 @@ disk.append("file", b"5678")
 
 
 def test_real_logs_keep_no_descriptors(tmp_path: Path) -> None:
-    dirs, before = start(DirectoryDisk(tmp_path)), len(list(Path("/proc/self/fd").iterdir()))
+    dirs = start(DirectoryDisk(tmp_path))
     for number in range(20):
         assert filled(dirs, 1, TopicPartition("t", number)).read(0, 1000)
-    assert len(list(Path("/proc/self/fd").iterdir())) <= before
+    assert not [file for file in psutil.Process().open_files() if Path(file.path).is_relative_to(tmp_path)]
 
 
 def test_an_io_error_fails_the_directory_and_the_last_one_halts(tmp_path: Path) -> None:

@@ -13,6 +13,8 @@ from pytest_kcontroller.plugin.manager import load_plugins
 from tests.tools.controller_box import ControllerBox
 
 LIMIT_S = 0.2
+never_times_out = pytest.mark.parametrize("limit_s", [60])
+"""For a selector that does not hang. A garbage collection in its thread can take longer than LIMIT_S."""
 DEFAULTS = load_plugins(installed=False).selectors_for({})
 
 
@@ -43,9 +45,14 @@ def sleepy() -> Sleepy:
 
 
 @pytest.fixture
-def box(sleepy: Sleepy) -> Iterator[ControllerBox]:
+def limit_s() -> float:
+    return LIMIT_S
+
+
+@pytest.fixture
+def box(sleepy: Sleepy, limit_s: float) -> Iterator[ControllerBox]:
     selectors = {**DEFAULTS, ElectionReason.OFFLINE: sleepy}
-    with ControllerBox(brokers=(1, 2, 3), selectors=selectors, plugin_limit_s=LIMIT_S) as box:
+    with ControllerBox(brokers=(1, 2, 3), selectors=selectors, plugin_limit_s=limit_s) as box:
         box.create_topic("t", [[1, 2, 3]] * 3)
         box.start()
         yield box
@@ -74,6 +81,7 @@ def test_selector_is_disabled_until_next_term(box: ControllerBox, sleepy: Sleepy
     assert len(box.events("selector.bad-answer")) == 1
 
 
+@never_times_out
 def test_batch_runs_in_one_worker_thread(box: ControllerBox, sleepy: Sleepy) -> None:
     sleepy.hangs_on = ""
     box.remove_broker(1)
@@ -82,6 +90,7 @@ def test_batch_runs_in_one_worker_thread(box: ControllerBox, sleepy: Sleepy) -> 
     assert sleepy.threads[0] != threading.get_ident()
 
 
+@never_times_out
 @pytest.mark.parametrize("kind", [ValueError, SystemExit, asyncio.CancelledError, KeyboardInterrupt, GeneratorExit])
 def test_any_exception_falls_back_for_that_partition_only(
     box: ControllerBox, sleepy: Sleepy, kind: type[BaseException]
@@ -111,6 +120,7 @@ def test_selector_that_hangs_in_preflight_is_disabled_in_every_term(box: Control
         assert event["why"].endswith(", in the check at node start; the selector is disabled for all terms")
 
 
+@never_times_out
 @pytest.mark.parametrize("raises", [None, ValueError, SystemExit, asyncio.CancelledError])
 def test_preflight_ignores_results_and_exceptions(
     box: ControllerBox, sleepy: Sleepy, raises: type[BaseException] | None

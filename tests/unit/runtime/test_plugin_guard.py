@@ -28,6 +28,7 @@ from pytest_kcontroller.runtime.plugin_guard import (
 )
 from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, MAX_STARVATION_FACTOR
 from pytest_kcontroller.runtime.timeouts import within
+from tests.tools.waiting import wait_until_async
 
 LONG_S = 60.0
 """A timeout that no test reaches."""
@@ -264,17 +265,18 @@ def test_run_in_thread_defers_cancellation() -> None:
 
 
 def test_run_in_thread_aborts_after_the_grace_period() -> None:
-    ended = threading.Event()
+    begun, ended = threading.Event(), threading.Event()
 
     def work() -> None:
         try:
+            begun.set()
             spin()
         finally:
             ended.set()
 
     async def main() -> None:
         task = asyncio.ensure_future(run_in_thread(work, grace_s=SHORT_S))
-        await asyncio.sleep(0)
+        await wait_until_async(begun.is_set)
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
             await task

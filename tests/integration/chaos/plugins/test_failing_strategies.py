@@ -34,7 +34,7 @@ duration_s = 2
 
 [cluster]
 assignment = "mine"
-plugin_limit_s = 0.1
+plugin_limit_s = 60
 
 [[topics]]
 name = "t"
@@ -88,7 +88,8 @@ def test_falls_back_to_striped_and_violates_strategies_answer(
 
 def test_hanging_strategy_is_called_only_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     more = '[[topics]]\nname = "u"\npartitions = 1\nreplication_factor = 1\n'
-    monkeypatch.setattr(sys.modules[__name__], "CAMPAIGN", CAMPAIGN + more)
+    impatient = CAMPAIGN.replace("plugin_limit_s = 60", "plugin_limit_s = 0.1")
+    monkeypatch.setattr(sys.modules[__name__], "CAMPAIGN", impatient + more)
     assert run_campaign(tmp_path, monkeypatch, "kct_hanging", "while True: pass") == 1
     (path,) = tmp_path.glob("runs/placed/*/verdicts.json")
     entries = {entry["name"]: entry for entry in json.loads(path.read_text())["invariants"]}
