@@ -18,7 +18,7 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.exhaustive import names_of, read_entries
 from tests.tools.required import skip_or_fail
 
-pytest_plugins = ["pytester", "tests.tools.kafka_sources", "tests.tools.steps"]
+pytest_plugins = ["pytester", "tests.tools.kafka_sources", "tests.tools.notes", "tests.tools.steps"]
 pytest.register_assert_rewrite("tests.integration.fixtures.cluster.records_scenarios")
 
 # No Hypothesis deadline: it would only measure the machine's load.

@@ -21,6 +21,7 @@ from typing import Any
 
 import pytest
 
+from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.program_server import HEADER, exactly
 
@@ -67,6 +68,7 @@ class _Server:
     def __init__(self, program: str) -> None:
         self._socket, server_end = socket.socketpair()
         env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+        env[VARIABLE] = session_id()  # the server belongs to the session, so it is no leak of the test that starts it
         with server_end:
             command = [sys.executable, SERVER, program]
             self._process = subprocess.Popen(command, stdin=server_end, env=env, cwd=SERVER.parents[2])

@@ -16,6 +16,7 @@ from pytest_kcontroller import fixtures
 from pytest_kcontroller.fixtures.aio import Aio
 from pytest_kcontroller.fixtures.cluster.khistory import KHistory
 from pytest_kcontroller.fixtures.cluster.net import Net
+from tests.tools.notes import take_notes
 
 NEVER_WAIT = {
     "ClusterDescription",
@@ -73,7 +74,7 @@ def test_every_fixture_and_returned_object_has_aio() -> None:
 
 
 @pytest.mark.parametrize("kind", [*waiting_classes(), Net, CLASSES["KStub"]])
-def test_blocks_become_async_with_and_other_methods_coroutines(kind: type) -> None:
+def test_blocks_become_async_with_and_other_methods_coroutines(kind: type, request) -> None:
     aio, methods = Aio(object.__new__(kind), in_thread=False), dict(public_methods(kind))
     assert methods
     for name, returns in methods.items():
@@ -82,6 +83,7 @@ def test_blocks_become_async_with_and_other_methods_coroutines(kind: type) -> No
             assert not is_block, name
         else:
             assert is_block and hasattr(method(), "__aenter__"), name  # nothing runs until it is entered
+    assert all("without `async with`" in note for note in take_notes(request.node))
 
 
 @pytest.mark.kcontroller(backend="sim", nodes=1)
