@@ -27,7 +27,7 @@ def children_cpu_s() -> float:
 
 def time_pytest(directory: str, *arguments: str) -> float:
     environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": ""}
-    # Without autoloading, pytest would not rewrite this plugin's assertions, which is part of the cost.
+    # Autoloading stays on, because pytest then reads the list of this plugin's files, which is part of the cost.
     others = [f"-pno:{each.name}" for each in entry_points(group="pytest11") if each.name != "kcontroller"]
     started_s = children_cpu_s()
     command = [sys.executable, "-m", "pytest", *others, *arguments]
