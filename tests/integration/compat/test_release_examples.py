@@ -22,6 +22,7 @@ from tests.tools.stored_releases.recording import Step
 pytestmark = pytest.mark.simulated
 
 FAST = {"chaos/campaigns/smoke.toml", "chaos/campaigns/mutants/KAFKA-3143.toml", "docs/ci.md"}
+FAST_RELEASES = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"}
 EXPECTING = "campaign run expected.toml --mutant"
 
 
@@ -66,7 +67,8 @@ def examples() -> Iterator[Any]:
                     new.append(replace(step, files=unwritten))
                     unwritten = {}
             if new:
-                yield pytest.param(new, id=f"{version}-{name}", marks=() if name in FAST else pytest.mark.slow)
+                is_fast = name in FAST and version in FAST_RELEASES
+                yield pytest.param(new, id=f"{version}-{name}", marks=() if is_fast else pytest.mark.slow)
 
 
 @pytest.mark.parametrize("steps", list(examples()))
@@ -89,7 +91,10 @@ def test_an_example_keeps_its_exit_status(steps: list[Step], tmp_path: Path, mon
         assert recording.passed_in(ran.stdout) >= step.passed, step.command  # a contract may gain tests
 
 
-@pytest.mark.parametrize("version", recording.versions())
+@pytest.mark.parametrize(
+    "version",
+    [pytest.param(one, marks=() if one in FAST_RELEASES else pytest.mark.slow) for one in recording.versions()],
+)
 def test_every_documented_command_is_accepted_as_written(version: str) -> None:
     """This includes the commands that are left out of the examples, or shortened there."""
     parser = cli._parser(cli._commands())
