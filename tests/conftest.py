@@ -6,10 +6,11 @@ import os
 import shutil
 import signal
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.runner.provenance import COMMIT_VARIABLE, MARKERS
@@ -21,8 +22,8 @@ from tests.tools.required import skip_or_fail
 pytest_plugins = ["pytester", "tests.tools.kafka_sources", "tests.tools.notes", "tests.tools.steps"]
 pytest.register_assert_rewrite("tests.integration.fixtures.cluster.records_scenarios")
 
-# No Hypothesis deadline: it would only measure the machine's load.
-settings.register_profile("kcontroller", deadline=None)
+# Every run tries the same examples. A deadline or the check for slow generation would only measure the machine's load.
+settings.register_profile("kcontroller", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("kcontroller")
 
 # A shell's background job ignores SIGINT, and so would the processes that tests interrupt.
@@ -60,8 +61,10 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.fixture
 def pytester(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
-    """Keeps the real JVM class cache. In pytester's own HOME each JVM would rebuild it, at the cost of ten starts."""
+    # In pytester's own HOME each JVM would rebuild the class cache, at the cost of ten starts.
     monkeypatch.setenv(CACHE_VARIABLE, CACHE_DIRECTORY)
+    # pytest-asyncio warns while a session is configured, which in this process would be the outer session's warning.
+    monkeypatch.setattr(pytester, "inline_run", partial(pytester.inline_run, "-pno:asyncio"))
     return pytester
 
 

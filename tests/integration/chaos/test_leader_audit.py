@@ -40,6 +40,7 @@ def test_a_correct_leader_holds_although_a_pause_delays_its_responses(tmp_path: 
     assert found[ERRORS] != "violated"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("owner", "name", "replacement", "invariant"),
     [

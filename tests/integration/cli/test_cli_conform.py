@@ -35,6 +35,7 @@ def test_equal_recordings_leave_no_files_and_name_the_deliberate_differences(tmp
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mutant", "name", "outcome"),
     [
@@ -161,6 +162,7 @@ def test_alter_partition_falls_back_only_to_an_advertised_version(advertised, ou
     assert check_recording(kafka, Controller(), tmp_path).outcome == outcome
 
 
+@pytest.mark.slow
 def test_a_generated_difference_recurs_from_its_recording(tmp_path):
     mutant = Controller(mutant="KAFKA-1188")
     found = check_against(generate(1), mutant, Controller(), tmp_path)

@@ -17,6 +17,7 @@ def released(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monke
     monkeypatch.chdir(unpacked("0.4.0", tmp_path_factory.mktemp("released")))
 
 
+@pytest.mark.slow
 @pytest.mark.simulated
 def test_the_regression_test_and_the_shrunk_campaign_still_violate() -> None:
     (found,) = Path("zombie").iterdir()

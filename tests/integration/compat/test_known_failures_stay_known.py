@@ -9,7 +9,7 @@ from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.invariants import named
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun, describe, hunt, run
 
-pytestmark = pytest.mark.simulated
+pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 REASSIGNMENTS, ONE_CONTROLLER = "reassignments-end-in-target", "one-controller-after-healing"
 METADATA, HOSTED, LED = "metadata-agrees-after-healing", "replicas-hosted-after-healing", "all-led-after-healing"

@@ -132,6 +132,7 @@ def test_a_plugin_replaces_an_invariant_by_its_plain_name(pytester, capsys):
     assert f"the built-in invariant {PLAIN}" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_failed_check_is_short_and_matches_either_name(pytester):
     pytester.makepyfile(UNSAFE_CANCEL)
     result = pytester.runpytest("-q", "--tb=short", "-p", "no:randomly")

@@ -109,6 +109,7 @@ def test_two_plugins_with_one_name_are_an_error(write, number, part):
         load_catalogue(modules)
 
 
+@pytest.mark.slow
 def test_a_run_in_a_worker_and_its_replay_use_the_plugin(write, tmp_path):
     spec = RunSpec(campaign=CAMPAIGN, backend="sim", plugins=(write("run_names"),), out=tmp_path / "runs")
     (first,) = run(spec)

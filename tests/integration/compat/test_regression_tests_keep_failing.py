@@ -26,7 +26,7 @@ from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from tests.tools.programs import run_pytest
 from tests.tools.stored_releases.recording import PYTEST_OPTIONS
 
-pytestmark = pytest.mark.simulated
+pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 ROOT = Path(__file__).parents[3]
 SERVICE = ROOT / "docs/examples/leaders/kazoo/fenced.toml"

@@ -12,7 +12,7 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun, repl
 from pytest_kcontroller.errors import UsageError
 from tests.tools.stored_runs import CURRENT, LEGACY, RUNS
 
-pytestmark = pytest.mark.simulated
+pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 REJECTED = {
     "latency": '[[faults]]\nkind = "latency"\ndelay_ms = 300000\nat_s = 1\n',

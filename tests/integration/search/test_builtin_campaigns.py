@@ -84,6 +84,7 @@ def test_pytest_collects_builtin_campaigns(project: pytest.Pytester, arguments: 
     ran.stdout.fnmatch_lines(["PASSED builtin:smoke::seed-2", "PASSED builtin:zombie::seed-2"])
 
 
+@pytest.mark.slow
 def test_pytest_rejects_an_unknown_name(project: pytest.Pytester) -> None:
     ran = run_in(project, "builtin:smok")
     assert ran.ret == pytest.ExitCode.USAGE_ERROR

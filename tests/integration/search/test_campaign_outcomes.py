@@ -80,6 +80,7 @@ def test_unexpected_verdicts_fail_and_only_failures_keep_their_runs(pytester):
     assert "exists-after-healing(/missing)" in details.read_text()
 
 
+@pytest.mark.slow
 def test_options_forgive_only_an_unknown_verdict_and_remove_every_run(pytester):
     result = run(pytester, "violated.toml", "unknown.toml", "--kc-unknown=warn", "--kc-keep=never")
     result.stdout.fnmatch_lines(

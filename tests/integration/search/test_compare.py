@@ -85,6 +85,7 @@ def test_a_failover_is_no_outage(balanced: Comparison) -> None:
     assert balanced.shortfalls == ()
 
 
+@pytest.mark.slow
 def test_a_variant_does_not_win_on_moves_because_its_partitions_are_offline() -> None:
     """Both followers leave the ISR before the leader dies. Only an unclean election keeps the partition online."""
     kills = ((2, 0.5, 2.5), (0, 1.5, 1.5), (1, 2.5, 3))
@@ -193,6 +194,7 @@ def test_bad_options(words: str, message: str, project: Path) -> None:
     assert (project / "comparison.json").read_text() == '{"mine": 1}'
 
 
+@pytest.mark.slow
 def test_without_scipy_the_error_names_the_extra(project: Path) -> None:
     code = "import sys; sys.modules['scipy'] = None; from pytest_kcontroller.cli import main; sys.exit(main())"
     command = [sys.executable, "-c", code, "compare", "c.toml", "--b", "assignment=rack-aware"]

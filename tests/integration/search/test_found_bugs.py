@@ -19,6 +19,7 @@ pytestmark = pytest.mark.simulated
 CAMPAIGNS = Path(__file__).parents[2] / "data" / "campaigns"
 
 
+@pytest.mark.slow
 def test_a_halting_broker_adds_no_lagging_follower_to_the_isr(monkeypatch):
     spec = search.RunSpec.from_file(CAMPAIGNS / "halting_broker.toml", backend="sim", keep=False)
     [fixed] = search.run(spec, [464], executor=search.InProcessExecutor())

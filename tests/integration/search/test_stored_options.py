@@ -65,6 +65,7 @@ def test_stored_run_keeps_integer_keys(spec):
     assert weights_of(StoredRun.load(run(spec)[0].directory).spec) == {2: 5}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("schema", "found"), [(8, None), (9, 5)])
 def test_integer_finds_a_string_key_since_format_9(spec, schema, found):
     spec = replace(spec, selectors={"offline": {"name": "weighted", "weights": {"2": 5}}})

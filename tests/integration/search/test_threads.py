@@ -28,6 +28,7 @@ def outcome(summary: search.RunSummary) -> tuple[object, ...]:
     return summary.verdict, summary.callbacks, summary.mutant_calls, summary.coverage
 
 
+@pytest.mark.slow
 def test_simultaneous_runs_equal_separate_ones() -> None:
     clean = search.RunSpec.from_file("builtin:zombie", backend="sim", keep=False)
     specs = [clean, replace(clean, mutant="KAFKA-6082")]

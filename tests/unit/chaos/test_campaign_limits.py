@@ -22,6 +22,7 @@ def load(tmp_path, text):
     return load_campaign(file)
 
 
+@pytest.mark.slow
 def test_too_many_entries_are_rejected_with_the_limit(tmp_path):
     with pytest.raises(UsageError, match=r"big.toml:\d+: `faults`: has 100,001 entries; the limit is 100,000"):
         load(tmp_path, "[[faults]]\n" * (MAX_ENTRIES + 1))
@@ -54,6 +55,7 @@ def test_generating_admin_actions_makes_a_linear_number_of_calls(tmp_path):
     assert calls_per_action(40) < 1.1 * calls_per_action(200)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "entry",
     [

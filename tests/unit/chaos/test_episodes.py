@@ -97,6 +97,7 @@ def test_rejects_invalid_keys(tmp_path: Path, keys: str, error: str) -> None:
         loaded(tmp_path, f'{CLUSTER}[generator]\nfaults = ["kill"]\n{keys}\n')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("point", DATA_POINTS)
 def test_required_kill_reaches_a_crash_point_of_the_data_plane(tmp_path: Path, point: str) -> None:
     """Node 1 has a tail that node 2 lacks when node 2 takes over. It truncates the tail, and rejoins the ISR."""

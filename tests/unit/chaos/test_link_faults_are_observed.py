@@ -201,6 +201,7 @@ def test_extreme_parameters_are_observed(fault_class: type[Fault]) -> None:
             pytest.fail(f"not seen: {fault}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
 @settings(max_examples=25, deadline=None)
 @given(data=st.data())
@@ -215,6 +216,7 @@ def test_any_valid_parameters_are_observed(fault_class: type[Fault], data: st.Da
         observe_s(fault)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
 def test_generated_parameters_are_observed(fault_class: type[Fault]) -> None:
     for seed in range(40):

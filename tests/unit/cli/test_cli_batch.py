@@ -124,6 +124,7 @@ def test_long_step_summary_is_truncated(tmp_path: Path, monkeypatch: pytest.Monk
     assert "and 3 more runs" in (tmp_path / "summary.md").read_text()
 
 
+@pytest.mark.slow
 def test_step_summary_fits_githubs_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "summary.md"))
     append_step_summary([result("environment", "it ended: " + "\U0001f525|" * 20_000)] * SUMMARY_ROWS, SUMMARY_ROWS)

@@ -123,6 +123,7 @@ def campaign_of(entry: dict[str, Any], directory: Path) -> Campaign:
     return load_campaign(directory / "campaign.toml")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES["invariants"])
 def test_invariant_example_runs(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch

@@ -64,6 +64,7 @@ def test_write_errors_are_environment_failures(number: int) -> None:
     assert cli.exit_status_of(OSError(errno.EACCES, "Permission denied")) == 3
 
 
+@pytest.mark.slow
 def test_reports_file_size_limit(tmp_path: Path) -> None:
     limited = "import resource, sys; resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000));"
     run = f"from pytest_kcontroller.cli import main; sys.exit(main({['campaign', 'run', SMOKE, '--backend', 'sim']!r}))"

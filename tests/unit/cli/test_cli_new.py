@@ -22,6 +22,7 @@ def empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.slow
 def test_a_new_campaign_passes_and_elects_for_every_reason(capsys: pytest.CaptureFixture[str]) -> None:
     assert cli.main(["campaign", "new", "my campaign.toml"]) == 0
     assert cli.main(shlex.split(capsys.readouterr().out.partition("To run it: kcontroller")[2])) == 0

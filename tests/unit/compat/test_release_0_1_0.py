@@ -131,6 +131,7 @@ def test_noop_fault_takes_a_kill_mode(mode, noop, play, tmp_path):
     assert status == 6
 
 
+@pytest.mark.slow
 def test_the_chaos_fixture_takes_a_kill_mode(pytester):
     pytester.makepyfile("""
         def test_stop(kcluster, chaos):
@@ -160,6 +161,7 @@ def test_the_documented_fault_is_not_observed_without_its_injection(play, data):
     assert status == 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plugin", "mutant", "campaign", "violated"),
     [

@@ -44,6 +44,7 @@ def test_kafka_passes_its_own_recordings_even_where_it_never_settles():
         assert (comparison.differences, set(comparison.excused) - {causes.SETTLING}) == ([], set()), recording.name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CITED)
 def test_either_behaviour_passes(name):
     kafka, builtin = plays(name)

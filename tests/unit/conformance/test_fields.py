@@ -95,6 +95,7 @@ def recorded(request, version):
     return Recording(SCENARIO, "built-in", play(request, version))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "version", "struct", "field"), FIELDS)
 def test_an_altered_field_is_either_reported_or_listed(name, version, struct, field):
     reported = compare(recorded(name, version), play(name, version, struct, field)).differences

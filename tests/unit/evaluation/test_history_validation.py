@@ -76,6 +76,7 @@ def test_checking_and_reporting_name_file_line_and_field(tmp_path, stored, kind,
     assert find_runs([run]).remarks == (expected,)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("command", "status"), [("replay", 1), ("shrink", 0)])
 def test_replay_and_shrink_name_the_line_and_continue(tmp_path, monkeypatch, capsys, command, status):
     monkeypatch.chdir(tmp_path)

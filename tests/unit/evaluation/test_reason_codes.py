@@ -70,6 +70,7 @@ def in_order(*events):
     return History(tuple(event | {"seq": n, "t_us": n} for n, event in enumerate(events)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mutant", "known", "consequence"),
     [

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from itertools import combinations, permutations
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -223,6 +224,7 @@ def invariants_of(shard: str) -> tuple[ZnodeInvariant, ...]:
     )
 
 
+@pytest.mark.slow
 @SEEDED
 @given(steps("take", "take", "release", "steal", "expire", "write", "claim", "follow", "pause"), st.booleans())
 def test_a_pattern_has_the_worst_verdict_of_its_matches(script: list[Step], epochs: bool) -> None:

@@ -80,6 +80,7 @@ def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Plan]:
     sys.modules.pop("kct_late", None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "does"),
     [*((step, "threading.Event().wait()") for step in STEPS), ("selector", "while True: pass"), ("hook", BLOCKS_TWICE)],

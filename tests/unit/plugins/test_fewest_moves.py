@@ -52,6 +52,7 @@ def clusters(draw: st.DrawFn) -> tuple[Topics, list[int], Sequence[str], Sizes]:
     return topics, brokers, racks, sizes
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None, derandomize=True, database=None)
 @given(clusters())
 def test_any_cluster_stays_within_the_bounds(cluster: tuple[Topics, list[int], Sequence[str], Sizes]) -> None:

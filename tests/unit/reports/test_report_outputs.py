@@ -131,6 +131,7 @@ def test_counts_hidden_runs() -> None:
     assert page.index("runs/509<") < page.index("runs/1<")
 
 
+@pytest.mark.slow
 def test_large_report_stays_small_and_notes_omissions(tmp_path: Path) -> None:
     content = big(tmp_path)
     page = page_html(content, build_overview(content))
@@ -144,6 +145,7 @@ def test_large_report_stays_small_and_notes_omissions(tmp_path: Path) -> None:
     assert page == page_html(content, build_overview(content)), "the same input, the same bytes"
 
 
+@pytest.mark.slow
 def test_markdown_is_cut_to_github_limit_worst_first(tmp_path: Path) -> None:
     content = big(tmp_path, long="é" * 900)
     block = build_overview(content)

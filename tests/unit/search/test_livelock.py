@@ -11,6 +11,7 @@ from kcontroller_chaos.backends import livelock
 from pytest_kcontroller.controller.context import Context
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keep", [False, True])
 def test_endless_failovers_stop_the_run(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, keep: bool) -> None:
     monkeypatch.setattr(Context, "add_topic", None)  # calling it raises TypeError, so every failover fails

@@ -908,6 +908,7 @@ def test_history_is_determined_by_the_seed() -> None:
     assert histories[0] != histories[2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hash_seed", ["0", "1"])
 def test_the_history_is_the_same_in_other_processes(hash_seed: str) -> None:
     program = f"""

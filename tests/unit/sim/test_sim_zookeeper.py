@@ -460,6 +460,7 @@ def test_request_on_a_broken_connection_is_not_applied(world: World) -> None:
     assert world.data("/x") is None
 
 
+@pytest.mark.slow
 def test_results_are_independent_of_the_hash_seed() -> None:
     program = (
         "import hashlib\n"

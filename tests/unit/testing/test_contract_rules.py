@@ -356,6 +356,7 @@ def test_a_faulty_strategy_breaks_its_rule(strategy: type, rule: str) -> None:
     assert broken(checked(strategy, StrategyRules(balanced=rule.endswith("balance"))), rule) == {rule}
 
 
+@pytest.mark.slow
 def test_a_failure_shows_the_rule_and_a_smallest_call_that_can_be_repeated() -> None:
     report = checked(GivesUp(), OFFLINE)
     assert report.explain("availability").splitlines() == [

@@ -73,6 +73,7 @@ def test_round_trip(name: str) -> None:
         assert decode(kind, b"before" + body + b"behind", version, 6) == message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CONTENTS)
 def test_rejects_truncated_body(name: str) -> None:
     kind = getattr(messages, name)

@@ -11,7 +11,7 @@ import pytest
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.cli import main
 
-pytestmark = pytest.mark.simulated
+pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 CAMPAIGN = """
 [campaign]

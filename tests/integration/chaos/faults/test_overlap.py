@@ -53,6 +53,7 @@ def test_campaigns_and_the_simulator_name_the_same_points() -> None:
     assert STEP_POINTS == crash_points.STEP_POINTS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("second", ["kill", "pause", "restart"])
 @pytest.mark.parametrize(
     ("first", "phase"),

@@ -38,7 +38,7 @@ from pytest_kcontroller.controller.events.zk_partition_reassignment import ZkPar
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
 
-pytestmark = pytest.mark.simulated
+pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 Bug = Callable[[pytest.MonkeyPatch], None]
 

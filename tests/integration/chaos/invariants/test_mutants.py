@@ -102,6 +102,7 @@ def test_a_mutant_is_found_with_other_seeds(tmp_path: Path, name: str, seed: int
     assert_found(tmp_path, name, seed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(name for name in FILES if MUTANTS[name].in_kafka))
 def test_kafka_compat_enables_kafkas_own_bugs(tmp_path: Path, name: str) -> None:
     """Enables two at once. Neither is counted as a mutant."""

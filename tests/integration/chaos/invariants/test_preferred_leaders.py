@@ -63,6 +63,7 @@ def discard_first_leaders(monkeypatch):
     monkeypatch.setattr(partitions.PartitionMachine, "_select_first_leaders", discarding)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "actions", "cluster", "duty"),
     [

@@ -69,6 +69,7 @@ def documents() -> list[dict[str, Any]]:
     return [tomllib.loads(Draft(seed, Random(seed)).files()["campaign.toml"]) for seed in range(600)]
 
 
+@pytest.mark.slow
 def test_every_declared_name_is_drawn_or_has_a_reason(documents: list[dict[str, Any]]) -> None:
     drawn = {name for document in documents for name in used(document)}
     assert set(declared()) - drawn == set().union(*NOT_DRAWN.values())
@@ -87,6 +88,7 @@ def test_faults_are_shorter_and_longer_than_kafkas_timeouts(documents: list[dict
     assert is_longer == {False, True}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_a_random_campaign_holds(seed: int, tmp_path: Path) -> None:
     summary = run_campaign(seed, tmp_path)

@@ -60,6 +60,7 @@ HANG = """
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "steps", "part", "why"),
     [

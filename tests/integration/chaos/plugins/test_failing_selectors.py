@@ -40,7 +40,7 @@ duration_s = 4
 nodes = 3
 session_timeout_ms = {session_ms}
 {selectors}
-plugin_limit_s = 0.2
+plugin_limit_s = {limit_s}
 
 [[topics]]
 name = "t"
@@ -59,10 +59,13 @@ TIMED_OUT = f"the call did not return within {scaled(0.2):g} s; it was stuck at"
 STUCK = "in the check at node start; the selector is disabled for all terms"
 
 
-def run_campaign(directory: Path, selectors: str, *options: str, backend: str = "sim") -> tuple[int, dict[str, Any]]:
+def run_campaign(
+    directory: Path, selectors: str, *options: str, backend: str = "sim", hangs: bool = False
+) -> tuple[int, dict[str, Any]]:
     """Runs the campaign, and returns the exit status and the verdicts of its only run."""
+    limit_s = 0.2 if hangs else 60
     session_ms = 1000 if backend == "sim" else 6000  # short sessions expire on a busy machine
-    (directory / "led.toml").write_text(CAMPAIGN.format(selectors=selectors, session_ms=session_ms))
+    (directory / "led.toml").write_text(CAMPAIGN.format(selectors=selectors, session_ms=session_ms, limit_s=limit_s))
     run = ["campaign", "run", str(directory / "led.toml"), "--backend", backend, "--out", str(directory / "runs")]
     status = main([*run, *options])
     (path,) = directory.glob("runs/led/*/verdicts.json")
@@ -120,7 +123,7 @@ def test_falls_back_to_builtin_selector_and_reports_the_failure(
 ) -> None:
     (tmp_path / f"{name}.py").write_text(PLUGIN.format(body=body))
     monkeypatch.syspath_prepend(str(tmp_path))
-    status, verdicts = run_campaign(tmp_path, MINE, "--plugin", name)
+    status, verdicts = run_campaign(tmp_path, MINE, "--plugin", name, hangs=ends == STUCK)
     assert status == 1
     entries = {entry["name"]: entry for entry in verdicts["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["selectors-answer"]
@@ -138,7 +141,7 @@ def test_selector_that_hangs_in_an_election_on_real_nodes(tmp_path: Path, monkey
     """The selector passes the start-up check. benchmarks/stuck.py measures the recovery time."""
     (tmp_path / "kct_led_later.py").write_text(PLUGIN.format(body="while partition.topic == 't': pass"))
     monkeypatch.syspath_prepend(str(tmp_path))
-    status, verdicts = run_campaign(tmp_path, MINE, "--plugin", "kct_led_later", backend="process")
+    status, verdicts = run_campaign(tmp_path, MINE, "--plugin", "kct_led_later", backend="process", hangs=True)
     assert status == 1
     entries = {entry["name"]: entry for entry in verdicts["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["selectors-answer"]

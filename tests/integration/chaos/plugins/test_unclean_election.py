@@ -12,7 +12,7 @@ from kcontroller_chaos.campaign.builtin import builtin_campaigns
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from kcontroller_chaos.search.compared_variants import variant_spec
 
-pytestmark = pytest.mark.simulated
+pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 CAMPAIGN = "builtin:all-replicas-dead"
 UNCLEAN = {"config.unclean.leader.election.enable": "true"}

@@ -342,6 +342,7 @@ def test_real_backend_rejects_jobs(tmp_path: Path) -> None:
     assert "runs one seed at a time" in done.stderr
 
 
+@pytest.mark.slow
 def test_generated_fault_on_a_disconnected_node_is_skipped(tmp_path: Path) -> None:
     """If the simulator's timing changes, this schedule may miss the moment: record a new one then."""
     campaign, seed = load_campaign(DATA / "explore.toml", load_catalogue()), 57
