@@ -67,6 +67,7 @@ def test_kcontroller_command_line_parses(command: Command, capsys: pytest.Captur
         pytest.fail(f"{command.text}\n{capsys.readouterr().err}") if ended.code else None
 
 
+@pytest.mark.slow
 def test_the_options_of_all_pytest_command_lines_parse(tmp_path: Path) -> None:
     options = [word for command in commands("pytest") for word in command.words[1:] if word.startswith("-")]
     assert options
@@ -111,5 +112,6 @@ def test_json_blocks_parse() -> None:
             json.loads(block.text)
 
 
+@pytest.mark.slow
 def test_the_controller_guides_contract_passes(docs_project: Callable[..., Any]) -> None:
     passed(docs_project(blocks(ROOT / "docs/guides/controller.md")).pytest(), 2)

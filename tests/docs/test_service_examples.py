@@ -33,6 +33,7 @@ def test_the_guides_failover_test_passes(docs_project: Callable[..., Any]) -> No
     passed(run_as_shown(docs_project(FILES), CONSOLE[0], status=0), tests=1)
 
 
+@pytest.mark.slow
 def test_the_guides_campaign_finds_a_split_brain(docs_project: Callable[..., Any]) -> None:
     run_as_shown(docs_project(FILES), CONSOLE[1], status=1)
 

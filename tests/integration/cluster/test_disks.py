@@ -37,6 +37,7 @@ def test_repair_restores_files_and_wipe_removes_them(on_backend: Any) -> None:
     on_backend(script)
 
 
+@pytest.mark.slow
 @on_sim_and_process
 @pytest.mark.parametrize(
     ("log_dirs", "name", "message"),
