@@ -99,6 +99,8 @@ class ClusterSettings:
     plugins: tuple[str, ...] = ()
     plugin_limit_s: float = LIMIT_S
     """The timeout for a plugin call, before KC_TIMEOUT_SCALE is applied."""
+    strict_policies: bool = False
+    """Whether a plugin's breach of a policy rule is a violation. Otherwise it gets a note."""
     mutant: str | None = None
     kafka_compat: tuple[str, ...] = ()
     seed: int = 0
@@ -232,7 +234,7 @@ class BaseCluster(Cluster):
         self._assigner.record = record
 
     def _with_arguments(self, chosen: PluginChosen) -> PluginChosen:
-        """Adds what a command needs to create the same plugin."""
+        """Adds what a command needs to create the same plugin, and how its results are judged."""
         if chosen.reason is None:
             module = self._plugins.assignments.plugin_of(chosen.plugin)
             choice = self.settings.strategy
@@ -240,7 +242,8 @@ class BaseCluster(Cluster):
             module = self._plugins.selectors.plugin_of(chosen.plugin)
             choice = self.settings.selectors.get(chosen.reason, chosen.plugin)
         text = json.dumps(encode_choice(choice))
-        return replace(chosen, module=module if module in self.settings.plugins else "", choice=text)
+        module = module if module in self.settings.plugins else ""
+        return replace(chosen, module=module, choice=text, strict_policies=self.settings.strict_policies)
 
     @abstractmethod
     async def renew_admin(self) -> None:

@@ -70,6 +70,8 @@ class Context:
     def __init__(self, epoch: int, epoch_version: int) -> None:
         self.epoch = epoch
         self.epoch_version = epoch_version
+        self.failed_over = False
+        """Whether the failover that began this term has finished."""
         self._brokers: dict[int, Broker] = {}
         self.racks: dict[int, str | None] = {}
         """Broker -> its last known rack. Entries stay when a broker unregisters."""

@@ -13,7 +13,7 @@ from typing import Any, Literal
 
 from pytest_kcontroller.controller.candidacy import register_controller, step_down
 from pytest_kcontroller.controller.channels import ChannelFactory, Channels, ResponseCallback
-from pytest_kcontroller.controller.decide.leader import Elections, Selectors
+from pytest_kcontroller.controller.decide.leader import NO_JUDGES, Elections, Judges, Selectors
 from pytest_kcontroller.controller.event_queue import EventQueue
 from pytest_kcontroller.controller.events.allocate_producer_ids import AllocateProducerIds
 from pytest_kcontroller.controller.events.alter_partition import AlterPartition
@@ -66,6 +66,7 @@ class Controller:
         *,
         channels: ChannelFactory | None = None,
         plugin_limit_s: float = LIMIT_S,
+        judges: Judges = NO_JUDGES,
         seen_brokers: Callable[[], Iterable[Broker]] = tuple,
     ) -> None:
         """`config` uses Kafka's setting names. `link(broker)` returns the broker's proxy address, if it has one.
@@ -80,7 +81,7 @@ class Controller:
         self._timeout_us = CONTROLLER_SOCKET_TIMEOUT_MS.of(config) * 1000
         self._config = config
         self._seen_brokers = seen_brokers
-        self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s)
+        self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s, judges=judges)
         self._metrics = Metrics()
         self._events = EventQueue(runtime.clock, self._metrics.waited)
         self._store: Store | None = None

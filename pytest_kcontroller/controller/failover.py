@@ -33,6 +33,7 @@ async def fail_over(term: Term) -> None:
     await topic_deletion.resume_at_failover(term)
     await PreferredReplicaElection().process(term)
     schedule_first(term)
+    term.context.failed_over = True
     term.record(
         ControllerFailover(
             epoch=term.context.epoch,

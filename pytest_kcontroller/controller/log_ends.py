@@ -33,8 +33,6 @@ class LogEndReader:
     ) -> dict[TopicPartition, dict[int, LogEnd]]:
         """Returns partition -> broker -> log end. Omits a replica whose broker responds late or with an error."""
         ends: dict[TopicPartition, dict[int, LogEnd]] = {}
-        if not replicas:
-            return ends
         async with Nursery() as tasks:
             reads = {
                 broker.id: tasks.start(self._read_from(broker, tps), name=f"log ends {broker.id}")

@@ -11,6 +11,7 @@ from itertools import islice
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import are_broker_ids
+from pytest_kcontroller.model.rack_reads import NotesRackRead, note_rack_reads
 
 __all__ = [
     "MAX_LISTED",
@@ -36,7 +37,7 @@ MAX_LISTED = 10
 
 
 @dataclass(frozen=True, slots=True)
-class AssignableBroker:
+class AssignableBroker(NotesRackRead):
     """A broker that may receive replicas. `rack` is None if it has no rack or racks are ignored.
 
     `replicas`, `leaders` and `bytes` never count the partitions that the request places, even if these exist.
@@ -50,6 +51,9 @@ class AssignableBroker:
     """The number of partitions that the broker leads. A new partition without a state counts for its first replica."""
     bytes: int = field(default=0, hash=False)
     """The total size of the broker's replicas. 0 unless `kcontroller rebalance` was given sizes."""
+
+
+note_rack_reads(AssignableBroker)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+NOTE_SECTION = "kcontroller note"
+"""The title of the sections of a test's report that pytest's summary shows as notes."""
+
 
 def inflect(number: int, singular: str, plural: str = "") -> str:
     """Returns the form of a word that goes with `number`. By default, the plural adds an s."""

@@ -24,6 +24,7 @@ from pytest_kcontroller.broker.replication.settings import ReplicationSettings
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
 from pytest_kcontroller.broker.topic_configs import TopicConfigs
 from pytest_kcontroller.controller.controller import Controller
+from pytest_kcontroller.controller.decide.judge import ChoiceJudge
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.cluster import Address, Broker
@@ -96,6 +97,13 @@ class Node:
             ReplicationSettings.of(settings.config),
             lambda broker: self._link(broker, DATA_PLANE),
         )
+        self._preflight_selectors = plugins.selectors_for(settings.selectors)
+        judges = {
+            reason: ChoiceJudge(
+                self._preflight_selectors[reason], plugins.builtin_selector(reason), reason, runtime.record
+            )
+            for reason in plugins.chosen_reasons(settings.selectors)
+        }
         self._controller = Controller(
             runtime,
             settings.node_id,
@@ -104,9 +112,9 @@ class Node:
             plugins.selectors_for({}),
             lambda broker: self._link(broker, CONTROL_PLANE),
             plugin_limit_s=settings.plugin_limit_s,
+            judges=judges,
             seen_brokers=self._broker.state.metadata.seen_brokers.values,
         )
-        self._preflight_selectors = plugins.selectors_for(settings.selectors)
         self._clients = self._broker.clients = self._client_context(plugins)
         self._limits = ShutdownLimits.of(settings.config)
         self._stopping = self._halted = False

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, replace
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
-from pytest_kcontroller.model.history import Record, StrategyBadAnswer, StrategyCalled
+from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
+from pytest_kcontroller.model.rack_reads import was_rack_read
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.placement_judge import PlacementJudge
+from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 from pytest_kcontroller.runtime.tracebacks import format_traceback
 
@@ -41,51 +43,57 @@ class Assigned:
         )
 
 
-def encode_request(request: AssignmentRequest) -> str:
-    """Returns the request as JSON, for an error message."""
-    return json.dumps(asdict(copy_request(request)))
-
-
-def copy_request(request: AssignmentRequest) -> AssignmentRequest:
-    """Returns a copy that a strategy may modify without any effect on its caller."""
-    brokers = tuple(map(replace, request.brokers))
-    return replace(request, brokers=brokers, existing=dict(request.existing), sizes=dict(request.sizes))
-
-
 class Assigner:
     """Runs an assignment strategy, which may come from a plugin.
 
     An AssignmentError rejects the request. After any other exception or an invalid result, `fallback` is used. After a
-    timeout (`limit_s`, wall-clock time), `fallback` is also used for all later requests.
+    timeout (`limit_s`, wall-clock time), `fallback` is also used for all later requests. `judge` checks the calls of
+    any other strategy than the fallback.
     """
 
     def __init__(
-        self, strategy: AssignmentStrategy, fallback: AssignmentStrategy, draw: Callable[[int], int], *, limit_s: float
+        self,
+        strategy: AssignmentStrategy,
+        fallback: AssignmentStrategy,
+        draw: Callable[[int], int],
+        *,
+        limit_s: float,
+        judge: PlacementJudge | None = None,
     ) -> None:
         self._strategy = strategy
         self._fallback = fallback
         self._draw = draw
         self._limit_s = limit_s
+        self._judge = judge
         self.record: Record = lambda event: None
-        """Receives one event per call of a strategy other than the fallback."""
+        """Receives the events on each call of a strategy other than the fallback."""
 
     def assign(self, request: AssignmentRequest) -> Assigned:
         """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request."""
         check_request(request)
         strategy = self._strategy
+        is_fallback = type(strategy) is type(self._fallback)
+        judge = None if is_fallback else self._judge
+        given = copy_request(request)
+        brokers = given.brokers
         replicas: dict[int, tuple[int, ...]] = {}
         problem = None
         traceback = ""
+        if not is_fallback:
+            self.record(StrategyCalled(plugin=strategy.name, topic=request.topic))
+        if judge is not None:
+            self.record(judge.called(request))
         try:
-            if type(strategy) is type(self._fallback):
-                replicas, problem = self._assign_and_validate(self._fallback, request)
+            if is_fallback:
+                replicas, problem = self._assign_and_validate(self._fallback, given, request)
             else:
-                self.record(StrategyCalled(plugin=strategy.name, topic=request.topic))
                 replicas, problem = call_with_timeout(
-                    self._limit_s, lambda: self._assign_and_validate(strategy, request)
+                    self._limit_s, lambda: self._assign_and_validate(strategy, given, request)
                 )
         except AssignmentError as rejection:
             rejection.by = strategy.name
+            if judge is not None:
+                self._record_all(judge.rejected(request, rejection))
             raise
         except CallTimeoutError as timeout:
             problem = f"{timeout}; the strategy is disabled"
@@ -95,14 +103,20 @@ class Assigner:
             problem = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
             traceback = format_traceback(error)
         if problem is not None:
-            replicas, _ = self._assign_and_validate(self._fallback, request)
+            replicas, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
+        elif judge is not None:
+            self._record_all(judge.placed(request, replicas, read_racks=any(map(was_rack_read, brokers))))
         return Assigned(replicas, strategy.name, problem, traceback)
 
+    def _record_all(self, events: Iterable[HistoryEvent]) -> None:
+        for event in events:
+            self.record(event)
+
     def _assign_and_validate(
-        self, strategy: AssignmentStrategy, request: AssignmentRequest
+        self, strategy: AssignmentStrategy, given: AssignmentRequest, request: AssignmentRequest
     ) -> tuple[dict[int, tuple[int, ...]], str | None]:
-        """Returns (replicas, None) or ({}, error). Works on copies, so that the strategy cannot alter the check."""
-        result = strategy.assign(copy_request(request), self._draw)
+        """Returns (replicas, None) or ({}, error). The strategy gets the copy `given`, so it cannot alter the check."""
+        result = strategy.assign(given, self._draw)
         if isinstance(result, Mapping):
             result = {partition: as_tuple(replicas) for partition, replicas in result.items()}
         if (problem := rejection_reason(result, request)) is not None:

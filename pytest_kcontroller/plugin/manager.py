@@ -19,7 +19,7 @@ import shlex
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
@@ -34,6 +34,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginChosen, SelectorDefinesPreferred
+from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICIES, declared_waivers
 from pytest_kcontroller.model.selection import check_reason, defines_preferred_leader
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
@@ -52,8 +53,10 @@ from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, im
 from pytest_kcontroller.plugin.installed import entry_points
 from pytest_kcontroller.plugin.options import Choice as Choice
 from pytest_kcontroller.plugin.options import split_choice as split_choice
+from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES, load_with_timeout
+from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
 
@@ -66,8 +69,9 @@ T = TypeVar("T")
 class Offers(Generic[T]):
     """A registry of one kind of plugin object, by name."""
 
-    def __init__(self, kind: str) -> None:
+    def __init__(self, kind: str, policies: Collection[str] = ()) -> None:
         self.kind = kind
+        self._policies = policies
         self._offers: dict[str, Any] = {}
         self._plugins: dict[str, str] = {}
         self.replaced: dict[str, Any] = {}
@@ -106,8 +110,18 @@ class Offers(Generic[T]):
             raise UsageError(f"unknown {self.kind} {name!r}", where=where, hint=hint)
         return self._offers[name]
 
+    def make_builtin(self, name: str) -> T:
+        """Returns the built-in object of this name, without options, even if a plugin has replaced it."""
+        instance: T = (self.replaced.get(name) or self.get(name))()
+        return instance
+
     def make(self, choice: Choice, *, where: str = "") -> T:
         """Returns the object that `choice` names, instantiated with its options. Raises UsageError."""
+        instance = self._instantiate(choice, where)
+        declared_waivers(instance, self._policies)
+        return instance
+
+    def _instantiate(self, choice: Choice, where: str) -> T:
         name, options = split_choice(choice, where=where)
         offer = self.get(name, where=where)
         if not isinstance(offer, type):
@@ -148,8 +162,8 @@ class Plugins:
 
     def __init__(self, manager: pluggy.PluginManager) -> None:
         self._manager = manager
-        self.selectors: Offers[LeaderSelector] = Offers("leader selector")
-        self.assignments: Offers[AssignmentStrategy] = Offers("assignment strategy")
+        self.selectors: Offers[LeaderSelector] = Offers("leader selector", SELECTOR_POLICIES)
+        self.assignments: Offers[AssignmentStrategy] = Offers("assignment strategy", STRATEGY_POLICIES)
         self.mutants: Offers[Mutant] = Offers("mutant")
         self._collect("kcontroller_leader_selectors", self.selectors)
         self._collect("kcontroller_assignment_strategies", self.assignments)
@@ -169,23 +183,38 @@ class Plugins:
             check_reason(selectors[reason], reason, where=key)
         return selectors
 
+    def builtin_selector(self, reason: ElectionReason) -> LeaderSelector:
+        """Returns Kafka's rule for an election reason, even if a plugin has taken its name."""
+        return self.selectors.make_builtin(_default_selector(reason))
+
     def assigner(self, choice: Choice, draw: Callable[[int], int], *, limit_s: float, where: str = "") -> Assigner:
         """Returns an Assigner for the strategy that `choice` names. `limit_s` is wall-clock time. Raises UsageError."""
         strategy = self.assignments.make(choice, where=where)
-        builtin = self.assignments.replaced.get(DEFAULT_STRATEGY) or self.assignments.get(DEFAULT_STRATEGY)
-        return Assigner(strategy, builtin() if isinstance(builtin, type) else builtin, draw, limit_s=limit_s)
+        judged = self.assignments.make(choice, where=where) if has_own_rule(strategy) else strategy
+        fallback = self.assignments.make_builtin(DEFAULT_STRATEGY)
+        return Assigner(strategy, fallback, draw, limit_s=limit_s, judge=PlacementJudge(judged))
+
+    def chosen_reasons(self, selectors: Mapping[str, Choice]) -> list[ElectionReason]:
+        """Returns the election reasons whose selector is not the built-in default."""
+        reasons = []
+        for reason in sorted(ElectionReason):
+            name = _selector_name(selectors, reason)
+            if name != _default_selector(reason) or name in self.selectors.replaced:
+                reasons.append(reason)
+        return reasons
 
     def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[HistoryEvent]:
         """Returns the events for each selector, and for the strategy, that is not the built-in default."""
         events: list[HistoryEvent] = []
-        for reason in sorted(reason.value for reason in ElectionReason):
-            name = split_choice(selectors.get(reason, _default_selector(reason)))[0]
-            if name != _default_selector(reason) or name in self.selectors.replaced:
-                events.append(PluginChosen(plugin=name, reason=reason))
-                if reason == ElectionReason.PREFERRED and defines_preferred_leader(self.selectors.get(name)):
-                    events.append(SelectorDefinesPreferred(plugin=name))
+        for reason in self.chosen_reasons(selectors):
+            name = _selector_name(selectors, reason)
+            builtin = is_builtin(self.selectors.plugin_of(name))
+            events.append(PluginChosen(plugin=name, reason=reason.value, builtin=builtin))
+            if reason is ElectionReason.PREFERRED and defines_preferred_leader(self.selectors.get(name)):
+                events.append(SelectorDefinesPreferred(plugin=name))
         if (name := split_choice(assignment)[0]) != DEFAULT_STRATEGY or name in self.assignments.replaced:
-            events.append(PluginChosen(plugin=name, reason=None))
+            builtin = is_builtin(self.assignments.plugin_of(name))
+            events.append(PluginChosen(plugin=name, reason=None, builtin=builtin))
         return events
 
     def mutant(self, name: str | None, *, where: str = "") -> Mutant | None:
@@ -475,6 +504,10 @@ def new_manager() -> pluggy.PluginManager:
 
 def _default_selector(reason: str) -> str:
     return reason.replace("_", "-")
+
+
+def _selector_name(selectors: Mapping[str, Choice], reason: ElectionReason) -> str:
+    return split_choice(selectors.get(reason.value, _default_selector(reason.value)))[0]
 
 
 def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.text import printable, safe_repr
-from pytest_kcontroller.plugin.assigning import copy_request, encode_request
+from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
 from pytest_kcontroller.runtime.tracebacks import format_traceback
 

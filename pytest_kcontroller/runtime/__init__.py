@@ -7,6 +7,7 @@ scheduler     the simulated runtime: one event loop per process, on a shared vir
 nursery       task groups with a deterministic order
 holds         named points at which a test can suspend a task
 plugin_guard  timeouts and exception containment for plugin code
+own_rule      the rule that a selector or strategy states for its own results
 tracebacks    the frames of plugin code, as text
 debugger      whether a debugger has stopped a thread
 """

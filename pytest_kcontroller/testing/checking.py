@@ -15,6 +15,7 @@ from pathlib import Path
 import psutil
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, UsageError
+from pytest_kcontroller.model.policies import CONSISTENT_RACKS, NOTED_BY_DEFAULT, RACKS
 from pytest_kcontroller.runtime.loading import LOAD_S
 from pytest_kcontroller.runtime.scale import scale_timeout
 from pytest_kcontroller.testing.names import NO_NAMES, Names
@@ -55,10 +56,16 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
         violations = {**first.violations, **second.violations}
         evaluated = first.evaluated + second.evaluated
         unchecked = (SAME_INSTANCES,) if SAME_CALLS in violations and SAME_INSTANCES not in violations else ()
+    if not evaluated[RACKS]:  # racks never change the result, so the strategy ignores them consistently
+        violations.pop(CONSISTENT_RACKS, None)
+        del evaluated[CONSISTENT_RACKS]
+    lenient = () if rules.strict_policies else NOTED_BY_DEFAULT
+    noted = {rule: violations.pop(rule) for rule in lenient if rule in violations}
+    waived = first.waived.union(rules.waived)
     found = first.names.by_kind()
     used = {kind: [name for name in found[kind] if (kind, name) in first.exercised] for kind in found}
     unused = {kind: [name for name in found[kind] if (kind, name) not in first.exercised] for kind in found}
-    return Report(rules, violations, len(first.results), unchecked, evaluated, used, unused)
+    return Report(rules, violations, len(first.results), unchecked, evaluated, used, unused, waived, noted)
 
 
 def _run(job: Job, limit_s: float) -> Findings:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
 from types import MappingProxyType
@@ -12,12 +13,15 @@ from typing import Any, ClassVar
 import pytest
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.policies import STRICT_KEY
+from pytest_kcontroller.model.wording import NOTE_SECTION
+from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.testing.checking import check
 from pytest_kcontroller.testing.names import Names
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.report import Report, Verdict
-from pytest_kcontroller.testing.rules import Rules, checked_waivers
+from pytest_kcontroller.testing.rules import checked_waivers
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
@@ -30,31 +34,39 @@ class _Contract(ABC):
     limit_s: ClassVar[float] = LIMIT_S
     """The time limit of a batch of calls, like `plugin_limit_s`."""
     waive: ClassVar[Collection[str]] = ()
-    """The policy rules that the plugin need not follow. Their tests are skipped."""
+    """The policy rules that the plugin need not follow, besides its `kcontroller_waive`. Their tests are skipped."""
+    strict_policies: ClassVar[bool | None] = None
+    """Whether to fail on the policy rules that otherwise get a note. The default is the ini key `kc_strict_policies`."""
     broker_ids: ClassVar[Collection[int]] = ()
     """Broker ids for the inputs, besides those in the plugin's options, defaults and attributes."""
     rack_names: ClassVar[Collection[str]] = ()
     """Racks for the inputs, besides those in the plugin's options, defaults and attributes."""
     layout_file: ClassVar[str | PathLike[str] | None] = None
     """A layout file whose broker ids and topics the inputs use. A relative path starts at the current directory."""
+    _item: pytest.Item | None = None
 
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "contract_rule" in metafunc.fixturenames:
             metafunc.parametrize("contract_rule", list(self._rules().descriptions))
+
+    @pytest.fixture(autouse=True)
+    def _kcontroller_item(self, request: pytest.FixtureRequest) -> None:
+        self._item = request.node
 
     def test_rule(self, contract_rule: str) -> None:
         """Fails if the plugin breaks the rule, and skips a rule that is waived or never exercised.
 
         The first test of a class checks all rules. `pytest -rP` shows the number of inputs and the names in them.
         """
-        report = self._report()
+        report = self._report(self._is_strict())
         if isinstance(report, UsageError):
             pytest.fail(str(report), pytrace=False)
         verdict = report.verdict(contract_rule)
         print(f"{contract_rule}: {report.status(contract_rule)}", *report.name_lines(), sep="\n")
         if verdict is Verdict.FAILED:
-            waivers = f"`waive = {[*self.waive, contract_rule]!r}` in {type(self).__name__}"
-            pytest.fail(report.explain(contract_rule, waivers), pytrace=False)
+            pytest.fail(report.explain(contract_rule), pytrace=False)
+        if verdict is Verdict.NOTED and self._item is not None:
+            self._item.add_report_section("call", NOTE_SECTION, report.explain(contract_rule, f"{STRICT_KEY} = true"))
         if report.checked_nothing and contract_rule in report.rules.result_rules:
             pytest.fail(report.explain_nothing("`broker_ids`, `rack_names` or `layout_file`"), pytrace=False)
         if verdict is Verdict.NOT_CHECKED:
@@ -62,12 +74,19 @@ class _Contract(ABC):
         if verdict is not Verdict.PASSED:
             pytest.skip(f"{contract_rule}: {verdict}")
 
+    def _is_strict(self) -> bool:
+        if self.strict_policies is not None or self._item is None:
+            return bool(self.strict_policies)
+        with suppress(ValueError):  # the key is unknown if the pytest plugin is disabled
+            return bool(self._item.config.getini(STRICT_KEY))
+        return False
+
     @classmethod
-    def _report(cls) -> Report | UsageError:
+    def _report(cls, strict_policies: bool = False) -> Report | UsageError:
         if cls not in _reports:
             try:
                 recipe = Recipe.of(cls._plugin(), cls.options)
-                rules = cls._rules()
+                rules = replace(cls._rules(), strict_policies=strict_policies)
                 names = Names.given(cls.broker_ids, cls.rack_names, cls.layout_file, f"{cls.__name__}.{{}}".format)
                 _reports[cls] = check(recipe, rules, cls.limit_s, names)
             except UsageError as error:
@@ -76,7 +95,7 @@ class _Contract(ABC):
 
     @classmethod
     @abstractmethod
-    def _rules(cls) -> Rules: ...
+    def _rules(cls) -> SelectorRules | StrategyRules: ...
 
     @classmethod
     @abstractmethod
@@ -103,7 +122,7 @@ class LeaderSelectorContract(_Contract):
     """The election reasons to check. The default is the selector's `reasons`, or all four if it declares none."""
 
     @classmethod
-    def _rules(cls) -> Rules:
+    def _rules(cls) -> SelectorRules:
         rules = SelectorRules.of(cls.selector, cls.reasons, where=f"{cls.__name__}.reasons")
         return replace(rules, waived=checked_waivers(cls.waive, rules, where=f"{cls.__name__}.waive"))
 
@@ -128,8 +147,8 @@ class AssignmentStrategyContract(_Contract):
     """True waives `rejections`. A strategy that rejects every request still fails."""
 
     @classmethod
-    def _rules(cls) -> Rules:
-        rules = StrategyRules(cls.rack_aware, cls.balanced, cls.may_reject)
+    def _rules(cls) -> StrategyRules:
+        rules = StrategyRules(cls.rack_aware, cls.balanced, cls.may_reject, own_rule=has_own_rule(cls.strategy))
         return replace(rules, waived=checked_waivers(cls.waive, rules, where=f"{cls.__name__}.waive"))
 
     @classmethod

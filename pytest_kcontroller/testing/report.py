@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from pytest_kcontroller.model.policies import waiver_hint
 from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.testing.rules import Rules, Violation
 
@@ -15,6 +16,7 @@ MAX_LISTED = 20
 class Verdict(StrEnum):
     PASSED = "passed"
     FAILED = "FAILED"
+    NOTED = "noted"
     WAIVED = "waived"
     NEVER_EXERCISED = "never exercised"
     NOT_CHECKED = "not checked"
@@ -34,6 +36,9 @@ class Report:
     """The user's brokers, racks and topics that occur in an input for which the plugin returned a result."""
     unused: Mapping[str, Sequence[int | str]]
     """The user's other names."""
+    waived: Collection[str]
+    noted: Mapping[str, Violation]
+    """The broken policy rules that fail only with `strict_policies`."""
 
     @property
     def checked_nothing(self) -> bool:
@@ -43,7 +48,9 @@ class Report:
     def verdict(self, rule: str) -> Verdict:
         if rule in self.violations:
             return Verdict.FAILED
-        if rule in self.rules.waived:
+        if rule in self.noted:
+            return Verdict.NOTED
+        if rule in self.waived:
             return Verdict.WAIVED
         if rule in self.unchecked:
             return Verdict.NOT_CHECKED
@@ -56,7 +63,7 @@ class Report:
         """Returns the verdict, and the number of inputs that it is based on."""
         verdict = self.verdict(rule)
         count = self.evaluated.get(rule)
-        if verdict not in (Verdict.PASSED, Verdict.FAILED) or not count:
+        if verdict not in (Verdict.PASSED, Verdict.FAILED, Verdict.NOTED) or not count:
             return verdict
         return f"{verdict}  {count:>6,} {inflect(count, 'input')}"
 
@@ -70,12 +77,14 @@ class Report:
         ]
         return lines or (["generic broker ids and racks used, as none were found or given"] if self.inputs else [])
 
-    def explain(self, rule: str, waiver: str = "") -> str:
-        """Describes the violation of `rule`. `waiver` is how the user waives it, if it is a policy rule."""
-        violation = self.violations[rule]
+    def explain(self, rule: str, strict: str = "") -> str:
+        """Describes a broken rule. `strict` is the setting with which a noted rule fails."""
+        violation = self.violations.get(rule) or self.noted[rule]
         rows = [("rule", self.rules.descriptions[rule]), ("input", violation.call), ("result", violation.result)]
-        if waiver and rule in self.rules.policies:
-            rows.append(("policy", f"if this is intended, waive the rule with {waiver}"))
+        if rule in self.rules.policies:
+            rows.append(("policy", waiver_hint(rule)))
+        if strict and rule in self.noted:
+            rows.append(("note", f"to fail on this rule, use {strict}"))
         return "\n".join([f"{rule}: {violation.problem}", *(f"  {label:<6}  {text}" for label, text in rows if text)])
 
     def explain_nothing(self, settings: str) -> str:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import random  # noqa: TID251 - callers pass a seeded generator
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.runtime.own_rule import OWN_RULE
 from pytest_kcontroller.testing.names import Names
 
 Case = dict[str, Any]
@@ -22,6 +23,7 @@ SAME_INSTANCES = "same-across-instances"
 SAME_PROCESSES = "same-across-processes"
 
 COMMON_RULES = {
+    OWN_RULE: "the plugin's own `kcontroller_check` accepts the result",
     UNCHANGED_INPUT: "the plugin does not modify its input",
     SAME_CALLS: "a second call with the same input gives the same result",
     SAME_INSTANCES: "another instance gives the same result",
@@ -58,7 +60,14 @@ class Rules(Protocol):
         ...
 
     @property
-    def waived(self) -> Collection[str]: ...
+    def waived(self) -> Collection[str]:
+        """The rules that the contract waives, besides those that the plugin does."""
+        ...
+
+    @property
+    def strict_policies(self) -> bool:
+        """Whether the policy rules fail that are otherwise only noted."""
+        ...
 
     @property
     def result_rules(self) -> Collection[str]:
@@ -93,6 +102,10 @@ class Rules(Protocol):
 
         `call` calls the plugin with another input.
         """
+        ...
+
+    def own_rule_arguments(self, case: Case, outcome: Outcome) -> Sequence[object] | None:
+        """Returns the arguments of the plugin's `kcontroller_check`, or None if the outcome is no valid result."""
         ...
 
     def source(self, case: Case) -> str:

@@ -11,11 +11,14 @@ from typing import Any
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import LeaderSelector
+from pytest_kcontroller.model import policies
+from pytest_kcontroller.model.choice_rules import ELECTION_RULES, choice_problems
 from pytest_kcontroller.model.cluster import as_tuple
-from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView, default_recipients
+from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import LogEndsNeed, check_reason, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
 from pytest_kcontroller.testing import selector_cases
 from pytest_kcontroller.testing.builders import election_reason, partition_view
 from pytest_kcontroller.testing.names import NO_NAMES, Names
@@ -30,20 +33,21 @@ RULES = {
     "preferred-election": "a preferred election finds a leader whenever the preferred replica is live and in sync",
     "reassigned-election": "a reassignment finds a leader whenever a target replica is live and in sync",
     "shutdown-election": "a controlled shutdown finds a leader whenever another replica is live and in sync",
+    policies.UNCLEAN_ELECTION: "an unclean election finds a leader whenever it is allowed and a replica is live",
     "isr": "the ISR keeps its live replicas, and loses the members that the built-in selector removes",
     "recipients": "the recipients are replicas, and include the registered default recipients",
     STABLE: "a preferred election keeps the leader that the previous one chose",
+    policies.SETTLED_PREFERENCE: "repeated preferred elections come to rest",
     **COMMON_RULES,
 }
 POLICIES = {
-    "preferred-election": ElectionReason.PREFERRED,
-    "reassigned-election": ElectionReason.REASSIGNED,
-    "shutdown-election": ElectionReason.CONTROLLED_SHUTDOWN,
+    **{rule: reason for reason, rule in ELECTION_RULES.items() if rule in policies.SELECTOR_POLICIES},
+    policies.UNCLEAN_ELECTION: ElectionReason.OFFLINE,
+    policies.SETTLED_PREFERENCE: ElectionReason.PREFERRED,
 }
-"""Declining these elections is a policy, because the `offline` selector still decides for a partition without a leader."""
+"""Each policy rule, with the election reason to which it applies."""
 SAMPLES = 800
 """The number of random inputs per election reason."""
-_ELECTION_RULES = {ElectionReason.OFFLINE: "availability", **{reason: rule for rule, reason in POLICIES.items()}}
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +60,8 @@ class SelectorRules:
     waived: Collection[str] = ()
     defines_preferred: bool = False
     """Whether the selector is checked for `preferred`, and sets `defines_preferred_leader`."""
+    own_rule: bool = False
+    strict_policies: bool = False
 
     @classmethod
     def of(cls, selector: object, reasons: Sequence[str] | None, *, where: str) -> SelectorRules:
@@ -71,13 +77,15 @@ class SelectorRules:
             tuple(reason for reason in ElectionReason if reason in chosen),
             log_ends=LogEndsNeed.of(selector),
             defines_preferred=ElectionReason.PREFERRED in chosen and defines_preferred_leader(selector),
+            own_rule=has_own_rule(selector),
         )
 
     @property
     def descriptions(self) -> Mapping[str, str]:
         unused = [rule for rule, reason in POLICIES.items() if reason not in self.reasons]
-        if not self.defines_preferred:
-            unused.append(STABLE)
+        unused.append(policies.SETTLED_PREFERENCE if self.defines_preferred else STABLE)
+        if not self.own_rule:
+            unused.append(OWN_RULE)
         return {rule: text for rule, text in RULES.items() if rule not in unused}
 
     @property
@@ -123,9 +131,18 @@ class SelectorRules:
         choice = outcome.value
         reason = ElectionReason(case["reason"])
         yield from evaluate_choice(choice, argument, reason, defines_preferred=self.defines_preferred)
-        is_preference = self.defines_preferred and reason is ElectionReason.PREFERRED and choice is not None
-        if is_preference and choice_rejection(choice, argument, reason) is None:
+        if reason is not ElectionReason.PREFERRED or choice is None or choice_rejection(choice, argument, reason):
+            return
+        if self.defines_preferred:
             yield STABLE, _instability(case, choice, call)
+        else:
+            yield policies.SETTLED_PREFERENCE, _swinging(case, choice, call)
+
+    def own_rule_arguments(self, case: Case, outcome: Outcome) -> Sequence[object] | None:
+        view = self.build(case)
+        if outcome.error is not None or choice_rejection(outcome.value, view, case["reason"]):
+            return None
+        return view, ElectionReason(case["reason"]), outcome.value
 
 
 def _instability(case: Case, choice: LeaderChoice, call: Callable[[Case], Outcome]) -> str:
@@ -138,47 +155,29 @@ def _instability(case: Case, choice: LeaderChoice, call: Callable[[Case], Outcom
     return ""
 
 
+def _swinging(case: Case, choice: LeaderChoice, call: Callable[[Case], Outcome]) -> str:
+    """Repeats the preferred election while the first replica does not lead. Empty if the leader comes to rest."""
+    leaders: list[int] = []
+    while choice.leader not in (case["leader"], case["replicas"][0]):
+        if choice.leader in leaders:
+            circle = [*leaders[leaders.index(choice.leader) :], choice.leader]
+            return f"each preferred election moves the leader again: {' -> '.join(map(str, circle))}"
+        leaders.append(choice.leader)
+        case = selector_cases.after_election(case, choice.leader, choice.isr)
+        choice = call(case).value
+        if choice is None or choice_rejection(choice, partition_view(**case), ElectionReason.PREFERRED):
+            break
+    return ""
+
+
 def evaluate_choice(
     choice: Any, view: PartitionView, reason: ElectionReason, *, defines_preferred: bool = False
 ) -> Iterator[tuple[str, str]]:
     """Yields (rule, problem) for each rule that applies to a selector's result. The problem is empty if it holds."""
     builtin = _builtin_selectors()[reason].select(view, reason)
-    clean = builtin if builtin is not None and builtin.leader in view.isr else None
-    if choice is None:
-        may_keep = reason is ElectionReason.OFFLINE or (defines_preferred and reason is ElectionReason.PREFERRED)
-        needless = may_keep and view.brokers.live(view.leader)
-        if clean is not None and not needless:
-            yield _ELECTION_RULES[reason], f"no leader is elected, although broker {clean.leader} is live and in sync"
-        return
-    rejection = choice_rejection(choice, view, reason)
-    yield "safety", rejection or ""
-    if rejection is None:
-        if clean is not None:
-            yield _ELECTION_RULES[reason], ""
-        if choice.leader in view.isr:
-            yield "isr", "; ".join(_isr_problems(choice, clean, view))
-        yield "recipients", "; ".join(_recipient_problems(choice, view, reason))
+    return choice_problems(choice, builtin, view, reason, defines_preferred=defines_preferred)
 
 
 @cache
 def _builtin_selectors() -> Mapping[ElectionReason, LeaderSelector]:
     return load_plugins(installed=False).selectors_for({})
-
-
-def _isr_problems(choice: LeaderChoice, builtin: LeaderChoice | None, view: PartitionView) -> Iterator[str]:
-    """`builtin` is None in a preferred election whose preferred replica cannot lead."""
-    live = [replica for replica in view.assignment.replicas if view.brokers.live(replica)]
-    if lost := [replica for replica in live if replica in view.isr and replica not in choice.isr]:
-        yield f"the ISR loses {lost}, which are live and in sync"
-    if builtin is not None and (stale := [replica for replica in choice.isr if replica not in builtin.isr]):
-        yield f"the ISR keeps {stale}, which are not live"
-
-
-def _recipient_problems(choice: LeaderChoice, view: PartitionView, reason: ElectionReason) -> Iterator[str]:
-    if not choice.recipients:  # the controller uses the default
-        return
-    default = default_recipients(view.assignment, view.brokers, reason)
-    if missing := [broker for broker in default if view.brokers.registered(broker) and broker not in choice.recipients]:
-        yield f"brokers {missing} are not notified of the new leader"
-    if strangers := [broker for broker in choice.recipients if broker not in (*view.assignment.replicas, *view.isr)]:
-        yield f"brokers {strangers} are notified, but have no replica"

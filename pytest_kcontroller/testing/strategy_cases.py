@@ -7,11 +7,10 @@ from collections.abc import Iterator, Sequence
 from heapq import merge
 from itertools import combinations, cycle, groupby, product
 
+from pytest_kcontroller.model.placement_rules import MANY
 from pytest_kcontroller.testing.names import OTHER_TOPICS, Names
 from pytest_kcontroller.testing.rules import Case, compact
 
-MANY = 20
-"""With this many partitions per broker, even a random placement uses every broker."""
 _GENERATED_BROKERS = 12
 _MAX_BROKERS = 48
 _MAX_GROUPS = 3

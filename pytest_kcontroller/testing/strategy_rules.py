@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import random  # noqa: TID251 - callers pass a seeded generator
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from pytest_kcontroller.model import placement_rules, policies
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.cluster import as_tuple
+from pytest_kcontroller.model.placement_rules import Placement
+from pytest_kcontroller.runtime.own_rule import OWN_RULE
 from pytest_kcontroller.testing import strategy_cases
 from pytest_kcontroller.testing.builders import assignment_request, seeded_draw
 from pytest_kcontroller.testing.names import NO_NAMES, Names
@@ -21,15 +24,16 @@ RULES = {
     "rejections": "the strategy accepts every valid request",
     "placement": "each partition of a new or rebalanced topic gets `replication_factor` different, registered brokers",
     "added-partitions": "so does each added partition, numbered from `first_partition`",
-    "spread": f"in an empty cluster, a topic with {strategy_cases.MANY} partitions per broker uses every broker",
+    "spread": f"in an empty cluster, a topic with {placement_rules.MANY} partitions per broker uses every broker",
     "racks": "the replicas of a partition are in as many racks as possible",
+    policies.CONSISTENT_RACKS: "a strategy that uses racks for some requests spreads the replicas in all",
     **COMMON_RULES,
 }
 BALANCE_RULES = {
     "leader-balance": "in an empty cluster, the brokers' numbers of preferred leaders differ by at most 1",
     "replica-balance": "in an empty cluster without racks, N partitions per broker give all brokers equally many replicas",
 }
-POLICIES = ("rejections", "spread", "racks", *BALANCE_RULES)
+POLICIES = policies.STRATEGY_POLICIES
 _CALL_KEYS = ("seed", "before", "after")
 """The keys of a case that are not arguments of the builder."""
 
@@ -44,14 +48,17 @@ class StrategyRules:
     batch: int = 50
     waived: Collection[str] = ()
     samples: int = 600
+    own_rule: bool = False
+    strict_policies: bool = False
 
     def __post_init__(self) -> None:
         implied = {"racks": self.rack_aware is False, "rejections": self.may_reject}
-        object.__setattr__(self, "waived", frozenset({*self.waived, *filter(implied.get, implied)}))
+        object.__setattr__(self, "waived", policies.with_implied([*self.waived, *filter(implied.get, implied)]))
 
     @property
     def descriptions(self) -> Mapping[str, str]:
-        return {**RULES, **BALANCE_RULES} if self.balanced else RULES
+        rules = {rule: text for rule, text in RULES.items() if self.own_rule or rule != OWN_RULE}
+        return {**rules, **BALANCE_RULES} if self.balanced else rules
 
     @property
     def policies(self) -> Collection[str]:
@@ -98,36 +105,42 @@ class StrategyRules:
         error = outcome.error
         rejected = isinstance(error, AssignmentError)
         yield EXCEPTIONS, "" if error is None or rejected else f"the strategy raised {type(error).__name__}"
-        partial_racks = len({broker.rack is None for broker in request.brokers}) > 1  # Kafka's tools reject them
-        if (error is None or rejected) and not partial_racks:
-            yield "rejections", "the strategy rejected a request that passes Kafka's checks" if rejected else ""
+        problem = placement_rules.rejection_problem(request, rejected=rejected)
+        if (error is None or rejected) and problem is not None:
+            yield policies.REJECTIONS, problem
         if error is not None:
             return
         rejection = assignment_rejection(result, request)
         added = request.first_partition and request.first_partition not in request.existing
         yield "added-partitions" if added else "placement", rejection or ""
-        if rejection is not None or partial_racks:
+        if rejection is not None or placement_rules.has_partial_racks(request):
             return
-        can_spread = min(request.replication_factor, len({broker.rack for broker in request.brokers})) > 1
-        if can_spread and "racks" not in self.waived and (self.rack_aware or _uses_racks(case, outcome, call)):
-            yield "racks", _rack_problem(result, request)
-        if not request.first_partition and not request.existing and not any(b.replicas for b in request.brokers):
-            yield from self._load_problems(result, request)
+        problem = placement_rules.rack_problem(result, request)
+        if problem is not None and policies.RACKS not in self.waived:
+            uses_racks = self.rack_aware or _uses_racks(case, outcome, call)
+            if uses_racks:
+                yield policies.RACKS, problem
+            yield policies.CONSISTENT_RACKS, "" if uses_racks else problem
+        problem = placement_rules.spread_problem(result, request)
+        if problem is not None:
+            yield policies.SPREAD, problem
+        if self.balanced and placement_rules.is_first_topic(request):
+            yield from _balance_problems(result, request)
 
-    def _load_problems(
-        self, result: Mapping[int, tuple[int, ...]], request: AssignmentRequest
-    ) -> Iterator[tuple[str, str]]:
-        leaders = _counts(request, (replicas[0] for replicas in result.values()))
+    def own_rule_arguments(self, case: Case, outcome: Outcome) -> Sequence[object] | None:
+        request = self.build(case)
+        if outcome.error is not None or assignment_rejection(outcome.value, request):
+            return None
+        return request, dict(outcome.value)
+
+
+def _balance_problems(result: Placement, request: AssignmentRequest) -> Iterator[tuple[str, str]]:
+    leaders = _counts(request, (replicas[0] for replicas in result.values()))
+    uneven = max(leaders.values()) - min(leaders.values()) > 1
+    yield "leader-balance", f"the preferred leaders per broker are {leaders}" if uneven else ""
+    if request.partitions % len(request.brokers) == 0 and request.brokers[0].rack is None:
         held = _counts(request, (broker for replicas in result.values() for broker in replicas))
-        rounds, rest = divmod(request.partitions, len(request.brokers))
-        if rounds >= strategy_cases.MANY:
-            unused = [broker for broker in held if not held[broker]]
-            yield "spread", f"brokers {unused} get no replica" if unused else ""
-        if self.balanced:
-            uneven = max(leaders.values()) - min(leaders.values()) > 1
-            yield "leader-balance", f"the preferred leaders per broker are {leaders}" if uneven else ""
-        if self.balanced and not rest and request.brokers[0].rack is None:
-            yield "replica-balance", f"the replicas per broker are {held}" if len(set(held.values())) > 1 else ""
+        yield "replica-balance", f"the replicas per broker are {held}" if len(set(held.values())) > 1 else ""
 
 
 def _without(case: Case, *keys: str) -> Case:
@@ -142,14 +155,3 @@ def _counts(request: AssignmentRequest, brokers: Iterable[int]) -> dict[int, int
 def _uses_racks(case: Case, outcome: Outcome, call: Callable[[Case], Outcome]) -> bool:
     """Whether the racks change the result. A result that changes by itself breaks another rule."""
     return call(_without(case, "racks")).text != outcome.text == call(case).text
-
-
-def _rack_problem(result: Mapping[int, tuple[int, ...]], request: AssignmentRequest) -> str:
-    """An existing partition needs only the racks that it can reach without moving a replica that may stay."""
-    racks = {broker.id: broker.rack for broker in request.brokers}
-    for partition, replicas in result.items():
-        staying = [racks[broker] for broker in request.existing.get(partition, ()) if broker in racks]
-        possible = min(request.replication_factor - len(staying) + len(set(staying)), len(set(racks.values())))
-        if (used := len({racks[broker] for broker in replicas})) < possible:
-            return f"the replicas {list(replicas)} of partition {partition} use {used} of {possible} possible racks"
-    return ""

@@ -16,8 +16,10 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.policies import declared_waivers
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import format_exception
+from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
 from pytest_kcontroller.testing.name_discovery import discover_names
 from pytest_kcontroller.testing.names import BROKERS, RACKS, TOPICS, Names
 from pytest_kcontroller.testing.progress import Progress
@@ -68,6 +70,8 @@ class Findings:
     names: Names = field(default_factory=Names)
     exercised: set[tuple[str, int | str]] = field(default_factory=set)
     """The (kind, name) of each broker, rack and topic in an input for which the plugin returned a result."""
+    waived: frozenset[str] = frozenset()
+    """The policy rules that the plugin or the contract waives."""
 
 
 class _Checker:
@@ -75,9 +79,10 @@ class _Checker:
         self._rules = rules
         self._progress = progress
         self._plugin, self._other = plugins
-        self._waived = rules.waived
+        self._waived = declared_waivers(self._plugin, rules.policies).union(rules.waived)
+        self._own_rule = OwnRule(self._other) if has_own_rule(self._other) else None
         self._verdicts: dict[str, list[Violation]] = {}
-        self.findings = Findings()
+        self.findings = Findings(waived=self._waived)
 
     def check(self, names: Names) -> None:
         """Checks all small inputs, then searches random ones for each rule that still holds."""
@@ -144,6 +149,9 @@ class _Checker:
             yield UNCHANGED_INPUT, ""
         yield TIME, ""  # the parent process enforces the limit
         yield from self._rules.evaluate(case, original, outcome, self._call)
+        if self._own_rule is not None and (arguments := self._rules.own_rule_arguments(case, outcome)):
+            (ruling,) = self._own_rule.apply([arguments])
+            yield OWN_RULE, ruling.problem
         text = self._call(case, given).text
         yield SAME_CALLS, "" if text == outcome.text else f"the second call gave: {text}"
         if text == outcome.text:
@@ -173,9 +181,9 @@ def _run(job: Job, progress: Progress) -> Findings:
         create: Callable[[], Any] = job.recipe.load()
         plugins = create(), create()
         names = job.names + discover_names(plugins[0], job.recipe.options)
+        checker = _Checker(job.rules, plugins, progress)
     except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
         return Findings(error=str(error) if isinstance(error, UsageError) else format_exception(error))
-    checker = _Checker(job.rules, plugins, progress)
     if job.results is None:
         checker.check(names)
     else:

@@ -14,7 +14,7 @@ WITNESS_KEY = "failed_call"
 
 
 def call_witness(failure: Mapping[str, Any], choices: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
-    """Returns the part of a witness for a `bad-answer` event, given the `plugin.chosen` events.
+    """Returns the part of a witness for a `bad-answer`, `breach` or `rule-failed` event, given the `plugin.chosen` events.
 
     It is empty if the event has no input, as before schema 9.
     """

@@ -141,6 +141,12 @@ CLUSTER = Section(
             minimum=MIN_PLUGIN_LIMIT_S,
             maximum=MAX_PLUGIN_LIMIT_S,
         ),
+        Key(
+            "strict_policies",
+            "boolean",
+            "fail if a selector or strategy breaks a policy rule that it does not waive",
+            False,
+        ),
         Key("kafka_compat", "names", "Kafka 3.9 bugs that the nodes should reproduce (docs/nodes.md)", []),
         Key(
             "kafka_release",

@@ -83,12 +83,23 @@ class Respawn(TypedDict):
 
 
 class PluginCalls(TypedDict):
-    """How often a chosen plugin was called. `reason` is a selector's election reason."""
+    """How often a chosen plugin was called. `reason` is a selector's election reason.
+
+    A run that did not record them lacks the optional keys.
+    """
 
     kind: Literal["selector", "assignment"]
     name: str
     reason: str | None
     calls: int
+    options: NotRequired[str]
+    """The plugin's options as a JSON object; empty if it has none."""
+    differed: NotRequired[int]
+    """The number of a selector's choices whose leader the built-in selector would not have chosen."""
+    situations: NotRequired[dict[str, int]]
+    """The number of calls in each situation that can occur, zeros included."""
+    noted: NotRequired[dict[str, int]]
+    """Rule -> the number of breaches that only got a note."""
 
 
 class FigureDescription(TypedDict):

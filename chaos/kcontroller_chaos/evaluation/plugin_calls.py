@@ -1,12 +1,20 @@
-"""`plugin_calls` in verdicts.json: how often each chosen selector and strategy was called."""
+"""`plugin_calls` in verdicts.json: how often each chosen selector and strategy was called, and with what result."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import json
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
 
+from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA, by_rule, describe_call, describe_rule, is_noted
 from kcontroller_chaos.evaluation.documents import PluginCalls
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._plugins import selector_calls, strategy_calls
+from pytest_kcontroller.model import situations
+from pytest_kcontroller.model.history import PluginBreach, PluginChosen, PluginJudged, SelectorDiffered
+from pytest_kcontroller.model.policies import POLICIES, waiver_hint
+from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.plugin.options import PYTHON_VALUES
 
 
 def plugin_calls(history: History) -> list[PluginCalls]:
@@ -16,13 +24,67 @@ def plugin_calls(history: History) -> list[PluginCalls]:
         entries.append(PluginCalls(kind="selector", name=name, reason=reason, calls=calls))
     for name, calls in strategy_calls(history).items():
         entries.append(PluginCalls(kind="assignment", name=name, reason=None, calls=calls))
+    if history.schema >= JUDGED_SCHEMA:
+        for entry in entries:
+            _add_judgements(entry, history)
     return entries
 
 
+def _add_judgements(entry: PluginCalls, history: History) -> None:
+    reason = entry["reason"]
+    chosen = next(event for event in history.of(PluginChosen) if event["reason"] == reason)
+    entry["options"] = options_of(chosen)
+    if reason is not None:
+        entry["differed"] = sum(row["reason"] == reason for row in history.rows(SelectorDiffered))
+
+    counts = Counter[str]()
+    for event in history.of(PluginJudged):
+        if event["reason"] == reason:
+            counts.update(event["situations"])
+    entry["situations"] = {name: counts[name] for name in situations.POSSIBLE.get(reason, ())}
+    entry["noted"] = dict(Counter(breach["rule"] for breach in _noted(history) if breach["reason"] == reason))
+
+
+def options_of(chosen: Event) -> str:
+    """Returns the options in a `plugin.chosen` event as a JSON object, or an empty string if there are none."""
+    choice = json_or_none(chosen.get("choice", ""))
+    if not isinstance(choice, dict):
+        return ""
+    options = {key: value for key, value in sorted(choice.items()) if key not in ("name", PYTHON_VALUES)}
+    return json.dumps(options, ensure_ascii=False) if options else ""
+
+
+def _noted(history: History) -> list[Event]:
+    choices = history.of(PluginChosen)
+    return [breach for breach in history.of(PluginBreach) if is_noted(breach, choices)]
+
+
+def breach_notes(history: History) -> Iterator[str]:
+    """Yields a note for each rule whose breaches violate no invariant."""
+    for (_, rule), breaches in by_rule(_noted(history)).items():
+        note = f"{describe_rule(breaches)}; {describe_call(breaches[0])}"
+        if rule in POLICIES:
+            note += f"; {waiver_hint(rule)}; to fail instead, set `strict_policies = true` under [cluster]"
+        yield note
+
+
 def total_calls(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
-    """Adds up the entries of several runs."""
-    totals: dict[tuple[str, str | None], PluginCalls] = {}
+    """Adds up the entries of several runs, for each plugin and its options."""
+    totals: dict[tuple[str, str | None, str | None], PluginCalls] = {}
     for entry in entries:
-        total = totals.setdefault((entry["name"], entry["reason"]), {**entry, "calls": 0})
+        key = (entry["name"], entry["reason"], entry.get("options"))
+        if key not in totals:
+            totals[key] = entry.copy()
+            continue
+        total = totals[key]
         total["calls"] += entry["calls"]
+        if "differed" in entry:
+            total["differed"] += entry["differed"]
+        if "situations" in entry:
+            total["situations"] = _added(total["situations"], entry["situations"])
+            total["noted"] = _added(total["noted"], entry["noted"])
     return list(totals.values())
+
+
+def _added(counts: Mapping[str, int], more: Mapping[str, int]) -> dict[str, int]:
+    return {name: counts.get(name, 0) + more.get(name, 0) for name in {**counts, **more}}

@@ -34,7 +34,7 @@ from kcontroller_chaos.evaluation.parts import (
     observed_part,
     operations_part,
 )
-from kcontroller_chaos.evaluation.plugin_calls import plugin_calls
+from kcontroller_chaos.evaluation.plugin_calls import breach_notes, plugin_calls
 from kcontroller_chaos.evaluation.recovery import elections, fault_records
 from kcontroller_chaos.evaluation.refusals import refusal_notes
 from kcontroller_chaos.evaluation.respawns import respawn_notes
@@ -272,6 +272,7 @@ def _notes(
 ) -> Iterator[str]:
     """Yields the notes in display order."""
     yield from (run.get("campaign") or {}).get("notes", ())
+    yield from breach_notes(history)
     yield from refusal_notes(history)
     yield from respawn_notes(measured.respawns)
     yield from write_notes(history, measured.figures)

@@ -4,7 +4,7 @@ This is the only module that knows older formats. Readers call it, and everythin
 upgraded in memory and never rewritten.
 
 Schema 1 covers two formats. Release 0.2.0 wrote what is now schema 2. Release 0.1.0 wrote the *legacy* format, which
-is recognised by the keys that it lacks. Schemas 3 to 10 only add keys and events. The functions here accept damaged input
+is recognised by the keys that it lacks. Schemas 3 to 11 only add keys and events. The functions here accept damaged input
 and leave it to their callers to reject.
 
 Schema 7 records a reason code beside each message on which a verdict depends. An event without its code gets it from
@@ -37,7 +37,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history.codes import Activity, Unfinished
 from pytest_kcontroller.model.text import json_or_none
 
-SCHEMA = 10
+SCHEMA = 11
 
 Json = dict[str, Any]
 E = TypeVar("E", bound=Mapping[str, Any])
@@ -46,11 +46,12 @@ ADDED_FIELDS: Mapping[str, Mapping[str, int]] = {
     "fault.asked": {"effects": 5},
     "node.status": {"stray_logs": 4},
     "node.stopping": {"error": 5},
-    "plugin.chosen": {"module": 9, "choice": 9},
+    "plugin.chosen": {"module": 9, "choice": 9, "builtin": 11, "strict_policies": 11},
     "process.exited": {"logged": 5},
     "program.ended": {"alive_us": 5},
     "run.audited": {"unchecked": 6, "obligations": 7},
     "selector.bad-answer": {"reason": 9, "traceback": 9, "input": 9},
+    "selector.no-leader": {"partitions": 11},
     "strategy.bad-answer": {"traceback": 9, "input": 9},
 }
 """Kind -> field -> the schema that added it. Older events are valid without such a field, so read it with `get`.

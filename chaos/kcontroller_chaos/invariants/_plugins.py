@@ -1,11 +1,31 @@
-"""Counts the calls of the selectors and the strategy that the user chose instead of the defaults."""
+"""Counts and judges the calls of the selectors and the strategy that the user chose instead of the defaults."""
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import PluginChosen, SelectorCalled, StrategyCalled
+from kcontroller_chaos.analysis.breaches import (
+    by_rule,
+    describe_call,
+    describe_rule,
+    is_violation,
+    plugin_label,
+    subject_of,
+)
+from kcontroller_chaos.analysis.failed_calls import call_witness
+from kcontroller_chaos.analysis.violations import Violation, first_of
+from kcontroller_chaos.checking import Verdict
+from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.model.history import (
+    PluginBreach,
+    PluginChosen,
+    PluginRuleFailed,
+    SelectorCalled,
+    StrategyCalled,
+)
+from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 
 
 def selector_calls(history: History) -> dict[tuple[str, str], int]:
@@ -21,3 +41,39 @@ def strategy_calls(history: History) -> dict[str, int]:
     """Returns name -> calls, with at most one entry."""
     calls = Counter(event["plugin"] for event in history.of(StrategyCalled))
     return {event["plugin"]: calls[event["plugin"]] for event in history.of(PluginChosen) if event["reason"] is None}
+
+
+def verdict_on_results(
+    history: History, invalid: Sequence[Verdict], checks: int, why: str, *, selectors: bool
+) -> Verdict:
+    """Combines the violations for `invalid` results with the breaches of the selectors, or else of the strategy."""
+    choices = history.of(PluginChosen)
+    breaches = [
+        event
+        for event in history.of(PluginBreach)
+        if (event["reason"] is not None) == selectors and is_violation(event, choices)
+    ]
+    violations = [*invalid, *_breach_violations(breaches, choices, checks)]
+    failures = [event for event in history.of(PluginRuleFailed) if (event["reason"] is not None) == selectors]
+    if violations or not failures:
+        return first_of(violations, checks, why)
+    first = failures[0]
+    seen = f"the own rule of {plugin_label(first['plugin'], first['reason'])} gave no verdict: {first['why']}"
+    return replace(Verdict.unknown(seen), checks=checks, witness=call_witness(first, choices) or None)
+
+
+def _breach_violations(breaches: Sequence[Event], choices: Sequence[Event], checks: int) -> Iterator[Violation]:
+    """Yields the first breach of each rule on each partition."""
+    for group in by_rule(breaches).values():
+        summary = describe_rule(group)
+        firsts: dict[str, Event] = {}
+        for breach in group:
+            firsts.setdefault(subject_of(breach), breach)
+        for subject, breach in firsts.items():
+            seen = f"{summary}; {describe_call(breach)}"
+            if breach["rule"] in POLICIES:
+                seen += f"; {waiver_hint(breach['rule'])}"
+            witness = {key: breach[key] for key in ("plugin", "rule", "topic", "partition", "t_us", "writer")}
+            witness |= call_witness(breach, choices)
+            where = f"{subject}, on {breach['writer']}"
+            yield Violation(checks=checks, seen=seen, where=where, witness=witness, aspect=breach["rule"])

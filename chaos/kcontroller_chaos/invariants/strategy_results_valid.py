@@ -1,18 +1,20 @@
 """Every result of an assignment strategy is valid. A plugin that raises or names an unknown broker fails the run.
 
 If a strategy raises, omits partitions, or names a duplicate or unknown broker, `striped` decides instead and this
-invariant is violated. `AssignmentError` is a valid result that rejects the topic. If the campaign's own topic is
-rejected, the verdict is "environment". If you choose a strategy and it is never called, the verdict is "never
-exercised".
+invariant is violated. So is it by a breach of the strategy's own rule or, with `strict_policies`, of a policy rule.
+`AssignmentError` is a valid result that rejects the topic. If the campaign's own topic is rejected, the verdict is
+"environment". If you choose a strategy and it is never called, the verdict is "never exercised".
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from kcontroller_chaos.analysis.failed_calls import call_witness
 from kcontroller_chaos.checking import SAFETY, Verdict, is_topic, writes
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.invariants._plugins import strategy_calls
+from kcontroller_chaos.invariants._plugins import strategy_calls, verdict_on_results
 from pytest_kcontroller.model.history import StrategyBadAnswer
 from pytest_kcontroller.model.wording import pluralize
 
@@ -20,7 +22,7 @@ from pytest_kcontroller.model.wording import pluralize
 class StrategyResultsValid(Invariant):
     name = "strategies-answer"
     kind = SAFETY
-    expected = "every assignment strategy result places all replicas on existing brokers"
+    expected = "every assignment strategy result places all replicas on existing brokers, and follows its rules"
     source = "this project: AssignmentStrategy.assign; the striped strategy replaces an invalid result"
 
     def check(self, history: History) -> Verdict:
@@ -31,11 +33,15 @@ class StrategyResultsValid(Invariant):
             checks = sum(chosen.values())
         else:
             checks = sum(1 for write in writes(history) if is_topic(write.path)) + len(invalid)
-        if not invalid:
-            return Verdict.of(checks, "the chosen strategy was never called" if chosen else "")
-        first = invalid[0]
-        count = pluralize(len(invalid), "invalid result")
-        seen = f"{first['plugin']} gave {count}, so the striped strategy decided; the first: {first['why']}"
-        witness = {key: first[key] for key in ("plugin", "topic", "t_us")}
-        witness |= call_witness(first, ())
-        return Verdict.violated(checks, seen=seen, where=f"the topic {first['topic']}", witness=witness)
+        violations = [_violation(invalid, checks)] if invalid else []
+        why = "the chosen strategy was never called" if chosen else ""
+        return verdict_on_results(history, violations, checks, why, selectors=False)
+
+
+def _violation(invalid: Sequence[Event], checks: int) -> Verdict:
+    first = invalid[0]
+    count = pluralize(len(invalid), "invalid result")
+    seen = f"{first['plugin']} gave {count}, so the striped strategy decided; the first: {first['why']}"
+    witness = {key: first[key] for key in ("plugin", "topic", "t_us")}
+    witness |= call_witness(first, ())
+    return Verdict.violated(checks, seen=seen, where=f"the topic {first['topic']}", witness=witness)

@@ -56,6 +56,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="whether a strategy must spread replicas over racks; auto: if it uses racks (default: %(default)s)",
     )
     parser.add_argument("--balanced", action="store_true", help="also check a strategy's leader and replica balance")
+    parser.add_argument(
+        "--strict-policies", action="store_true", help="fail on the policy rules that otherwise get a note"
+    )
     parser.add_argument("--may-reject", action="store_true", help="the same as --waive rejections")
     parser.add_argument(
         "--limit-s", type=arguments.seconds, metavar="S", help="time limit of a batch of calls (default: 1)"
@@ -74,6 +77,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.model.text import printable
     from pytest_kcontroller.plugin.manager import load_plugins
+    from pytest_kcontroller.runtime.own_rule import has_own_rule
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
     from pytest_kcontroller.testing.checking import check
     from pytest_kcontroller.testing.recipe import Recipe
@@ -90,10 +94,12 @@ def run(args: argparse.Namespace) -> int:
         rules = SelectorRules.of(plugins.selectors.make(choice), args.reason, where="--reason")
         subject = f"leader selector {args.name} for {', '.join(rules.reasons)}"
     else:
-        plugins.assignments.make(choice)
-        rules = StrategyRules({"spread": True, "any": False}.get(args.racks), args.balanced, args.may_reject)
+        own_rule = has_own_rule(plugins.assignments.make(choice))
+        rack_aware = {"spread": True, "any": False}.get(args.racks)
+        rules = StrategyRules(rack_aware, args.balanced, args.may_reject, own_rule=own_rule)
         subject = f"assignment strategy {args.name}"
-    rules = replace(rules, waived=checked_waivers(_split(args.waive), rules, where="--waive"))
+    waived = checked_waivers(_split(args.waive), rules, where="--waive")
+    rules = replace(rules, waived=waived, strict_policies=args.strict_policies)
     report = check(
         Recipe.registered(args.plugin, kind == _SELECTOR, choice), rules, args.limit_s or LIMIT_S, _names(args)
     )
@@ -145,12 +151,12 @@ def _lines(subject: str, report: Report) -> list[str]:
     rules = report.rules.descriptions
     lines = [f"{subject}:", *(f"  {rule:<21}  {report.status(rule)}" for rule in rules), "", *report.name_lines()]
     broken = report.rules_with(Verdict.FAILED)
-    for rule in broken:
-        lines += ["", *report.explain(rule, f"--waive {rule}").splitlines()]
+    for rule in (*broken, *report.noted):
+        lines += ["", *report.explain(rule, "--strict-policies").splitlines()]
     if report.checked_nothing:
         return [*lines, "", *report.explain_nothing("--brokers, --rack-names or --layout").splitlines()]
     total = f"{len(broken)} of {len(rules)} rules failed" + (f" on {report.inputs:,} inputs" if report.inputs else "")
-    for verdict in (Verdict.NEVER_EXERCISED, Verdict.WAIVED):
+    for verdict in (Verdict.NOTED, Verdict.NEVER_EXERCISED, Verdict.WAIVED):
         if names := report.rules_with(verdict):
             total += f"; {verdict}: {', '.join(names)}"
     return [*lines, "", total]
@@ -173,6 +179,7 @@ def _document(report: Report) -> dict[str, Any]:
         "passed": not report.violations and not report.checked_nothing,
         "inputs": report.inputs,
         "rules": rules,
+        "noted": [asdict(violation) for violation in report.noted.values()],
         "waived": report.rules_with(Verdict.WAIVED),
         "names": report.used,
         "unused_names": report.unused,

@@ -99,14 +99,21 @@ def run(args: argparse.Namespace) -> int:
 def _broken_rules(
     selector: object, choice: object, view: PartitionView, reason: ElectionReason
 ) -> list[dict[str, Any]]:
-    """Applies the contract to a result that the controller accepts. A contract covers only the selector's reasons."""
+    """Applies the rules of a run to a result that the controller accepts, unless the selector does not serve `reason`."""
+    from pytest_kcontroller.model.policies import SELECTOR_POLICIES, declared_waivers
     from pytest_kcontroller.model.selection import declared_reasons, defines_preferred_leader
-    from pytest_kcontroller.testing.selector_rules import POLICIES, evaluate_choice
+    from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
+    from pytest_kcontroller.testing.selector_rules import evaluate_choice
 
     if reason not in (declared_reasons(selector) or (reason,)):
         return []
-    problems = evaluate_choice(choice, view, reason, defines_preferred=defines_preferred_leader(selector))
-    return [{"rule": rule, "policy": rule in POLICIES, "problem": problem} for rule, problem in problems if problem]
+    problems = dict(evaluate_choice(choice, view, reason, defines_preferred=defines_preferred_leader(selector)))
+    if has_own_rule(selector):
+        (ruling,) = OwnRule(selector).apply([(view, reason, choice)])
+        problems[OWN_RULE] = ruling.problem
+    waived = declared_waivers(selector, SELECTOR_POLICIES)
+    broken = {rule: problem for rule, problem in problems.items() if problem and rule not in waived}
+    return [{"rule": rule, "policy": rule in SELECTOR_POLICIES, "problem": problem} for rule, problem in broken.items()]
 
 
 def _call(

@@ -21,7 +21,16 @@ from pytest_kcontroller.cluster.program.placeholders import NAMED_PORT, Placehol
 from pytest_kcontroller.cluster.program.ready import Ready
 from pytest_kcontroller.cluster.program.templates import Template
 
-BUILTIN_ONLY_KEYS = ("log_dirs", "assignment", "selectors", "plugin_limit_s", "kafka_compat", "mutant", "config")
+BUILTIN_ONLY_KEYS = (
+    "log_dirs",
+    "assignment",
+    "selectors",
+    "plugin_limit_s",
+    "strict_policies",
+    "kafka_compat",
+    "mutant",
+    "config",
+)
 """Cluster settings that do not apply to a user's program."""
 PEERS_HINT = "use {peers} in its command or env, or publish {advertise}"
 """The hint for a fault that needs links between the program's nodes."""

@@ -8,7 +8,7 @@ Source: kafka.controller.Election and ZkPartitionStateMachine.initializeLeaderAn
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from types import MappingProxyType
@@ -16,6 +16,7 @@ from types import MappingProxyType
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide import preflight
 from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
+from pytest_kcontroller.controller.decide.judge import Call, ChoiceJudge
 from pytest_kcontroller.controller.decide.selector_failure import SelectorFailure, encode_view
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import (
@@ -51,6 +52,8 @@ from pytest_kcontroller.runtime.tracebacks import format_traceback
 __all__ = ["Elected", "Elections", "Selectors", "first_leader", "rejection_reason"]
 
 Selectors = Mapping[ElectionReason, LeaderSelector]
+Judges = Mapping[ElectionReason, ChoiceJudge]
+NO_JUDGES: Judges = MappingProxyType({})
 LogEnds = Mapping[TopicPartition, Mapping[int, LogEnd]]
 
 
@@ -109,11 +112,21 @@ class _ElectionBatch:
         ends = self.log_ends.get(tp)
         return with_log_ends(view, ends) if ends else view
 
+    def calls(self, selections: Iterable[_Selection]) -> Iterator[Call]:
+        """Yields each selection with the input that the selector got for it."""
+        counts = dict(self.counts)
+        table = self.context.table(counts)
+        for (tp, state), selection in zip(self.states.items(), selections, strict=False):
+            view = self.view(tp, table, self.context.placement(tp.topic))
+            yield Call(tp, view, selection.choice, valid=selection.failure is None)
+            _count(counts, state, selection)
+
 
 class Elections:
     """Runs the configured selectors, with the trusted default selectors as fallback.
 
-    `limit_s` is the real time that a plugin's selector may take for one batch.
+    `limit_s` is the real time that a plugin's selector may take for one batch. `judges` has an entry for each reason
+    whose selector the user chose.
     """
 
     def __init__(
@@ -123,11 +136,13 @@ class Elections:
         record: Record,
         *,
         limit_s: float = LIMIT_S,
+        judges: Judges = NO_JUDGES,
     ) -> None:
         self._chosen = chosen
         self._defaults = defaults
         self._record = record
         self._limit_s = limit_s
+        self._judges = judges
         self.defines_preferred_leader = defines_preferred_leader(chosen.get(ElectionReason.PREFERRED))
         self._needs = {reason: LogEndsNeed.of(selector) for reason, selector in chosen.items()}
         self._trusted = tuple(type(selector) for selector in defaults.values())
@@ -195,9 +210,11 @@ class Elections:
         if type(selector) in self._trusted:
             self._select_remaining(batch, selector, selections)
             self._record_calls(selector, reason, len(selections))
-        else:
-            if states and self._timed_out.get(selector.name) != context.epoch:
-                selections = self._select_with_timeout(batch, selector)
+        elif states and self._timed_out.get(selector.name) != context.epoch:
+            selections = self._select_with_timeout(batch, selector)
+        if selections and reason in self._judges:
+            self._judges[reason].judge(context, batch.calls(selections))
+        if len(selections) < len(states):
             self._select_remaining(batch, self._defaults[reason], selections)
         for state, selection in zip(states.values(), selections, strict=True):
             _count(counts, state, selection)
@@ -211,7 +228,7 @@ class Elections:
         """Takes the partitions that an `offline` election left unchanged, and records those that have a clean leader."""
         reason = ElectionReason.OFFLINE
         selector = self._chosen[reason]
-        default = self._defaults[reason]
+        default = self._judges[reason].builtin if reason in self._judges else self._defaults[reason]
         if type(selector) is type(default):
             return
         table = context.table({})
@@ -230,6 +247,7 @@ class Elections:
                     partition=tp.partition,
                     candidate=candidate,
                     affected=len(missed),
+                    partitions=" ".join(str(tp) for tp, _ in missed),
                 )
             )
 

@@ -17,7 +17,7 @@ from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, FailureReason, PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import NO_LEADER, Broker, LeaderAndIsr, TopicPartition, why_unavailable
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.history import LeaderElected, Record, SelectorPreferred
+from pytest_kcontroller.model.history import LeaderElected, Record, SelectorPreferred, SelectorWaited, SelectorWaiting
 from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.zookeeper.znodes import topic_path
 
@@ -264,7 +264,12 @@ class PartitionMachine:
         async for chunk in Chunks(states.items()):
             for tp, broker in self._elections.replicas_to_read(context, chunk, reason, unclean):
                 replicas.setdefault(context.brokers[broker], []).append(tp)
-        return await self._log_ends.read(replicas)
+        if not replicas:
+            return {}
+        self._record(SelectorWaiting(epoch=context.epoch, brokers=sorted(broker.id for broker in replicas)))
+        ends = await self._log_ends.read(replicas)
+        self._record(SelectorWaited(epoch=context.epoch))
+        return ends
 
     def _on_elected(self, states: States, reason: str) -> None:
         self._context.set_partition_state(states, PartitionState.ONLINE)

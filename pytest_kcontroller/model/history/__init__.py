@@ -97,6 +97,14 @@ from pytest_kcontroller.model.history.node import (
     NodeStopping,
     ZkState,
 )
+from pytest_kcontroller.model.history.plugins import (
+    PluginBreach,
+    PluginJudged,
+    PluginRuleFailed,
+    SelectorDiffered,
+    SelectorWaited,
+    SelectorWaiting,
+)
 from pytest_kcontroller.model.history.preference import SelectorDefinesPreferred, SelectorPreferred
 from pytest_kcontroller.model.history.program import ProgramEnded, ProgramSaid
 from pytest_kcontroller.model.history.timing import BrokerMetadata, RunTiming
@@ -157,7 +165,10 @@ __all__ = [
     "NodeStarted",
     "NodeStatus",
     "NodeStopping",
+    "PluginBreach",
     "PluginChosen",
+    "PluginJudged",
+    "PluginRuleFailed",
     "ProcessExited",
     "ProgramEnded",
     "ProgramPrinted",
@@ -179,8 +190,11 @@ __all__ = [
     "SelectorBadAnswer",
     "SelectorCalled",
     "SelectorDefinesPreferred",
+    "SelectorDiffered",
     "SelectorNoLeader",
     "SelectorPreferred",
+    "SelectorWaited",
+    "SelectorWaiting",
     "SessionGranted",
     "SessionMoved",
     "StrategyBadAnswer",

@@ -259,3 +259,4 @@ class SelectorNoLeader(HistoryEvent):
     partition: Partition
     candidate: Annotated[int, About("the broker that the built-in selector would have elected")]
     affected: Annotated[int, About("the number of such partitions in this batch; the event names the first")]
+    partitions: Annotated[str, About("all these partitions, separated by spaces")] = ""

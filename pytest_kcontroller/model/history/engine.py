@@ -238,6 +238,8 @@ class PluginChosen(EngineEvent):
     reason: Annotated[str | None, About("the election reason of a selector; null for a strategy")]
     module: Annotated[str, About("the module to load with `--plugin`; empty if none is needed")] = ""
     choice: Annotated[str, About("the name, or a table with the name and the options, as JSON text")] = ""
+    builtin: Annotated[bool, About("whether the plugin ships with this package")] = False
+    strict_policies: Annotated[bool, About("whether a breach of a policy rule is a violation")] = False
 
 
 @event

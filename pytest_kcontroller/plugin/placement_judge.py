@@ -1,0 +1,88 @@
+"""Checks each result of a chosen strategy against the contract's rules and its own. It changes no placement."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from itertools import islice
+
+from pytest_kcontroller.hookspecs import AssignmentStrategy
+from pytest_kcontroller.model import placement_rules, policies, situations
+from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
+from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginJudged, PluginRuleFailed
+from pytest_kcontroller.model.placement_rules import Placement
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.requests import copy_request, encode_request
+from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
+
+MAX_SHOWN = 12
+"""How many partitions of a placement a breach shows."""
+
+
+class PlacementJudge:
+    """`strategy` is a second instance, whose `assign` the judge never calls. The methods yield the events to record."""
+
+    def __init__(self, strategy: AssignmentStrategy) -> None:
+        self._name = strategy.name
+        self._waived = policies.declared_waivers(strategy, policies.STRATEGY_POLICIES)
+        self._own_rule = OwnRule(strategy) if has_own_rule(strategy) else None
+        self._reads_racks = False
+        self._rack_breaches: list[PluginBreach] = []
+        """They wait until a call reads a rack, because a strategy may ignore racks altogether."""
+
+    def called(self, request: AssignmentRequest) -> HistoryEvent:
+        counts = Counter(situations.of_request(request))
+        return PluginJudged(plugin=self._name, reason=None, situations=dict(counts))
+
+    def rejected(self, request: AssignmentRequest, error: AssignmentError) -> Iterator[HistoryEvent]:
+        problem = placement_rules.rejection_problem(request, rejected=True)
+        if problem and policies.REJECTIONS not in self._waived:
+            yield self._breach(policies.REJECTIONS, problem, request, f"AssignmentError: {safe_repr(error, str)}")
+
+    def placed(self, request: AssignmentRequest, placement: Placement, *, read_racks: bool) -> Iterator[HistoryEvent]:
+        result = _abridged(placement)
+        problem = placement_rules.spread_problem(placement, request)
+        if problem and policies.SPREAD not in self._waived:
+            yield self._breach(policies.SPREAD, problem, request, result)
+
+        problem = placement_rules.rack_problem(placement, request)
+        if problem and policies.CONSISTENT_RACKS not in self._waived:
+            self._rack_breaches.append(self._breach(policies.CONSISTENT_RACKS, problem, request, result))
+        self._reads_racks |= read_racks
+        if self._reads_racks:
+            yield from self._rack_breaches
+            self._rack_breaches.clear()
+
+        if self._own_rule is not None:
+            (ruling,) = self._own_rule.apply([(copy_request(request), dict(placement))])
+            if not ruling.decided:
+                yield PluginRuleFailed(
+                    plugin=self._name,
+                    reason=None,
+                    topic=request.topic,
+                    why=ruling.problem,
+                    traceback=ruling.traceback,
+                    input=encode_request(request),
+                )
+            elif ruling.problem:
+                yield self._breach(OWN_RULE, ruling.problem, request, result, ruling.traceback)
+
+    def _breach(
+        self, rule: str, why: str, request: AssignmentRequest, result: str, traceback: str = ""
+    ) -> PluginBreach:
+        return PluginBreach(
+            plugin=self._name,
+            reason=None,
+            rule=rule,
+            topic=request.topic,
+            partition=None,
+            why=why,
+            result=result,
+            traceback=traceback,
+            input=encode_request(request),
+        )
+
+
+def _abridged(placement: Placement) -> str:
+    shown = repr(dict(islice(placement.items(), MAX_SHOWN)))
+    return shown if len(placement) <= MAX_SHOWN else f"{shown} and {len(placement) - MAX_SHOWN} more partitions"

@@ -1,0 +1,78 @@
+"""Applies a plugin's own rule: its method `kcontroller_check`, which gets the input and the result of a call."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
+from pytest_kcontroller.runtime.scale import scale_timeout
+from pytest_kcontroller.runtime.tracebacks import format_traceback
+
+METHOD = "kcontroller_check"
+OWN_RULE = "own-rule"
+LIMIT_S = 5.0
+"""The real time for one batch of results. It is independent of `plugin_limit_s`."""
+
+
+class Ruling(NamedTuple):
+    """`problem` is empty if the rule holds. Unless `decided`, it says why the rule gave no verdict."""
+
+    problem: str = ""
+    traceback: str = ""
+    decided: bool = True
+
+
+def has_own_rule(plugin: object) -> bool:
+    return getattr(plugin, METHOD, None) is not None
+
+
+class OwnRule:
+    """The rule of one plugin object. After a timeout, the rule is not called again."""
+
+    def __init__(self, plugin: object) -> None:
+        self._check: Callable[..., object] = getattr(plugin, METHOD)
+        self._disabled: Ruling | None = None
+        if sys.flags.optimize:
+            self._disabled = Ruling(f"Python runs with -O, which removes the assertions of {METHOD}", decided=False)
+
+    def apply(self, calls: Sequence[Sequence[object]]) -> list[Ruling]:
+        """Returns one ruling for each list of arguments."""
+        rulings: list[Ruling] = []
+
+        def apply_all() -> None:
+            for arguments in calls:
+                rulings.append(self._apply(arguments))
+
+        if calls and self._disabled is None:
+            try:
+                call_with_timeout(scale_timeout(LIMIT_S), apply_all)
+            except CallTimeoutError as timeout:
+                self._disabled = Ruling(f"{METHOD}: {timeout}", timeout.stack, decided=False)
+        finished = rulings[:]  # an abandoned call may still append
+        if self._disabled is not None:
+            finished += [self._disabled] * (len(calls) - len(finished))
+        return finished
+
+    def _apply(self, arguments: Sequence[object]) -> Ruling:
+        try:
+            result = self._check(*arguments)
+        except AssertionError as error:
+            message = safe_repr(error, _first_line)
+            return Ruling(message or f"an assertion of {METHOD} failed", format_traceback(error))
+        except CallAborted:
+            raise
+        except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
+            return Ruling(f"{METHOD} raised {safe_repr(error)}", format_traceback(error), decided=False)
+        if result is None or result is True:
+            return Ruling()
+        if result is False:
+            return Ruling(f"{METHOD} returned False")
+        return Ruling(f"{METHOD} returned {safe_repr(result)}; use assert, or return True or False", decided=False)
+
+
+def _first_line(error: object) -> str:
+    """pytest adds the operands of an assertion below its message."""
+    return str(error).partition("\n")[0]
