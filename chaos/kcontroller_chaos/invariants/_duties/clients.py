@@ -87,6 +87,8 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
     lag_us = settings.REPLICA_LAG_TIME_MAX_MS.of(health.config) * 1000
     for follower, (cut_us, healed_us) in _data_cuts(history):
         for period, _, state in facts.lasting:
+            if not period.start_us < cut_us < period.end_us:
+                continue
             if follower not in state.isr or state.leader in (follower, NO_LEADER):
                 continue
             sent_us = _first_produce_us(facts, period, state.leader, cut_us)
@@ -95,12 +97,11 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
 
             lagging_us = max(cut_us + lag_us, sent_us + health.bound_us)
             checked_us = lagging_us + lag_us // 2  # a leader checks its followers twice per lag time
-            start_us = min(sent_us, cut_us)
             end_us = checked_us + MAX_BACKOFF_US + health.bound_us
-            if period.start_us < start_us and end_us < min(period.end_us, healed_us):
+            if end_us < min(period.end_us, healed_us):
                 what = f"the removal of replica {follower}, which cannot fetch, from the ISR of {period.tp}"
                 needs = health.serving(state.leader).blocked(facts.faults(state.leader))
-                yield Due(what, period.tp, (start_us, end_us), needs, wait_us=None)
+                yield Due(what, period.tp, (cut_us, end_us), needs, wait_us=None)
 
 
 def _first_produce_us(facts: Facts, period: PartitionPeriod, leader: int, after_us: int) -> int | None:
