@@ -160,6 +160,11 @@ def test_a_failure_names_the_exception_of_the_identity(reported):
     assert_finds(tracked, "nothing-lost", ["violated: *; `identity` failed on the report of b'x': ValueError(*"])
 
 
+def test_a_failure_names_the_fields_that_a_report_lacks():
+    tracked = topic("", sent="x@5", identity=key_and_value)
+    assert_finds(tracked, "nothing-lost", ["violated: *on the report of b'x': the report has no key or headers"])
+
+
 @pytest.mark.parametrize(
     ("value", "identity"),
     [("é", "é".encode()), (bytearray(b"a"), b"a"), ((1, ("a",)), (1, (b"a",))), (frozenset("a"), frozenset([b"a"]))],

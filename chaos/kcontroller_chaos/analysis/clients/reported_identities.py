@@ -41,7 +41,7 @@ class ReportedIdentities:
         self._stored = stored
         self._aborted = aborted
         self.errors: dict[Mention, str] = {}
-        """What `identity` raised for each report that got no identity."""
+        """Why `identity` failed, for each report that got no identity."""
 
     def find(self, report: Mention, known: Collection[Hashable]) -> Hashable:
         """Returns the report's identity, or None. `known` has the identities of the messages that it may refer to."""
@@ -61,8 +61,11 @@ class ReportedIdentities:
             if identity is None and not guessed:
                 return assumed
 
-        if identity is None and (record_error or error):
-            self.errors[report] = record_error or error
+        if identity is None and record_error:
+            self.errors[report] = record_error
+        elif identity is None and error and (lacking := _lacking_fields(report)):
+            # That exception is about the partial record, which the test knows nothing of.
+            self.errors[report] = f"the report has no {' or '.join(lacking)}"
         return identity
 
     def assumed(self, report: Mention) -> Hashable:
@@ -149,3 +152,8 @@ def _reported_fields(report: Mention) -> dict[str, Any]:
     headers = UNKNOWN if report.headers is None else report.headers
     fields = {"key": report.key, "value": report.value, "headers": headers}
     return {name: value for name, value in fields.items() if value is not UNKNOWN}
+
+
+def _lacking_fields(report: Mention) -> list[str]:
+    reported = _reported_fields(report)
+    return [name for name in ("key", "value", "headers") if name not in reported]
