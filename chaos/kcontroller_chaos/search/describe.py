@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.analysis.breaches import plugin_label, rule_label
 from kcontroller_chaos.analysis.failed_calls import call_lines, without_call
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.checking import Outcome, plain_name, plain_text
@@ -19,6 +20,8 @@ from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.invariants import kcontroller_invariants
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from pytest_kcontroller.model.plugin_wording import describe_effect, never_occurred, occurred
+from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
 from pytest_kcontroller.model.wording import inflect, pluralize
 from pytest_kcontroller.plugin.manager import shell_command
@@ -133,15 +136,33 @@ def failure_lines(run: RunSummary, reason: str) -> list[str]:
 
 
 def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[str]:
-    """Yields a line such as `selector mine (offline): 12 calls` for each plugin. `scope` follows the count."""
+    """Yields a line such as `selector mine (offline): 12 calls` for each plugin, and its situations below it.
+
+    `scope` follows the count of several runs. These also get their noted breaches, which one run has among its notes.
+    """
     for entry in entries:
-        name = entry["name"]
         calls = entry["calls"]
-        subject = f"selector {name} ({entry['reason']})" if entry["reason"] else f"assignment strategy {name}"
-        count = f"{calls:,} {inflect(calls, 'call')}{scope}"
-        if not calls:
-            count = f"{Outcome.NEVER_EXERCISED}, 0 calls{scope}"
-        yield printable_lines(f"{subject}: {count}")
+        count = f"{calls:,} {inflect(calls, 'call')}" if calls else f"{Outcome.NEVER_EXERCISED}, 0 calls"
+        effect = describe_effect(calls, entry.get("differed"), entry.get("options"))
+        lines = [f"{plugin_label(entry['name'], entry['reason'])}: {count}{scope}{effect}"]
+        if calls:
+            lines += _situation_lines(entry.get("situations", {}))
+        if scope:
+            lines += _noted_lines(entry.get("noted", {}))
+        yield from map(printable_lines, lines)
+
+
+def _situation_lines(counts: Mapping[str, int]) -> Iterator[str]:
+    if text := occurred(counts):
+        yield f"  situations: {text}"
+    if text := never_occurred(counts):
+        yield f"  never occurred: {text}"
+
+
+def _noted_lines(counts: Mapping[str, int]) -> Iterator[str]:
+    for rule, count in counts.items():
+        hint = f"; {waiver_hint(rule)}" if rule in POLICIES else ""
+        yield f"  note: broke {rule_label(rule)} in {count:,} {inflect(count, 'call')}{hint}"
 
 
 def _invariant_lines(run: RunSummary) -> Iterator[str]:

@@ -1,0 +1,43 @@
+"""Words for what a run tested of a chosen selector or strategy, shared by pytest, the commands and the report."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pytest_kcontroller.model import situations
+
+NEVER_DIFFERED = "NEVER DIFFERED"
+_MAX_OPTIONS_LENGTH = 200
+_SITUATION_LABELS = {
+    situations.UNCLEAN: "unclean election",
+    situations.NO_LIVE_ISR: "no live ISR member",
+    situations.OUT_OF_SYNC: "out-of-sync replica",
+    situations.FAILED_LOG_DIR: "failed log directory",
+    situations.SPARSE_IDS: "sparse broker ids",
+}
+
+
+def describe_effect(calls: int, differed: int | None, options: str | None) -> str:
+    """Returns the text that follows a count of calls. `differed` is None for a strategy, and if it is unknown."""
+    text = ""
+    if calls and differed is not None:
+        text += f", {differed:,} differed" if differed else f", {NEVER_DIFFERED}"
+        text += " from the built-in rule"
+    if options:
+        ellipsis = "..." if len(options) > _MAX_OPTIONS_LENGTH else ""
+        text += f"; options {options[:_MAX_OPTIONS_LENGTH]}{ellipsis}"
+    return text
+
+
+def occurred(counts: Mapping[str, int]) -> str:
+    """Returns `reassignment 12, new controller 3` for the calls by situation."""
+    return ", ".join(f"{_label(name)} {count:,}" for name, count in counts.items() if count)
+
+
+def never_occurred(counts: Mapping[str, int]) -> str:
+    """Names the situations without a call."""
+    return ", ".join(_label(name) for name, count in counts.items() if not count)
+
+
+def _label(situation: str) -> str:
+    return _SITUATION_LABELS.get(situation, situation.replace("-", " "))
