@@ -39,7 +39,7 @@ class _Latency:
     def __init__(self, links: Iterable[Impairment]) -> None:
         delays = {(link.start_us, link.end_us, link.delay.round_trip_us(0)) for link in links if link.delay is not None}
         changes = Counter[int]()
-        for start_us, end_us, delay_us in delays:
+        for start_us, end_us, delay_us in sorted(delays):
             if start_us < end_us:
                 changes[start_us] += delay_us
                 changes[end_us] -= delay_us
@@ -65,7 +65,7 @@ class Waits:
         self._health = Health(history)
         self._by_leader: dict[int, list[Span]] = {}
         self._blocked: dict[tuple[int | None, tuple[Part, ...], int | None], list[Span]] = {}
-        self._latencies: dict[tuple[frozenset[int | None], int], _Latency] = {}
+        self._latencies: dict[tuple[tuple[int | None, ...], int], _Latency] = {}
 
     def for_controller(self, from_us: int, to_us: int) -> list[Span]:
         """Returns the parts of this period in which no controller could write to ZooKeeper."""
@@ -88,7 +88,7 @@ class Waits:
             return []
 
         terms = self._facts.controllers
-        nodes = frozenset(term.node for term in terms if term.start_us <= to_us and from_us <= term.end_us)
+        nodes = tuple(dict.fromkeys(term.node for term in terms if term.start_us <= to_us and from_us <= term.end_us))
         if (nodes, broker) not in self._latencies:
             links = (link for node in nodes for link in self._health.impairments(Part.CONTROL, node=node, peer=broker))
             self._latencies[nodes, broker] = _Latency(links)
