@@ -1,6 +1,6 @@
 """Measures the controller's CPU time for failover, broker failure, controlled shutdown, and topic creation and changes.
 
-    python benchmarks/controller.py [--partitions 10000 100000] [--against REV] [--repeat 1] [--json]
+    python benchmarks/controller.py [--partitions 10000 100000] [--against REV] [--selector NAME] [--repeat 1] [--json]
 
 The real controller and store run without sockets, on an in-memory ZooKeeper session whose cost is not counted. There are
 5 brokers, replication factor 2 and 50 partitions per topic. The times include encoding and framing each request, decoding
@@ -8,6 +8,7 @@ and handling each response, and writing the history to a file. Creating the resp
 
 `--against REV` also measures an older revision in a temporary worktree, and prints both with ratios. The garbage collector
 is configured as in a node of the measured revision. `--repeat` alternates the revisions and keeps each row's fastest result.
+`--selector` chooses a built-in selector for `offline` and `controlled_shutdown`, so that its results are judged.
 The output ends with a CPU speed check (ten million additions), because contention for a core also inflates CPU seconds.
 
 Columns: `load` reads and decodes znodes; `replicas` and `partitions` are the state machines; `write` is Store.write_each;
@@ -36,6 +37,7 @@ from revisions import measured_in, worktree
 from pytest_kcontroller.controller import controller as controller_module
 from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition, TopicState
+from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.node import process as node_process
 from pytest_kcontroller.runtime.holds import Holds
 from pytest_kcontroller.runtime.real import Recorder
@@ -232,8 +234,9 @@ def _response_to(request: Any) -> Any:
 class Bench:
     """An in-memory ZooKeeper tree with `partitions` partitions, and a controller on it."""
 
-    def __init__(self, phases: Phases, partitions: int, history: Path) -> None:
+    def __init__(self, phases: Phases, partitions: int, history: Path, selector: str | None) -> None:
         self.phases, self._history = phases, history
+        self._selector = selector
         self.tree = MemoryTree()
         self.topics = partitions // PER_TOPIC
         for path in PERSISTENT_PATHS:
@@ -253,6 +256,15 @@ class Bench:
     def _make_controller(self) -> Controller:
         builtin = load_plugins(installed=False).selectors_for({})
         runtime: Any = BenchmarkRuntime(self.phases, self._history)
+        if self._selector is not None:
+            from pytest_kcontroller.controller.decide.judge import ChoiceJudge
+
+            selector = load_plugins(installed=False).selectors.make(self._selector)
+            reasons = (ElectionReason.OFFLINE, ElectionReason.CONTROLLED_SHUTDOWN)
+            chosen = builtin | dict.fromkeys(reasons, selector)
+            judges = {reason: ChoiceJudge(selector, builtin[reason], reason, runtime.record) for reason in reasons}
+            channels = self._make_channels
+            return Controller(runtime, NODE, {}, chosen, builtin, lambda _: None, channels=channels, judges=judges)
         if "channels" in inspect.signature(Controller.__init__).parameters:
             return Controller(runtime, NODE, {}, builtin, builtin, lambda _: None, channels=self._make_channels)
         controller_module.Channels = lambda *args, **_: self._make_channels(args[4])
@@ -340,12 +352,12 @@ def _replicas(number: int) -> tuple[int, int]:
 # --- the rows ---------------------------------------------------------------------------------------------------------
 
 
-async def measure(phases: Phases, partitions: int) -> dict[str, dict[str, float]]:
+async def measure(phases: Phases, partitions: int, selector: str | None) -> dict[str, dict[str, float]]:
     """Returns row -> column -> CPU seconds or count. Two controllers are elected, and the faster failover is reported."""
     with tempfile.TemporaryDirectory() as directory:
         history = Path(directory) / "node-1.jsonl"
-        first = await run(Bench(phases, partitions, history), _first_rows)
-        second = await run(Bench(phases, partitions, history), _second_rows)
+        first = await run(Bench(phases, partitions, history, selector), _first_rows)
+        second = await run(Bench(phases, partitions, history, selector), _second_rows)
     failover = min(first["failover"], second["failover"], key=lambda row: row["total"])
     return {**first, **second, "failover": failover}
 
@@ -425,6 +437,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="measure the controller's CPU time, without ZooKeeper and sockets")
     parser.add_argument("--partitions", type=int, nargs="+", default=[10_000, 100_000], metavar="N")
     parser.add_argument("--against", metavar="REV", help="also measure this revision of the repository")
+    parser.add_argument("--selector", metavar="NAME", help="choose this selector, such as least-loaded")
     parser.add_argument(
         "--repeat", type=int, default=1, metavar="TIMES", help="number of repetitions; the fastest is reported"
     )
@@ -438,7 +451,7 @@ def main() -> None:
     phases.wrap_all(PHASE_FUNCTIONS)
     additions = [additions_s()]
     for _ in range(args.repeat):
-        keep_fastest(results["now"], measured(phases, args.partitions))
+        keep_fastest(results["now"], measured(phases, args.partitions, args.selector))
         additions.append(additions_s())
         if args.against:
             keep_fastest(results["before"], measured_at(args.against, args.partitions))
@@ -459,8 +472,8 @@ Tables = dict[str, dict[str, dict[str, float]]]
 """Partition count (a string, for JSON) -> row -> column -> value."""
 
 
-def measured(phases: Phases, counts: Iterable[int]) -> Tables:
-    return {str(count): asyncio.run(measure(phases, count)) for count in counts}
+def measured(phases: Phases, counts: Iterable[int], selector: str | None = None) -> Tables:
+    return {str(count): asyncio.run(measure(phases, count, selector)) for count in counts}
 
 
 def keep_fastest(results: Tables, more: Tables) -> None:

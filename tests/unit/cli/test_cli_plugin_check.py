@@ -43,7 +43,7 @@ def test_a_correct_selector_passes_for_its_reasons(tmp_path: Path, capsys: pytes
     assert main([*CHECK, "mine"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[0] == "leader selector mine for offline, preferred:"
-    assert lines[-1].startswith("0 of 11 rules failed on ")
+    assert lines[-1].startswith("0 of 13 rules failed on ")
     assert not (tmp_path / ".hypothesis").exists()
 
 

@@ -150,8 +150,8 @@ def test_the_output_names_the_brokers_and_the_waiver(capsys: pytest.CaptureFixtu
     assert main(["plugins", "check", *PLUGIN, "cordon", "--may-reject"]) == 1
     output = capsys.readouterr().out
     assert "\nbrokers used: 1003\n" in output
-    assert "  policy  if this is intended, waive the rule with --waive spread\n" in output
-    assert output.endswith("; never exercised: racks; waived: rejections\n")
+    assert '  policy  if this is intended, add "spread" to the list `kcontroller_waive` ' in output
+    assert output.endswith("; never exercised: racks, consistent-racks; waived: rejections\n")
 
 
 @pytest.mark.parametrize(
@@ -193,9 +193,9 @@ def test_contract_classes_skip_what_they_did_not_check(tmp_path: Path) -> None:
     (tmp_path / "site_plugins.py").write_text(Path(site_plugins.__file__).read_text())
     (tmp_path / "test_site.py").write_text(CLASSES)
     output = run_pytest("-v", "-rs", "-p", "no:cacheprovider", cwd=tmp_path).stdout
-    assert "3 failed, 24 passed, 6 skipped" in output
+    assert "3 failed, 24 passed, 9 skipped" in output
     assert "spread: waived" in output and "racks: never exercised" in output
-    assert "waive the rule with `waive = ['spread']` in TestPolicy" in output
+    assert 'add "spread" to the list `kcontroller_waive`' in output
     assert "TestNothing::test_rule[placement] FAILED" in output and "nothing was checked" in output
 
 

@@ -339,9 +339,11 @@ def broken(report: Report, rule: str = "") -> set[str]:
 
 
 def test_every_rule_has_a_faulty_plugin() -> None:
-    elsewhere = {*selector_rules.POLICIES, selector_rules.STABLE}  # test_contract_names.py, test_contract_preference.py
+    # test_contract_names.py, test_contract_preference.py and test_contract_policies.py have the others.
+    elsewhere = {*selector_rules.POLICIES, selector_rules.STABLE, "own-rule"}
     assert {*SELECTORS.values(), *elsewhere} == set(selector_rules.RULES)
-    assert set(STRATEGIES.values()) == {*strategy_rules.RULES, *strategy_rules.BALANCE_RULES}
+    elsewhere = {"consistent-racks", "own-rule"}
+    assert {*STRATEGIES.values(), *elsewhere} == {*strategy_rules.RULES, *strategy_rules.BALANCE_RULES}
 
 
 @pytest.mark.slow

@@ -1,0 +1,143 @@
+"""A campaign's verdict and notes for a plugin that breaks a rule."""
+
+from __future__ import annotations
+
+import itertools
+
+import pytest
+
+from kcontroller_chaos import search
+
+pytestmark = pytest.mark.simulated
+
+PLUGIN = """
+from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
+from kcontroller_plugins.selectors.offline import OfflineSelector
+from pytest_kcontroller.hookspecs import hookimpl
+from pytest_kcontroller.model.election import LeaderChoice
+
+class Selector:
+    name = "mine"
+    def select(self, partition, reason):
+        return OfflineSelector().select(partition, reason)
+{selector}
+
+class Strategy(RackAwareStrategy):
+    name = "mine"
+{strategy}
+
+@hookimpl
+def kcontroller_leader_selectors():
+    return [Selector]
+
+@hookimpl
+def kcontroller_assignment_strategies():
+    return [Strategy]
+"""
+CAMPAIGN = """
+[campaign]
+name = "judged"
+duration_s = 3
+
+[cluster]
+session_timeout_ms = 1000
+config = {{ "unclean.leader.election.enable" = true }}
+{cluster}
+
+[[topics]]
+name = "my-orders"
+replicas = [[1, 2, 0]]
+
+[[topics]]
+name = "placed"
+partitions = 3
+replication_factor = 2
+
+[[faults]]
+kind = "{fault}"
+target = "node:1"
+at_s = 0.2
+duration_s = 2
+"""
+SHRINKS = """
+    def select(self, partition, reason):
+        choice = OfflineSelector().select(partition, reason)
+        return choice and LeaderChoice(choice.leader, (choice.leader,))
+"""
+DECLINES = """
+    def select(self, partition, reason):
+        return None
+"""
+OFFLINE = 'selectors.offline = "mine"'
+SHUTDOWN = 'selectors.controlled_shutdown = "mine"'
+STRICT = "\nstrict_policies = true"
+MODULES = (f"kct_judged_{number}" for number in itertools.count())
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    def run(cluster, *, selector="", strategy="", fault="kill"):
+        module = next(MODULES)
+        (tmp_path / f"{module}.py").write_text(PLUGIN.format(selector=selector, strategy=strategy))
+        monkeypatch.syspath_prepend(tmp_path)
+        campaign = CAMPAIGN.format(cluster=cluster, fault=fault)
+        spec = search.RunSpec(campaign=campaign, backend="sim", plugins=(module,), out=tmp_path)
+        (summary,) = search.run(spec, executor=search.InProcessExecutor())
+        return summary.details
+
+    return run
+
+
+def failed(verdicts):
+    entries = verdicts["invariants"]
+    return {entry["name"]: entry for entry in entries if entry["verdict"] in ("violated", "unknown")}
+
+
+@pytest.mark.parametrize("name", ["mine", "offline"])
+def test_a_safety_breach_is_a_violation_with_the_call(run, name):
+    """A plugin is judged even if it takes the default's name."""
+    verdicts = run(f'selectors.offline = "{name}"', selector=f"    name = {name!r}\n{SHRINKS}")
+    assert list(failed(verdicts)) == ["selectors-answer"]
+    entry = failed(verdicts)["selectors-answer"]
+    assert f"selector {name} (offline) broke the safety rule `isr` in 1 call; for my-orders-0" in entry["seen"]
+    assert "LeaderChoice(leader=2, isr=(2,)" in entry["seen"]
+    assert entry["witness"]["failed_call"]["command"].startswith(f"kcontroller run-selector {name} ")
+
+
+def test_a_built_in_selector_keeps_its_verdict(run):
+    verdicts = run('selectors.offline = "reassigned"')
+    assert verdicts["overall"] == "held"
+    assert any("selector reassigned (offline) broke the safety rule `isr`" in note for note in verdicts["notes"])
+
+
+def test_availability_has_one_invariant(run):
+    verdicts = run(OFFLINE + STRICT, selector=DECLINES)
+    assert "offline-selector-elects" in failed(verdicts)
+    assert "selectors-answer" not in failed(verdicts)
+
+
+@pytest.mark.parametrize(
+    ("strict", "waive", "overall", "noted"),
+    [("", [], "held", True), (STRICT, [], "violated", False), (STRICT, ["shutdown-election"], "held", False)],
+)
+def test_a_policy_breach_is_a_note_a_failure_or_waived(run, strict, waive, overall, noted):
+    verdicts = run(SHUTDOWN + strict, selector=f"    kcontroller_waive = {waive}\n{DECLINES}", fault="graceful_stop")
+    assert verdicts["overall"] == overall
+    assert any("broke the policy rule `shutdown-election` in " in note for note in verdicts["notes"]) == noted
+    assert bool(verdicts["plugin_calls"][0]["noted"]) == noted
+
+
+@pytest.mark.parametrize(("body", "overall"), [("pass", "held"), ("assert 0", "violated"), ("{}[0]", "unknown")])
+@pytest.mark.parametrize(
+    ("kind", "cluster", "invariant"),
+    [("selector", OFFLINE, "selectors-answer"), ("strategy", 'assignment = "mine"', "strategies-answer")],
+)
+def test_the_own_rule_decides(run, kind, cluster, invariant, body, overall):
+    verdicts = run(cluster, **{kind: f"    def kcontroller_check(self, *call):\n        {body}"})
+    assert verdicts["overall"] == overall
+    assert list(failed(verdicts)) == ([] if overall == "held" else [invariant])
+
+
+def test_older_attributes_named_check_and_waive_are_not_read(run):
+    verdicts = run(OFFLINE, selector="    waive = 3\n    def check(self, *call):\n        assert 0")
+    assert verdicts["overall"] == "held"

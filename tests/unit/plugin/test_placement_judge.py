@@ -1,0 +1,127 @@
+"""Each result of a chosen strategy is judged, without another call or draw."""
+
+from __future__ import annotations
+
+import copy
+import pickle
+from dataclasses import asdict, replace
+
+import pytest
+
+from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
+from kcontroller_plugins.assignments.striped import StripedStrategy
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError
+from pytest_kcontroller.model.rack_reads import was_rack_read
+from pytest_kcontroller.plugin.assigning import Assigner
+from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.plugin.placement_judge import PlacementJudge
+from pytest_kcontroller.testing import assignment_request, seeded_draw
+
+RACKS = {0: "a", 1: "a", 2: "b", 3: "b"}
+NEW = assignment_request([0, 1, 2, 3], partitions=4, replication_factor=2, racks=RACKS)
+ADDED = replace(NEW, first_partition=1, existing={0: (0, 2)})
+
+
+def judged(strategy, *requests, draw=None):
+    assigner = Assigner(
+        strategy(), StripedStrategy(), draw or seeded_draw(0), limit_s=60, judge=PlacementJudge(strategy())
+    )
+    events = []
+    assigner.record = events.append
+    for request in requests:
+        try:
+            assigner.assign(request)
+        except AssignmentError as error:
+            assert error.by == strategy.name
+    return events
+
+
+def broken(strategy, *requests):
+    return [event.rule for event in judged(strategy, *requests) if event.kind == "plugin.breach"]
+
+
+class FirstTwo:
+    name = "mine"
+
+    def assign(self, request, draw):
+        replicas = tuple(broker.id for broker in sorted(set(request.brokers), key=repr)[:2])
+        return dict.fromkeys(range(request.first_partition, request.first_partition + request.partitions), replicas)
+
+
+class ForgetsRacksWhenAdding(FirstTwo):
+    def assign(self, request, draw):
+        return super().assign(request, draw) if request.existing else RackAwareStrategy().assign(request, draw)
+
+
+class Rejects(FirstTwo):
+    def assign(self, request, draw):
+        raise AssignmentError("no")
+
+
+def waiving(strategy, *rules):
+    return type("Waiving", (strategy,), {"kcontroller_waive": rules})
+
+
+@pytest.mark.parametrize(
+    ("strategy", "requests", "rules"),
+    [
+        (RackAwareStrategy, [NEW, ADDED], []),
+        (FirstTwo, [NEW, ADDED], []),
+        (ForgetsRacksWhenAdding, [NEW], []),
+        (ForgetsRacksWhenAdding, [NEW, ADDED], ["consistent-racks"]),
+        (ForgetsRacksWhenAdding, [ADDED, NEW, NEW], ["consistent-racks"]),
+        (waiving(ForgetsRacksWhenAdding, "racks"), [NEW, ADDED], []),
+        (waiving(ForgetsRacksWhenAdding, "spread"), [NEW, ADDED], ["consistent-racks"]),
+        (FirstTwo, [replace(NEW, partitions=79)], []),
+        (FirstTwo, [replace(NEW, partitions=80)], ["spread"]),
+        (FirstTwo, [replace(ADDED, partitions=80)], []),
+        (waiving(FirstTwo, "spread"), [replace(NEW, partitions=80)], []),
+        (Rejects, [NEW], ["rejections"]),
+        (Rejects, [assignment_request([0, 1], racks={0: "a"}, partial_racks=True)], []),
+        (waiving(Rejects, "rejections"), [NEW], []),
+    ],
+)
+def test_policy_rules(strategy, requests, rules):
+    assert broken(strategy, *requests) == rules
+
+
+def test_the_own_rule_gets_copies_and_draws_nothing():
+    class Checked(RackAwareStrategy):
+        def kcontroller_check(self, request, placement):
+            used = {broker for replicas in placement.values() for broker in replicas}
+            placement.clear()
+            assert 0 not in used, "broker 0 is cordoned"
+
+    plain, checked = [], []
+    RackAwareStrategy().assign(NEW, lambda bound: plain.append(bound) or 0)
+    *_, breach = judged(Checked, NEW, draw=lambda bound: checked.append(bound) or 0)
+    assert checked == plain
+    assert (breach.rule, breach.why) == ("own-rule", "broker 0 is cordoned")
+    assert breach.result.startswith("{0: (0, ") and '"replication_factor": 2' in breach.input
+
+
+def test_only_a_plugins_own_read_of_a_rack_counts():
+    broker = AssignableBroker(1, "a")
+    assert broker == replace(broker) == copy.deepcopy(broker) == pickle.loads(pickle.dumps(broker))
+    assert asdict(broker)["rack"] == "a" and "rack='a'" in repr(broker) and broker in {broker}
+    assert not was_rack_read(broker)
+    assert broker.rack == "a"
+    assert was_rack_read(broker) and not was_rack_read(replace(broker))
+
+
+@pytest.mark.parametrize(
+    ("waive", "message"),
+    [
+        ("spread", 'write kcontroller_waive = ["spread"]'),
+        (["spraed"], "did you mean `spread`?"),
+        (["placement"], "'placement' is not a policy rule"),
+        (["unclean-election"], "'unclean-election' is not a policy rule of this kind of plugin"),
+    ],
+)
+def test_an_invalid_waiver_is_rejected_when_the_plugin_is_chosen(waive, message):
+    strategies = load_plugins(installed=False).assignments
+    strategies.add("mine", type("Mine", (FirstTwo,), {"kcontroller_waive": waive}))
+    with pytest.raises(UsageError, match=r"Mine\.kcontroller_waive") as raised:
+        strategies.make("mine")
+    assert message in str(raised.value)
