@@ -24,10 +24,14 @@ POSSIBLE: dict[str | None, tuple[str, ...]] = {
     ElectionReason.OFFLINE: (UNCLEAN, NO_LIVE_ISR, REASSIGNMENT, NEW_CONTROLLER, *_OF_ANY_ELECTION),
     ElectionReason.PREFERRED: (NO_LIVE_ISR, REASSIGNMENT, NEW_CONTROLLER, *_OF_ANY_ELECTION),
     ElectionReason.CONTROLLED_SHUTDOWN: (NO_LIVE_ISR, REASSIGNMENT, *_OF_ANY_ELECTION),
-    ElectionReason.REASSIGNED: (NEW_CONTROLLER, *_OF_ANY_ELECTION),
+    ElectionReason.REASSIGNED: (NO_LIVE_ISR, NEW_CONTROLLER, *_OF_ANY_ELECTION),
     None: (NEW_TOPIC, ADDED_PARTITIONS, UNEVEN_RACKS, SPARSE_IDS),
 }
-"""The situations that can occur for each election reason, and under None for a strategy."""
+"""The situations that can occur for each election reason, and under None for a strategy.
+
+Only an `offline` election can be unclean. A failover runs no controlled shutdown. A `reassigned` election sees only the
+target replicas, and so no reassignment.
+"""
 
 
 def of_election(view: PartitionView, reason: ElectionReason) -> Iterator[str]:
