@@ -120,8 +120,13 @@ def exited(t_s, node, status=1, **fields):
     return at(t_s, "process.exited", node=node, status=status, **fields)
 
 
-def declines(t_s):
-    return of_node(t_s, 1, "selector.no-leader", plugin="mine", topic="t", partition=0, candidate=2, affected=1)
+def declines(t_s, partitions="t-0"):
+    first = {"topic": "t", "partition": 0, "candidate": 2}
+    return of_node(t_s, 1, "selector.no-leader", plugin="mine", affected=1, partitions=partitions, **first)
+
+
+def elects(t_s):
+    return batch(t_s, 1, "leader.elected", {"leader": 2}, reason="offline", epoch=1)
 
 
 def fault(from_s, to_s, node, effect, **fields):

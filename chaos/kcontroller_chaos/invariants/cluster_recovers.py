@@ -19,6 +19,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA
 from kcontroller_chaos.analysis.facts.partitions import timelines
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import FOREVER
@@ -169,12 +170,30 @@ def _unrecoverable(history: History) -> dict[str, str]:
     excuses: dict[str, str] = {}
     for partition in tree["partitions"]:
         tp = TopicPartition(partition["topic"], partition["partition"])
-        has_blocked_replica = any(node in failed or (node, tp) in replayed.orphans for node in partition["replicas"])
-        if has_blocked_replica or tp.topic in replayed.new_ids:
+        replicas = partition["replicas"]
+        has_failed_replica = any(
+            _may_be_offline(history, node, tp, failed[node]) for node in replicas if node in failed
+        )
+        has_orphan = any((node, tp) in replayed.orphans for node in replicas)
+        if has_failed_replica or has_orphan or tp.topic in replayed.new_ids:
             excuse = "which has a replica that its broker may reject"
-            excuses[str(tp)] = excuse
-            if tp.topic in tree["deleting"]:
-                excuses[f"{tp.topic}-0"] = excuse
-        elif partition["leader"] == NO_LEADER and history.of(SelectorNoLeader):
-            excuses[str(tp)] = "which a selector may have left offline"
+        elif partition["leader"] == NO_LEADER and _was_declined(history, tp, tree["t_us"]):
+            excuse = "which a selector may have left offline"
+        else:
+            continue
+        excuses[str(tp)] = excuse
+        if tp.topic in tree["deleting"]:
+            excuses[f"{tp.topic}-0"] = excuse
     return excuses
+
+
+def _may_be_offline(history: History, node: int, tp: TopicPartition, in_failed_dirs: list[str]) -> bool:
+    """Whether the replica was in a failed directory, or the node lacks it and so cannot know which directory has it."""
+    return str(tp) in in_failed_dirs or (node, str(tp)) not in hosted(history)
+
+
+def _was_declined(history: History, tp: TopicPartition, at_us: int) -> bool:
+    """Whether the `offline` selector declined the partition's latest election. An older run names only some of them."""
+    if history.schema < JUDGED_SCHEMA:
+        return bool(history.of(SelectorNoLeader))
+    return any(decline.reaches(at_us, at_us) for decline in health(history).selectors.declines(tp))

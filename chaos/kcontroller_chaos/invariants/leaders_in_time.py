@@ -1,6 +1,7 @@
 """A healthy controller gives a partition a live leader in time, if the partition has a replica that may lead.
 
-A replica may lead if it is in sync, if the partition is new, or if the topic allows unclean election.
+A replica may lead if it is in sync, if the partition is new, or if the topic allows unclean election. An election
+that a chosen selector declined is waived, until the next failover or the next registration of that replica's broker.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.facts.partitions import Life, Phase, timelines
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth
@@ -16,7 +18,8 @@ from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import DeadlineInvariant
-from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
+from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.history import SelectorNoLeader
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 
 
@@ -27,9 +30,9 @@ class LeadersInTime(DeadlineInvariant):
     source = "kafka.controller.PartitionStateMachine.triggerOnlinePartitionStateChange"
 
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
-        # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.
-        declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
-        default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
+        # An older run does not show which partitions a selector declined, or whether it declined an unclean election.
+        declined = [event["t_us"] for event in history.of(SelectorNoLeader) if history.schema < JUDGED_SCHEMA]
+        checks_unclean = not model.selectors.is_unrecorded(ElectionReason.OFFLINE)
         settings = Settings(history)
         unclean: dict[str, Stretches] = {}
         for life in timelines(history).lives:
@@ -38,7 +41,7 @@ class LeadersInTime(DeadlineInvariant):
                 if until_us - since_us <= model.bound_us:  # whichever replica may lead
                     yield Obligation((since_us, until_us), model.controller, model.bound_us)
                     continue
-                if default_selector and life.tp.topic not in unclean:
+                if checks_unclean and life.tp.topic not in unclean:
                     unclean[life.tp.topic] = settings.certainly_enabled(UNCLEAN_LEADER_ELECTION, life.tp.topic)
                 offline = ALWAYS.within([(since_us, until_us)])
                 for node in life.brokers:
@@ -91,4 +94,5 @@ def _as_candidate(
             if since_us < end_us:
                 witness = {"broker": node, **life.witness}
                 nodes = tuple(life.brokers)
-                yield Obligation((since_us, end_us), model.controller, model.bound_us, seen, witness, nodes=nodes)
+                needs = model.controller.blocked(model.declines(life.tp, node))
+                yield Obligation((since_us, end_us), needs, model.bound_us, seen, witness, nodes=nodes)

@@ -101,11 +101,14 @@ def missed_shrinks_s(events, operations):
 
 ACKNOWLEDGED = operation(18, 19)
 WAITING = operation(21, 40, TIMED_OUT)
+NEVER_HEALED = [event for event in observed_cut() if event["kind"] != "fault.healed"]
 CUTS = {
     "stays in the ISR": (observed_cut(), [28]),
     "leaves in time": ([*observed_cut(), state(28, 1, [1])], []),
     "leaves late": ([*observed_cut(), state(28.1, 1, [1])], [28]),
     "healed in time": (observed_cut(to_s=28), []),
+    "never healed": (NEVER_HEALED, [28]),
+    "healing failed": ([*NEVER_HEALED, at(50, "fault.not-healed", fault="f", node=2)], []),
     "cut was not observed": (cut(2, "data", 20, 50), []),
     "another link": (observed_cut(link="client"), []),
     "cut from another peer": (observed_cut(peer=0), []),

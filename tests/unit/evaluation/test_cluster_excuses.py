@@ -1,5 +1,6 @@
 """Which work of a cluster a fault suspends, and when (docs/deadlines.md). Node 0 of three is the controller."""
 
+from dataclasses import replace
 from itertools import permutations
 
 import pytest
@@ -194,6 +195,28 @@ def test_a_failed_directory_does_not_excuse_a_replica_in_another_one(partition, 
 @pytest.mark.parametrize(
     ("reason", "link", "gaps"), [("offline", "control", [(10, 21)]), ("offline", "data", []), (None, "control", [])]
 )
-def test_the_controller_may_wait_for_a_silent_broker_only_with_a_chosen_selector(reason, link, gaps):
-    chosen = of_node(0, 0, "plugin.chosen", reason=reason)
-    assert gaps_s(health(cluster(chosen, *on(1, LinkCut(link=link)))).controller) == gaps
+def test_only_in_an_older_run_does_a_chosen_selector_excuse_a_silent_broker(reason, link, gaps):
+    run = cluster(of_node(0, 0, "plugin.chosen", reason=reason), *on(1, LinkCut(link=link)))
+    assert gaps_s(health(replace(run, schema=10)).controller) == gaps
+    assert gaps_s(health(run).controller) == []
+
+
+def waits(from_s, to_s=None, node=0):
+    ended = [] if to_s is None else [of_node(node, to_s, "selector.waited")]
+    return [of_node(node, from_s, "selector.waiting"), *ended]
+
+
+WAITS = {
+    "a wait": (waits(10, 11), [(10, 11)]),
+    "of another node": (waits(10, 11, node=1), []),
+    "under a tenth of the bound": (waits(10, 10.03125), []),
+    "short ones add up": ([*waits(10, 10.03125), *waits(10.5, 10.53125)], [(10, 10.03125), (10.5, 10.53125)]),
+    "unless they are a bound apart": ([*waits(10, 10.03125), *waits(11, 11.03125)], []),
+    "far beyond its timeout": (waits(10, 30), [(10, 11.5)]),
+    "without an end": (waits(10), [(10, 11.5)]),
+}
+
+
+@pytest.mark.parametrize(("events", "gaps"), WAITS.values(), ids=WAITS)
+def test_a_wait_for_log_ends_suspends_the_controller(events, gaps):
+    assert gaps_s(health(cluster(*events)).controller) == gaps

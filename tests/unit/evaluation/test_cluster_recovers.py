@@ -21,6 +21,7 @@ from tests.tools.invariant_runs import (
     create,
     declines,
     delete,
+    elects,
     expire,
     fault,
     log_dir_offline,
@@ -90,6 +91,9 @@ def test_the_witness_names_the_partition_if_there_is_one(subject, witness):
 SECOND_ON_3 = partition(partition=1, replicas=[3])
 EXCUSES = {
     "a replica's log directory failed": ([log_dir_offline(5, 2)], True),
+    "the replica is in another directory": ([role(4, 2), log_dir_offline(5, 2, "u-0")], False),
+    "the node took a role before it failed": ([role(4, 2), log_dir_offline(5, 2)], True),
+    "the node cannot know its directory": ([log_dir_offline(5, 2, "u-0")], True),
     "it failed on another node": ([log_dir_offline(5, 3)], False),
     "its node has restarted since": ([log_dir_offline(5, 2), restart(9, 2)], False),
     "a leftover of an earlier topic": (ORPHAN_ON_2, True),
@@ -97,6 +101,8 @@ EXCUSES = {
     "another partition blocks the deletion": ([log_dir_offline(5, 3), tree(SECOND_ON_3, deleting=["t"])], True),
     "another partition is blocked": ([log_dir_offline(5, 3), tree(partition(), SECOND_ON_3)], False),
     "a selector left it offline": ([declines(5), tree(partition(leader=-1))], True),
+    "it left another one offline": ([declines(5, "t-1"), tree(partition(leader=-1))], False),
+    "it elected a leader later": ([declines(5), elects(6), tree(partition(leader=-1))], False),
     "it got a leader after all": ([declines(5)], False),
     "offline without a selector": ([tree(partition(leader=-1))], False),
 }
@@ -107,6 +113,10 @@ def test_a_partition_that_cannot_recover_is_listed_as_unchecked(events, is_excus
     verdict = check(NAME, [waits_for("isr"), *events])
     assert verdict.verdict == (HELD if is_excused else VIOLATED)
     assert bool(verdict.unchecked) == is_excused
+
+
+def test_in_an_older_run_a_selector_may_have_left_any_partition_offline():
+    assert check(NAME, [waits_for("isr"), declines(5, ""), tree(partition(leader=-1))], schema=10).verdict == HELD
 
 
 WRONG = metadata(3, replicas=[2, 1])

@@ -53,7 +53,6 @@ ADMIN_REQUESTS = {
     "controller pauses": ([*DISPLACED, admin(20), *paused(0, 19.5, 19.6)], []),
     "earlier failover": ([*DISPLACED, admin(20), *failover(15)], [21]),
     "later failover": ([*DISPLACED, admin(20), *failover(25)], [21]),
-    "selector may decline": ([*DISPLACED, admin(20), selector("preferred")], []),
     "selector for another reason": ([*DISPLACED, admin(20), selector("offline")], [21]),
 }
 
@@ -195,7 +194,6 @@ UNCLEAN_ELECTIONS = {
     "allowed": (True, [], [11]),
     "carried out": (True, [state(11, 2, [2])], []),
     "no live replica": (True, [dies(9, 2)], []),
-    "selector may decline": (True, [selector("offline")], []),
     "requested": (False, [admin(20, "elect_unclean")], [21]),
     "topic allows it": (False, notified(20, OWN, "true"), [21]),
     "another topic allows it": (False, notified(20, "topics/u", "true"), []),

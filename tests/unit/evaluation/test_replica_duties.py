@@ -17,7 +17,6 @@ from tests.tools.duty_runs import (
     paused,
     request,
     restarts,
-    selector,
     state,
     topic,
     violations,
@@ -146,7 +145,6 @@ SHUTDOWNS = {
     "successor is not assigned": ([*led(1, [1, 2], [1]), *shutdown()], []),
     "successor is no node": ([*led(1, [1, 9], [1, 9]), *shutdown()], []),
     "controller keeps leading": ([*led(0, [0, 1], [0, 1]), *shutdown(0)], [20]),
-    "selector may decline": ([*led(0, [0, 1], [0, 1]), *shutdown(0), selector("controlled_shutdown")], []),
 }
 
 

@@ -1,6 +1,7 @@
 """When the controller, a node or a link was able to work, according to the faults and ZooKeeper's log.
 
 Nothing here depends on what a controller reports about its own progress, so a stuck controller cannot excuse itself.
+The one exception is its wait for log ends, which counts only for a limited time.
 
 docs/deadlines.md defines *connected*, *healthy* and *reachable*, and what each fault excuses.
 """
@@ -10,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property, lru_cache, wraps
+from itertools import chain
 from typing import Any, NamedTuple, TypeVar, cast
 
 from kcontroller_chaos.analysis.facts.periods import Tenure
@@ -18,6 +20,7 @@ from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.backlogs import backlogs
 from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.health.model import Health
+from kcontroller_chaos.analysis.health.selectors import Selectors
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Span, Stretches, merged
 from kcontroller_chaos.analysis.tolerances import CONTROLLER_WORK, REGISTRATIONS_PER_BOUND
 from kcontroller_chaos.checking import node_of
@@ -25,6 +28,7 @@ from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.controller.log_ends import TIMEOUT_US as LOG_ENDS_TIMEOUT_US
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
     BrokerBecomeFollower,
     BrokerBecomeLeader,
@@ -34,7 +38,6 @@ from pytest_kcontroller.model.history import (
     MutantCounts,
     NodeStarted,
     NodeStopping,
-    PluginChosen,
     ProcessExited,
     RunFailed,
     RunTiming,
@@ -90,6 +93,7 @@ class ClusterHealth(Health):
         for node in self.nodes:
             self.registrations[node] = [tenure for tenure in facts.brokers.get(node, ()) if tenure.node == node]
         self.processes = {node: list(_processes(history, node)) for node in self.nodes}
+        self.selectors = Selectors(history)
 
     # --- nodes
 
@@ -118,6 +122,10 @@ class ClusterHealth(Health):
     def eligible(self, node: int) -> Stretches:
         """The controller may make the node a leader: it is registered, not shutting down, and has all log directories."""
         return self._not_shutting_down(node).without(self._without_a_log_dir(node).spans)
+
+    def loses_log_dir(self, node: int) -> bool:
+        """Whether one of the node's log directories may have failed during the run."""
+        return node in self.processes and bool(self._without_a_log_dir(node).spans)
 
     def eligible_for(self, node: int, tp: TopicPartition) -> Stretches:
         """Like `eligible`, but a failed log directory does not count if the replica is known to be in another one."""
@@ -211,10 +219,24 @@ class ClusterHealth(Health):
 
     @_cached
     def responsive(self, controller: int) -> Stretches:
-        """The node is connected, and no chosen selector can make its event thread wait for a silent broker's log ends."""
+        """The node is connected, and its event thread does not wait for log ends."""
+        if self.selectors.is_unrecorded(*ElectionReason):
+            return self._without_possible_waits(controller)
+        return self.connected(controller).blocked(self.waits(controller))
+
+    def waits(self, controller: int) -> Iterator[Block]:
+        """Yields the node's recorded waits for log ends."""
+        for process in self.processes.get(controller, ()):
+            yield from self.selectors.waits(process.writer, process.end_us, self.bound_us)
+
+    def declines(self, tp: TopicPartition, candidate: int) -> list[Block]:
+        """Returns when the `offline` selector kept this replica from leading. A failover or its restart ends that."""
+        tenures = chain(self.terms, self.registrations.get(candidate, ()))
+        return self.selectors.declines(tp, (tenure.start_us for tenure in tenures))
+
+    def _without_possible_waits(self, controller: int) -> Stretches:
+        """For a run that recorded no waits: the node is connected, and every registered broker can respond."""
         stretches = self.connected(controller)
-        if not any(event["reason"] for event in self.history.of(PluginChosen)):
-            return stretches
         for broker, registrations in self.brokers.items():
             answers = self._answering(broker) & self._working(Part.CONTROL, controller, broker)
             registered = ALWAYS.within((tenure.start_us, tenure.end_us) for tenure in registrations)
@@ -255,6 +277,19 @@ class ClusterHealth(Health):
     def electable(self, node: int) -> Stretches:
         """The controller is healthy, and may elect the node."""
         return self.controller & self.eligible(node) if node in self.nodes else Stretches()
+
+    def electable_for(self, node: int, tp: TopicPartition) -> Stretches:
+        """Like `electable`, with `eligible_for`."""
+        if not self.loses_log_dir(node):
+            return self.electable(node)
+        return self.controller & self.eligible_for(node, tp)
+
+    def serving_for(self, tp: TopicPartition, *nodes: int) -> Stretches:
+        """Like `serving`, with `eligible_for`."""
+        stretches = self.controller
+        for node in nodes:
+            stretches &= self.electable_for(node, tp) & self.to_broker(node) & self.from_broker(node)
+        return stretches
 
     @_cached
     def serving(self, *nodes: int) -> Stretches:

@@ -103,9 +103,18 @@ def _ended_by_test(history: History, exited: Event) -> bool:
     """Whether a test killed or stopped this process."""
     began_us = _previous_exit_us(history, exited)
     for request in _test_actions(history, exited["node"], TERMINATING_ACTIONS):
-        if began_us <= request["t_us"] <= exited["t_us"] and not _restarted_between(history, request, exited):
+        if not began_us <= request["t_us"] <= exited["t_us"]:
+            continue
+        if not _restarted_between(history, request, exited) and not _healed_between(history, request, exited):
             return True
     return False
+
+
+def _healed_between(history: History, request: Event, exited: Event) -> bool:
+    """Whether the healing of a fault restarted the broker between these events."""
+    between = range(request["t_us"] + 1, exited["t_us"] + 1)
+    healed = any(exited["node"] in fault.nodes and fault.end_us in between for fault in terminating_faults(history))
+    return healed and any(t_us in between for t_us in _registrations_us(history, exited["node"]))
 
 
 def _restarted_between(history: History, request: Event, exited: Event) -> bool:

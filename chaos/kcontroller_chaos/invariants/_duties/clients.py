@@ -14,6 +14,7 @@ from kcontroller_chaos.invariants._duties.facts import Due, Facts
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
+from pytest_kcontroller.model.history import FaultNotHealed
 from pytest_kcontroller.wire.errors import ErrorCode
 
 TOO_LARGE = ("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE")
@@ -119,8 +120,13 @@ def _first_produce_us(facts: Facts, period: PartitionPeriod, leader: int, after_
 
 
 def _data_cuts(history: History) -> Iterator[tuple[int, Span]]:
-    """Yields each node whose replication links were all cut in both directions, and when."""
+    """Yields each node whose replication links were all cut in both directions, and when.
+
+    A cut whose healing failed is left out, because it may have ended at any time.
+    """
+    not_healed = {event["fault"] for event in history.of(FaultNotHealed)}
     for fault in applied_faults(history):
-        if fault.evidence is not None and fault.end_us < FOREVER and LinkCut(link=DATA) in fault.effects:
+        has_unknown_end = fault.end_us == FOREVER and fault.fault in not_healed
+        if fault.evidence is not None and not has_unknown_end and LinkCut(link=DATA) in fault.effects:
             for node in fault.nodes:
-                yield node, (fault.applied_us, fault.end_us)
+                yield node, (fault.applied_us, fault.to_us)

@@ -20,9 +20,13 @@ from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
     ControllerFailover,
+    SelectorDefinesPreferred,
 )
 from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS, config_path, parse_bool
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
+
+_REASONS = {"request_elect_preferred": ElectionReason.PREFERRED, "elect_unclean": ElectionReason.OFFLINE}
+"""The election reason of each admin action that sends ElectLeaders."""
 
 
 def preferred_elections(facts: Facts) -> Iterator[Due]:
@@ -45,7 +49,10 @@ def preferred_elections(facts: Facts) -> Iterator[Due]:
         for pending in elections:
             if pending.tp in listed and pending.start_us < request.start_us and request.end_us <= pending.end_us:
                 what = f"the requested election of {pending.target}"
-                yield Due(what, pending.tp, (request.end_us, pending.end_us), health.electable(pending.node))
+                needs = health.electable_for(pending.node, pending.tp)
+                handled = (request.start_us, request.end_us + health.bound_us)
+                needs = facts.unless_chosen(needs, ElectionReason.PREFERRED, pending.tp, handled)
+                yield Due(what, pending.tp, (request.end_us, pending.end_us), needs)
 
 
 def _on_request(
@@ -62,7 +69,8 @@ def _on_request(
             continue
         for term in health.terms:
             if term.node is not None and term.start_us <= request["t_us"] < term.end_us:
-                needs = health.electable(node) & health.serving(term.node)
+                needs = health.electable_for(node, period.tp) & health.serving(term.node)
+                needs = facts.unless_chosen(needs, _REASONS[action], period.tp, (start_us, end_us))
                 yield Due(what, period.tp, (start_us, end_us), needs, wait_us=None)
 
 
@@ -81,12 +89,14 @@ def rebalances(facts: Facts) -> Iterator[Due]:
     first_checks = [(t_us + delay_us - bound_us, t_us + delay_us + bound_us) for t_us in failovers]
 
     balanced = cache(partial(_balanced, facts))
-    tolerates_imbalance = facts.has_default_selector(ElectionReason.PREFERRED)
+    tolerates_imbalance = not facts.history.of(SelectorDefinesPreferred)
     for pending in pending_elections(facts):
         span = (pending.start_us, pending.end_us)
-        needs = facts.health.electable(pending.node)
+        needs = facts.health.electable_for(pending.node, pending.tp)
         if tolerates_imbalance and needs.overdue(*span, bound_us) is not None:  # the balance is costly to compute
             needs = needs.without(balanced(pending.node))
+        if tolerates_imbalance:  # otherwise a pending election ends with the choice
+            needs = needs.blocked(facts.health.selectors.choices(ElectionReason.PREFERRED, pending.tp, span))
         what = f"the automatic election of {pending.target}"
         yield Due(what, pending.tp, span, needs.without(too_early), interval_us)
 
@@ -114,7 +124,7 @@ def _balanced(facts: Facts, node: int) -> list[Span]:
 
 def unclean_elections(facts: Facts) -> Iterator[Due]:
     """A leaderless partition gets any live replica as its leader if its config allows that, or on request."""
-    if not facts.has_default_selector(ElectionReason.OFFLINE):
+    if facts.health.selectors.is_unrecorded(ElectionReason.OFFLINE):
         return
     for period, assignment, state in facts.led:
         if state.leader != NO_LEADER:
@@ -126,7 +136,8 @@ def unclean_elections(facts: Facts) -> Iterator[Due]:
             if node in assignment.adding:  # as in Kafka, a reassignment that adds a replica triggers no election
                 spans = [(start_us, end_us) for start_us, end_us in allowed if start_us > period.start_us]
             if ALWAYS.within(spans).within([span_of(period)]).spans:
-                yield Due(what, period.tp, span_of(period), facts.health.electable(node).within(spans))
+                needs = facts.health.electable_for(node, period.tp).within(spans)
+                yield Due(what, period.tp, span_of(period), needs.blocked(facts.health.declines(period.tp, node)))
             yield from _on_request(facts, "elect_unclean", period, node, what)
 
 

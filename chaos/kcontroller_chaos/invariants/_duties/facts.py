@@ -13,7 +13,7 @@ from kcontroller_chaos.analysis.facts.periods import RequestPeriod
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.cluster import health
-from kcontroller_chaos.analysis.intervals import Block, Span, Stretches
+from kcontroller_chaos.analysis.intervals import FOREVER, Block, Span, Stretches
 from kcontroller_chaos.history.operations import CONSUME, INVOKE, PROBE, PRODUCE, Operation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model import kafka_config as settings
@@ -21,7 +21,6 @@ from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPart
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
     AdminInvoke,
-    PluginChosen,
     WorkloadStarted,
 )
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
@@ -78,9 +77,10 @@ class Facts:
     def _lasts(self, period: PartitionPeriod) -> bool:
         return min(period.end_us, self.health.end_us) - period.start_us >= self.health.bound_us
 
-    def has_default_selector(self, reason: ElectionReason) -> bool:
-        """Whether the default selector decides. Another one may decline, or choose another leader."""
-        return all(event["reason"] != reason for event in self.history.of(PluginChosen))
+    def unless_chosen(self, needs: Stretches, reason: ElectionReason, tp: TopicPartition, during: Span) -> Stretches:
+        """Returns `needs`, or no stretch at all if the selector answered an election with a choice of its own."""
+        choices = self.health.selectors.choices(reason, tp, during)
+        return needs.blocked([Block(-FOREVER, FOREVER, choices[0].cause)]) if choices else needs
 
     def covering(self, start_us: int, end_us: int, tp: TopicPartition | None = None) -> list[Led]:
         """The partitions that did not change between two times, or only `tp` if it did not."""

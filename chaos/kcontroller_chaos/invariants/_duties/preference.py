@@ -32,11 +32,11 @@ class PendingElection(NamedTuple):
 
 
 def pending_elections(facts: Facts) -> Iterator[PendingElection]:
-    """Yields nothing for a plugin that does not define preferred leaders, because it may decline any election."""
-    if facts.has_default_selector(ElectionReason.PREFERRED):
-        yield from _displaced_first_replicas(facts)
-    elif facts.history.of(SelectorDefinesPreferred):
+    """Yields nothing if a selector may have declined any election without a record."""
+    if facts.history.of(SelectorDefinesPreferred):
         yield from _unconfirmed_leaders(facts)
+    elif not facts.health.selectors.is_unrecorded(ElectionReason.PREFERRED):
+        yield from _displaced_first_replicas(facts)
 
 
 def _displaced_first_replicas(facts: Facts) -> Iterator[PendingElection]:

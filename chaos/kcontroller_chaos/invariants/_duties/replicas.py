@@ -41,11 +41,16 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
     if facts.history.of(WorkloadStarted):
         wait_us += facts.fetch_delay_us
 
-    @cache
-    def needs(follower: int, leader: int, topic: str) -> Stretches:
-        fetching = facts.health.serving(follower, leader) & health.replication(follower, leader)
+    def replicating(follower: int, leader: int, topic: str) -> Stretches:
+        fetching = health.replication(follower, leader)
         copying = health.catching_up(follower, leader)
         return fetching & copying if copying.blocks and facts.has_records(topic) else fetching
+
+    @cache
+    def needs(follower: int, leader: int, topic: str) -> Stretches:
+        return health.serving(follower, leader) & replicating(follower, leader, topic)
+
+    with_failed_dirs = set(filter(health.loses_log_dir, health.nodes))
 
     for period, assignment, state in facts.led:
         for node in assignment.replicas:
@@ -56,7 +61,10 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
                 continue  # a broker with a replica of an earlier topic of that name rejects this one
 
             what = f"the return of replica {node} to the ISR {list(state.isr)} of {period.tp}"
-            able = needs(node, state.leader, period.tp.topic)
+            if with_failed_dirs.isdisjoint(pair):
+                able = needs(*pair, period.tp.topic)
+            else:
+                able = health.serving_for(period.tp, *pair) & replicating(*pair, period.tp.topic)
             signs = ("awaited-replica",) if assignment.reassigning and node in assignment.target else ()
             yield Due(what, period.tp, span_of(period), able, wait_us, nodes=pair, signs=signs)
 
@@ -104,15 +112,18 @@ def controlled_shutdowns(facts: Facts) -> Iterator[Due]:
             what = f"the controlled shutdown of node {node} ({event['why']})"
             yield Due(what, f"/brokers/ids/{node}", before, facts.health.serving(node), wait_us=None)
 
-        if not facts.has_default_selector(ElectionReason.CONTROLLED_SHUTDOWN):
+        if health.selectors.is_unrecorded(ElectionReason.CONTROLLED_SHUTDOWN):
             continue
         for period, assignment, state in facts.covering(since_us, ended_us):
             in_sync = [replica for replica in state.isr if replica in assignment.replicas and replica in health.nodes]
             if node not in in_sync:
                 continue
-            if any(replica != node and contains(health.eligible(replica), since_us, ended_us) for replica in in_sync):
+            successors = (health.eligible_for(replica, period.tp) for replica in in_sync if replica != node)
+            if any(contains(eligible, since_us, ended_us) for eligible in successors):
                 what = f"the handover of {period.tp} in the controlled shutdown of node {node}"
-                yield Due(what, period.tp, before, facts.health.serving(node), wait_us=None)
+                reason = ElectionReason.CONTROLLED_SHUTDOWN
+                needs = facts.unless_chosen(health.serving(node), reason, period.tp, (since_us, ended_us))
+                yield Due(what, period.tp, before, needs, wait_us=None)
 
 
 def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bool:
@@ -122,5 +133,7 @@ def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bo
             return False
     for term in facts.health.terms:
         if term.start_us <= began_us and ended_us <= term.end_us:
-            return term.node == node or contains(facts.health.controller, began_us, ended_us)
+            if term.node == node:
+                return not any(wait.reaches(began_us, ended_us) for wait in facts.health.waits(node))
+            return contains(facts.health.controller, began_us, ended_us)
     return False

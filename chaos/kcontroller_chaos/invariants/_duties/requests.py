@@ -88,7 +88,7 @@ def reassignments(facts: Facts) -> Iterator[Due]:
             yield Due(what, tp, span_of(period), facts.health.controller, signs=("changed-plan",) if is_changed else ())
         if target and state and all(node in state.isr for node in target):
             what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
-            all_electable = reduce(and_, map(facts.health.electable, target))
+            all_electable = reduce(and_, (facts.health.electable_for(node, tp) for node in target))
             yield Due(what, tp, span_of(period), all_electable)
 
 

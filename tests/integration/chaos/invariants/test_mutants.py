@@ -20,6 +20,7 @@ from kcontroller_chaos.mutants import kcontroller_mutants
 from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools import selector_copies
 
 pytestmark = pytest.mark.simulated
 
@@ -31,11 +32,10 @@ FILES = {name: CAMPAIGNS / "mutants" / f"{name}.toml" for name in MUTANTS if nam
 FILES |= dict.fromkeys(("KAFKA-1096", "KAFKA-6082", "KAFKA-6082-states"), CAMPAIGNS / "zombie.toml")
 
 
-def run_campaign(out: Path, file: Path, seed: int, mutant: str | None) -> dict[str, Any]:
+def run_campaign(out: Path, file: Path, seed: int, mutant: str | None, **chosen: Any) -> dict[str, Any]:
     """Runs a campaign. Returns its verdicts, with the mutant's seam counts under `counts`."""
-    result = asyncio.run(
-        run_once(load_campaign(file), seed, Options(out=out, mutant=mutant, backend=backends.simulated().name))
-    )
+    options = Options(out=out, mutant=mutant, backend=backends.simulated().name, **chosen)
+    result = asyncio.run(run_once(load_campaign(file), seed, options))
     lines = (result.path / "history" / "engine.jsonl").read_text().splitlines()
     counted = [event["counts"] for event in map(json.loads, lines) if event["kind"] == "mutant.counts"]
     return {**result.details, "counts": counted[-1] if counted else {}}
@@ -45,10 +45,10 @@ def violated(verdicts: dict[str, Any]) -> set[str]:
     return {entry["name"] for entry in verdicts["invariants"] if entry["verdict"] == Outcome.VIOLATED}
 
 
-def assert_found(out: Path, name: str, seed: int) -> None:
+def assert_found(out: Path, name: str, seed: int, **chosen: Any) -> None:
     """Checks that the campaign passes without the mutant, and that with it a seam runs and the invariants fail."""
-    assert run_campaign(out, FILES[name], seed, None)["overall"] == Outcome.HELD
-    found = run_campaign(out, FILES[name], seed, name)
+    assert run_campaign(out, FILES[name], seed, None, **chosen)["overall"] == Outcome.HELD
+    found = run_campaign(out, FILES[name], seed, name, **chosen)
     assert found["overall"] == Outcome.VIOLATED, found["parts"]
     assert set(MUTANTS[name].breaks) <= violated(found)
     assert sum(found["counts"].values()) >= 1
@@ -93,6 +93,12 @@ def test_mutant_seams_are_found_when_nodes_are_separate_processes() -> None:
 @pytest.mark.parametrize("name", sorted(FILES))
 def test_a_mutant_is_found(tmp_path: Path, name: str) -> None:
     assert_found(tmp_path, name, 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["KAFKA-3143", "KAFKA-6082", "KAFKA-7235"])
+def test_a_mutant_is_found_with_a_chosen_copy_of_each_selector(tmp_path: Path, name: str) -> None:
+    assert_found(tmp_path, name, 1, selectors=selector_copies.CHOSEN, plugins=(selector_copies.__name__,))
 
 
 @pytest.mark.slow
