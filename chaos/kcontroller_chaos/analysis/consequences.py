@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from kcontroller_chaos.analysis.violations import Violation
+from pytest_kcontroller.model import choice_rules, policies
 
 STALLED_CONTROLLER = "a stalled controller"
 """As a cause: any violation with a `stall` at that time, whatever its node or partition."""
@@ -119,7 +120,7 @@ FOLLOWS_FROM: Mapping[str, tuple[str, ...]] = {
     "no-internal-errors:request-handler": (_HOSTED, _METADATA),
     "no-internal-errors:task": ("nodes-stay-up",),
     "no-livelock": (STALLED_CONTROLLER, _HOSTED, _METADATA, *WRONG_WRITES),
-    "offline-selector-elects": (_LED, "dead-leave-isr-at-failover"),
+    "offline-selector-elects": ("dead-leave-isr-at-failover",),
     "registered-in-time": ("nodes-stay-up",),
     "roles-in-time": (_HOSTED, f"{_METADATA}:cluster", STALLED_CONTROLLER, *WRONG_WRITES),
     "truncations-are-exact": (*WRONG_WRITES, *_LOSSES),
@@ -149,6 +150,45 @@ SAME_AS: Mapping[str, tuple[str, ...]] = {
 
 NAME:BUG applies if the run enables that bug and expects NAME, even if the cluster recovered before NAME was checked.
 """
+
+_DEAD_IN_ISR = ("dead-leave-isr-at-failover", "dead-leave-isr-in-time")
+_NOT_IN_SYNC = (
+    _REASSIGNMENTS,
+    "cluster-recovers:isr",
+    "cluster-recovers:reassignment",
+    "cluster-recovers:target-not-in-sync",
+    "due-work-is-done:awaited-replica",
+    "due-work-is-done:client_operations",
+    "due-work-is-done:isr_expansions",
+    "due-work-is-done:reassignments",
+)
+_OFFLINE = (
+    *_DEAD_IN_ISR,
+    *_NOT_IN_SYNC,
+    _LED,
+    "cluster-recovers:leader",
+    "due-work-is-done:failed_log_dirs",
+    "due-work-is-done:unclean_elections",
+    "leaders-in-time",
+)
+
+EFFECTS: Mapping[str, tuple[str, ...]] = {
+    choice_rules.AVAILABILITY: _OFFLINE,
+    choice_rules.ISR: (*_DEAD_IN_ISR, "due-work-is-done:client_operations", "relieved-stay-out-of-isr"),
+    choice_rules.RECIPIENTS: (
+        *_NOT_IN_SYNC,
+        _HOSTED,
+        "due-work-is-done:isr_shrinks",
+        "replicas-equal-after-healing",
+        "roles-in-time",
+    ),
+    policies.PREFERRED_ELECTION: ("due-work-is-done:preferred_elections", "due-work-is-done:rebalances"),
+    policies.REASSIGNED_ELECTION: (_REASSIGNMENTS, "cluster-recovers:reassignment", "due-work-is-done:reassignments"),
+    policies.SETTLED_PREFERENCE: ("cluster-recovers:restless", "no-livelock"),
+    policies.SHUTDOWN_ELECTION: ("due-work-is-done:controlled_shutdowns",),
+    policies.UNCLEAN_ELECTION: _OFFLINE,
+}
+"""For each rule on a selector's choice: the invariants, as NAME or NAME:ASPECT, that a breach of it can violate."""
 
 
 def related(table: Mapping[str, tuple[str, ...]], invariant: str, violation: Violation) -> tuple[str, ...]:

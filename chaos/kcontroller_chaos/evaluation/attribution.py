@@ -11,12 +11,14 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.blame import causes_of, with_cause
+from kcontroller_chaos.analysis.choices import ELECTS, RESULTS_VALID, Choice
 from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM, SAME_AS, STALLED_CONTROLLER, related
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.analysis.subjects import Subject, subjects_of
 from kcontroller_chaos.analysis.violations import Violation, as_violation
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
-from kcontroller_chaos.evaluation.subjects import Subject, subjects_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
@@ -43,6 +45,8 @@ class _Finding:
     subjects: list[Subject]
     span: Span
     by_user: bool
+    choices: list[Choice]
+    """The choices of selectors from which this follows."""
     known: str = ""
     """The invariant of the known failure, if this is that failure or follows from it."""
 
@@ -50,6 +54,11 @@ class _Finding:
     def labels(self) -> tuple[str, ...]:
         """The names under which this can be the cause of other findings."""
         return (_USER_RULE,) if self.by_user else (self.name, f"{self.name}:{self.violation.aspect}")
+
+    @property
+    def plugin_and_rule(self) -> tuple[str, str]:
+        """For a selector's breach."""
+        return (self.violation.witness or {}).get("plugin", ""), self.violation.aspect
 
     @property
     def follows_from(self) -> tuple[str, ...]:
@@ -100,13 +109,44 @@ def attribute(
             pending.append(finding)
     _propagate(roots, pending)
 
+    # A breach that is covered only through one of its consequences must not cover the others, so the order matters.
+    others = list(chain.from_iterable(findings.values()))
+    _cover_breaches([*roots, *others], [*findings.get(ELECTS, ()), *findings.get(RESULTS_VALID, ())])
+    consequences = _cover_consequences(others, known)
+    _propagate(consequences, [finding for finding in pending if not finding.known])
+
     attributions = {}
     for name, own in findings.items():
         causes = [finding.known for finding in own if finding.known]
         if causes:
             unexplained = next((finding.violation for finding in own if not finding.known), None)
+            if unexplained is not None:
+                unexplained = as_violation(with_cause(history, name, by_name[name].kind, unexplained, by_user=False))
             attributions[name] = Attribution(sorted(set(causes)), len(causes), unexplained)
     return attributions
+
+
+def _cover_breaches(findings: Sequence[_Finding], breaches: Sequence[_Finding]) -> None:
+    """Sets `known` of all of a plugin's breaches of a rule, if one of them is known or causes a known finding."""
+    covered: dict[tuple[str, str], str] = {}
+    for finding in findings:
+        if finding.known:
+            for choice in finding.choices:
+                if choice.reported_by:
+                    covered.setdefault((choice.plugin, choice.rule), finding.known)
+    for breach in breaches:
+        if breach.known:
+            covered.setdefault(breach.plugin_and_rule, breach.known)
+    for breach in breaches:
+        breach.known = breach.known or covered.get(breach.plugin_and_rule, "")
+
+
+def _cover_consequences(findings: Sequence[_Finding], known: Collection[str]) -> list[_Finding]:
+    """Sets `known` of the further findings that follow from an expected choice, and returns them."""
+    unexplained = [finding for finding in findings if not finding.known]
+    for finding in unexplained:
+        finding.known = next((choice.reported_by for choice in finding.choices if choice.reported_by in known), "")
+    return [finding for finding in unexplained if finding.known]
 
 
 def _propagate(roots: Sequence[_Finding], pending: Sequence[_Finding]) -> None:
@@ -137,7 +177,8 @@ def _findings(history: History, invariant: Invariant, entry: InvariantEntry) -> 
         txn = {} if zxid is None else facts_of(history).txns.get(zxid, {})
         start_us = witness.get("t_us") or txn.get("t_us", 0)
         subjects = subjects_of(violation, from_text=by_user)
-        yield _Finding(invariant.name, violation, subjects, violation.span or (start_us, FOREVER), by_user)
+        choices = causes_of(history, invariant.name, invariant.kind, violation, by_user=by_user)
+        yield _Finding(invariant.name, violation, subjects, violation.span or (start_us, FOREVER), by_user, choices)
 
 
 def _is_user_rule(invariant: Invariant) -> bool:

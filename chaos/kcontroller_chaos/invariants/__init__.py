@@ -21,6 +21,7 @@ from functools import partial
 from types import ModuleType
 from typing import Any, ClassVar
 
+from kcontroller_chaos.analysis.blame import with_cause
 from kcontroller_chaos.analysis.clients.analysis import has_records
 from kcontroller_chaos.analysis.clients.applications import applications
 from kcontroller_chaos.checking import VERDICTS, InvariantEntry, Outcome, Verdict
@@ -95,6 +96,9 @@ class Invariant(ABC):
             verdict = Verdict.unknown(f"{self._class_name}.check returned {problem}")
         elif verdict.verdict == Outcome.HELD and not verdict.checks:
             verdict = Verdict.of(0).except_for(verdict.unchecked)
+        elif verdict.verdict == Outcome.VIOLATED:
+            by_user = not type(self).__module__.startswith(f"{__name__}.")
+            verdict = with_cause(history, self.name, self.kind, verdict, by_user=by_user)
         return verdict.entry(self.name, self.kind, self.expected)
 
     def _check(self, history: History) -> Verdict:

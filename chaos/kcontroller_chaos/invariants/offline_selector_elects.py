@@ -10,12 +10,14 @@ in a campaign, add an `[[expected]]` entry with `invariant = "offline-selector-e
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.choices import declines
+from kcontroller_chaos.analysis.failed_calls import call_witness
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.history import SelectorCalled, SelectorNoLeader
+from pytest_kcontroller.model.history import PluginChosen, SelectorCalled, SelectorNoLeader
 from pytest_kcontroller.model.wording import pluralize
 
 FIRST_SCHEMA = 3
@@ -33,16 +35,24 @@ class OfflineSelectorElects(Invariant):
         checks = sum(
             event["calls"] for event in history.of(SelectorCalled) if event["reason"] == ElectionReason.OFFLINE
         )
-        missed = history.of(SelectorNoLeader)
-        count = sum(event["affected"] for event in missed)
+        count = sum(event["affected"] for event in history.of(SelectorNoLeader))
+        elections = f"{pluralize(count, 'election')} with a live in-sync replica"
+        chosen = history.of(PluginChosen)
         found: list[Verdict] = []
-        for event in missed:
-            partition = f"{event['topic']}-{event['partition']}"
-            seen = (
-                f"{event['plugin']} chose no leader in {pluralize(count, 'election')} with a live in-sync "
-                f"replica; {'one' if found else 'the first'}: broker {event['candidate']} could have led {partition}"
+        for choice in declines(history):
+            event = choice.event
+            witness = {"plugin": choice.plugin, "topic": choice.tp.topic, "partition": choice.tp.partition}
+            candidate = "such a replica"
+            if (event["topic"], event["partition"]) == (choice.tp.topic, choice.tp.partition):
+                witness["candidate"] = event["candidate"]
+                candidate = f"broker {event['candidate']}"
+            witness |= {"t_us": event["t_us"], "writer": event["writer"]}
+            witness |= call_witness(choice.breach or {}, chosen)
+
+            example = f"{'one' if found else 'the first'}: {candidate} could have led {choice.tp}"
+            seen = f"{choice.plugin} chose no leader in {elections}; {example}"
+            where = f"{choice.tp}, on {event['writer']}"
+            found.append(
+                Violation(checks=checks, seen=seen, where=where, witness=witness, aspect=choice.rule, span=choice.span)
             )
-            witness = {key: event[key] for key in ("plugin", "topic", "partition", "candidate", "t_us", "writer")}
-            where = f"{partition}, on {event['writer']}"
-            found.append(Violation(checks=checks, seen=seen, where=where, witness=witness))
         return first_of(found, checks)

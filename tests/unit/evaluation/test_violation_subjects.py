@@ -2,8 +2,8 @@
 
 import pytest
 
+from kcontroller_chaos.analysis.subjects import Subject, subjects_of
 from kcontroller_chaos.analysis.violations import Violation
-from kcontroller_chaos.evaluation.subjects import Subject, subjects_of
 from tests.tools.evaluated_runs import state_path
 
 T0 = Subject("t", 0)
