@@ -7,7 +7,7 @@ env:
   WHEEL: ./vendor/pytest_kcontroller-0.7.0.dev0-py3-none-any.whl
   # `kcontroller campaign plan FILE` prints the backend that a campaign needs.
   PROCESS_CAMPAIGNS: demote.toml
-  SIM_CAMPAIGNS: builtin:explore
+  SIM_CAMPAIGNS: builtin:plugins builtin:explore
   # A built-in campaign calls your plugin only if you choose it. For a strategy, write --assignment NAME.
   SIM_PLUGINS: --selector offline=demote:brokers=[0] --selector preferred=demote:brokers=[0]
   SEEDS: 1..20
@@ -85,7 +85,7 @@ jobs:
       - name: test
         run: >-
           pytest --junitxml=tests.xml
-          --kc-require=java,toxiproxy --kc-keep=on-failure
+          --kc-require=java,toxiproxy --kc-keep=on-failure -o kc_strict_policies=true
           --basetemp=kept -o tmp_path_retention_policy=failed
       - uses: actions/upload-artifact@v7
         if: always()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import textwrap
 from collections.abc import Callable
 from itertools import groupby
 from typing import Any
@@ -65,7 +66,7 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     new, generated, failing, fixed, campaign, comparison, *_ = [
         block for block in blocks(GUIDE) if block.language == "console"
     ]
-    bug, fix = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
+    bug, fix, rule = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
     project = docs_project([])
     site = project.path  # on PYTHONPATH
     run_as_shown(project, new)
@@ -77,6 +78,11 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
         selector.write_text(re.sub(r"leader = .*\n", line.text, selector.read_text()))
         run_as_shown(project, console, status)
 
+    own_rule = textwrap.indent(rule.text, "    ")
+    selector.write_text(re.sub(r"(?s)    def kcontroller_check.*?\n(?=\n\n@)", own_rule, selector.read_text()))
+    assert own_rule in selector.read_text()
+    run_as_shown(project, fixed)
+
     install(project.path, site)
     run_as_shown(project, campaign)
     command, *shown = comparison.text.splitlines()
@@ -84,9 +90,10 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     assert ran.returncode == 0, ran.stdout + ran.stderr
     printed = without_figures(ran.stdout)
     assert [line for line in shown if line != "..." and without_figures(line) not in printed] == [], ran.stdout
-    (hunt,) = [command for command in commands("kcontroller", GUIDE) if command.words[1] == "hunt"]
-    ran = project.kcontroller(*hunt.words[1:], "--max-runs", "2")
-    assert ran.returncode == 0, ran.stdout + ran.stderr
+    searches = [command.words[1:] for command in commands("kcontroller", GUIDE) if "builtin:" in command.text]
+    for words, limit in zip(searches, (("--seeds", "4"), ("--max-runs", "2")), strict=True):
+        ran = project.kcontroller(*words, *limit)
+        assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
 @pytest.mark.slow

@@ -272,6 +272,13 @@ THRESHOLDS = Section(
         Key("faults_applied", "integer", "faults that must be applied, if any are planned", 1, minimum=0),
         Key("operations_ok", "integer", "admin actions that must succeed, if any are planned", 1, minimum=0),
         Key("invariants_exercised", "integer", "[[invariants]] entries that must be exercised", 1, minimum=0),
+        Key(
+            "choices_differed",
+            "integer",
+            "choices that must differ from the built-in rule's, if a selector is chosen",
+            0,
+            minimum=0,
+        ),
         *(limit.key for limit in LIMITS),
     ),
 )

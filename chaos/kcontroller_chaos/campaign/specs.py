@@ -97,6 +97,7 @@ class Thresholds:
     faults_applied: int = 1
     operations_ok: int = 1
     invariants_exercised: int = 1
+    choices_differed: int = 0
     max_recovery_ms: float | None = None
     max_leaderless_partition_s: float | None = None
     max_records_lost: float | None = None

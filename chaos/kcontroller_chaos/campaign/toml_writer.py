@@ -40,6 +40,7 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
         "faults_applied": min(campaign.thresholds.faults_applied, len(faults)),
         "operations_ok": min(campaign.thresholds.operations_ok, len(workload)),
     }
+    document["thresholds"].pop("choices_differed", None)  # the remaining actions may cause no such choice
     document["faults"] = faults
     document["workload"] = [*clients, *workload]
     return "".join(f"{line}\n" for line in [f"# {about}", *document_lines(document)])

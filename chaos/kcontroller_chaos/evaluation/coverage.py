@@ -12,7 +12,7 @@ from kcontroller_chaos.evaluation.documents import Operation, Verdicts
 from kcontroller_chaos.evaluation.plan_duration import EXECUTE_PLAN
 from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import AdminFail, AdminInfo, AdminInvoke, AdminOk
+from pytest_kcontroller.model.history import AdminFail, AdminInfo, AdminInvoke, AdminOk, PluginChosen, SelectorDiffered
 
 # An operation's statuses, named as in Jepsen.
 OK = "ok"
@@ -39,6 +39,7 @@ class Plan:
     faults_applied: int = 1
     operations_ok: int = 1
     invariants_exercised: int = 1
+    choices_differed: int = 0
     durations_us: Mapping[str, int] = field(default_factory=dict)
     """The `duration_s` of each fault that has one."""
 
@@ -54,6 +55,7 @@ class Plan:
             faults_applied=int(thresholds.get("faults_applied", 1)),
             operations_ok=int(thresholds.get("operations_ok", 1)),
             invariants_exercised=int(thresholds.get("invariants_exercised", 1)),
+            choices_differed=int(thresholds.get("choices_differed", 0)),
             durations_us={
                 action["id"]: action["duration_us"] for action in listed if type(action.get("duration_us")) is int
             },
@@ -98,6 +100,21 @@ def operation_shortfall(entries: Sequence[Operation], plan: Plan) -> str:
         return ""
     count = f"{succeeded} of {len(plan.operations)} operations succeeded{_threshold_note(plan.operations_ok)}"
     return "; ".join((count, *describe_unsuccessful(entries)))
+
+
+def choice_shortfall(history: History, plan: Plan) -> str:
+    """Explains why the chosen selectors had too little effect. Returns an empty string if they had enough."""
+    if not plan.choices_differed:
+        return ""
+    chosen = {event["plugin"] for event in history.of(PluginChosen) if event["reason"] is not None}
+    differed = sum(1 for _ in history.rows(SelectorDiffered))
+    if not chosen or differed >= plan.choices_differed:
+        return ""
+    names = " and ".join(sorted(chosen))
+    return (
+        f"{differed} of the choices of {names} differed from the built-in rule's, and `thresholds.choices_differed` "
+        f"requires {plan.choices_differed}; check the selector's options, and that the campaign causes its elections"
+    )
 
 
 def invariant_shortfall(entries: Sequence[InvariantEntry], requested: Sequence[Collection[str]], plan: Plan) -> str:

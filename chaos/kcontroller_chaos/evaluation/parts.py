@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from kcontroller_chaos.analysis.clients.write_availability import stuck_clients
 from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.checking import InvariantEntry, Outcome
-from kcontroller_chaos.evaluation.coverage import OK, Plan, fault_shortfall, operation_shortfall
+from kcontroller_chaos.evaluation.coverage import OK, Plan, choice_shortfall, fault_shortfall, operation_shortfall
 from kcontroller_chaos.evaluation.documents import Operation, Part
 from kcontroller_chaos.evaluation.host_trouble import Trouble, describe_troubles, unrelated_violations
 from kcontroller_chaos.evaluation.outcome import invariants_verdict
@@ -44,13 +44,15 @@ def injected_part(
 def operations_part(
     history: History, admin: Sequence[Operation], plan: Plan | None, entries: Sequence[InvariantEntry]
 ) -> Part:
-    """Whether enough admin operations succeeded, and the clients did their work."""
+    """Whether enough admin operations succeeded, and the clients and the chosen selectors did their work."""
     detail = "" if plan is None else operation_shortfall(admin, plan)
     read_failure = _explained_read_failure(history, entries)
     if not detail and read_failure:  # so an `[[expected]]` violation does not pass either
         detail = f"no final read: {read_failure}"
     if not detail:
         detail = stuck_clients(history)
+    if not detail and plan is not None:
+        detail = choice_shortfall(history, plan)
 
     count = sum(operation["status"] == OK for operation in admin)
     total = len(admin if plan is None else plan.operations)

@@ -86,6 +86,7 @@ def source_of(spec: RunSpec, invariant: str) -> str:
     """Returns a test file that runs the spec, and is named after the invariant."""
     assert spec.schedule is not None
     limits = {name: value for name, value in (spec.thresholds or {}).items() if value is not None}
+    limits.pop("choices_differed", None)  # its default is 0
     options = {"seed": spec.seed, "backend": spec.backend, "thresholds": limits | _MINIMUMS}
     options |= {name: value for name in _OPTIONS if (value := getattr(spec, name))}
     lines = spec.campaign.replace("\r\n", "\n").removesuffix("\n").split("\n")

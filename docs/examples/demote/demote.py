@@ -26,6 +26,13 @@ class Demote:
             return LeaderChoice(live[0], (live[0],))
         return None
 
+    def kcontroller_check(self, partition: PartitionView, reason: ElectionReason, choice: LeaderChoice | None) -> None:
+        """Your own rule. Tests, campaigns and the contract apply it to every choice."""
+        others = [broker for broker in partition.assignment.replicas if broker not in self.demoted]
+        able = [broker for broker in others if broker in partition.isr and partition.brokers.live(broker)]
+        if choice is not None and able:
+            assert choice.leader not in self.demoted, f"a demoted broker leads, although {able} could"
+
 
 @hookimpl
 def kcontroller_leader_selectors() -> list[type[LeaderSelector]]:

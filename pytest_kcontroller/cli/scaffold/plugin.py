@@ -22,23 +22,28 @@ KINDS = {
         "noun": "leader selector",
         "contract": "LeaderSelectorContract",
         "setting": 'selectors = {{ offline = "{name}" }}',
+        "option": "--selector offline={name}",
         "variants": "--a selectors.offline=offline --b selectors.offline={name}",
     },
     "strategy": {
         "noun": "assignment strategy",
         "contract": "AssignmentStrategyContract",
         "setting": 'assignment = "{name}"',
+        "option": "--assignment {name}",
         "variants": "--a assignment=rack-aware --b assignment={name}",
     },
 }
-"""Each kind's values for the templates. `setting` chooses the plugin in a campaign's `[cluster]`."""
+"""Each kind's values for the templates. `setting` chooses the plugin in `[cluster]`, and `option` in a command."""
+
+STRICT = "strict_policies = true              # fail if the plugin breaks a policy rule that it does not waive"
 
 NEXT_STEPS = """\
 Next:
   cd {name}
   pip install -e .
   pytest
-  kcontroller campaign run campaign.toml --backend {backend}"""
+  kcontroller campaign run campaign.toml --backend {backend}
+  kcontroller campaign run builtin:plugins --backend {backend} {option}"""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -64,10 +69,11 @@ def run(args: argparse.Namespace) -> int:
         except BaseException:
             shutil.rmtree(directory, ignore_errors=True)
             raise
+    option = KINDS[args.kind]["option"].format(name=args.name)
     print(
         "Wrote:",
         *(f"  {directory / file}" for file in files),
-        NEXT_STEPS.format(backend=backends.simulated().name, name=args.name),
+        NEXT_STEPS.format(backend=backends.simulated().name, name=args.name, option=option),
         sep="\n",
     )
     return ExitCode.OK
@@ -95,7 +101,8 @@ def _files(name: str, kind: str) -> dict[str, str]:
         "kind": kind,
         "module": module,
         "cls": "".join(word.capitalize() for word in words),
-        "plugins": KINDS[kind]["setting"].format(name=name),
+        "plugins": KINDS[kind]["setting"].format(name=name) + f"\n{STRICT}",
+        "option": KINDS[kind]["option"].format(name=name),
         "variants": KINDS[kind]["variants"].format(name=name),
         "version": __version__,
     }

@@ -29,14 +29,15 @@ def test_it_passes_as_generated(kind: str, tmp_path: Path) -> None:
     assert run_kcontroller("plugins", "new", "my-rule", "--kind", kind, cwd=tmp_path).returncode == 0
     project, site = tmp_path / "my-rule", tmp_path / "site"
     steps = yaml.safe_load((project / ".github/workflows/ci.yml").read_text())["jobs"]["test"]["steps"]
-    _, tests, campaign = (shlex.split(step["run"])[1:] for step in steps if "run" in step)
-    not_installed = run_kcontroller(*campaign, cwd=project)
-    assert not_installed.returncode == 2 and "'my-rule'" in not_installed.stderr, "the campaign must choose the plugin"
+    _, tests, campaign, builtin = (shlex.split(step["run"])[1:] for step in steps if "run" in step)
+    for words in (campaign, builtin):
+        not_installed = run_kcontroller(*words, cwd=project)
+        assert not_installed.returncode == 2 and "'my-rule'" in not_installed.stderr, "it must choose the plugin"
 
     install(project, site)
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     env["PYTHONPATH"] = str(site)
-    for run, words in ((run_pytest, tests), (run_kcontroller, campaign)):
+    for run, words in ((run_pytest, tests), (run_kcontroller, campaign), (run_kcontroller, builtin)):
         ran = run(*words, cwd=project, env=env)
         assert ran.returncode == 0, ran.stdout + ran.stderr
     listed = json.loads(run_kcontroller("plugins", "list", "--json", cwd=tmp_path, env=env).stdout)["plugins"]
