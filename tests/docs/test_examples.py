@@ -52,7 +52,7 @@ def test_an_ini_file_has_keys_and_values_that_exist(block: Block) -> None:
     parsed = configparser.ConfigParser()
     parsed.read_string(block.text)
     parsers = {option.ini: option.parse for option in OPTIONS}
-    parsers |= {"kc_plugins": str, "kc_campaigns": str, "kc_strict_plugins": str}
+    parsers |= {"kc_plugins": str, "kc_campaigns": str, "kc_strict_plugins": str, "kc_strict_policies": str}
     for key, value in parsed["pytest"].items():
         if key.startswith("kc_"):
             assert key in parsers

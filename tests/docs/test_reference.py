@@ -306,7 +306,11 @@ def test_the_formats_page_has_every_key_of_a_run(tmp_path: Path) -> None:
 def test_the_options_are_fields_of_the_settings() -> None:
     plurals = {"plugin": "plugins"}
     listed = {plurals.get(option.name, option.name.replace("-", "_")) for option in OPTIONS}
-    assert {field.name for field in dataclasses.fields(KcSettings)} == listed | {"campaigns", "rootpath"}
+    assert {field.name for field in dataclasses.fields(KcSettings)} == listed | {
+        "campaigns",
+        "rootpath",
+        "strict_policies",
+    }
 
 
 def test_the_architecture_names_seven_files_to_read() -> None:

@@ -90,7 +90,8 @@ def test_counts_include_the_calls_of_a_killed_controller(backend, capsys):
     )
     status, verdicts, invariants = run(*CHOSEN, backend=backend, more=again)
     assert status == 0
-    assert verdicts["plugin_calls"] == [
+    counts = [{key: entry[key] for key in ("kind", "name", "reason", "calls")} for entry in verdicts["plugin_calls"]]
+    assert counts == [
         {"kind": "selector", "name": "counting", "reason": "offline", "calls": real_calls()},
         {"kind": "selector", "name": "gives-up", "reason": "reassigned", "calls": 0},
         {"kind": "assignment", "name": "rack-aware", "reason": None, "calls": 0},
@@ -125,6 +126,8 @@ def test_several_runs_report_the_sum(command, capsys):
     output = capsys.readouterr().out
     assert re.findall(r"selector counting \(offline\): (\d+) calls in all runs", output) == [str(real_calls())]
     assert "selector gives-up (reassigned): never exercised, 0 calls in all runs" in output
+    assert "calls in all runs, NEVER DIFFERED from the built-in rule\n  situations: new controller " in output
+    assert "\n  never occurred: unclean election, no live ISR member, " in output
 
 
 def test_a_selector_that_gives_up_is_named():
