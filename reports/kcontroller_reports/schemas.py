@@ -95,7 +95,15 @@ VERDICTS_JSON: Final = _struct(
     failovers=ArrayType(_struct(**_strings("fault", "kind", "mode", "path", "outcome"), elapsed_us=_NUMBER)),
     respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
     plugin_figures=ArrayType(_struct(name=_TEXT, **_FIGURE)),
-    plugin_calls=ArrayType(_struct(**_strings("name", "reason"), calls=_NUMBER)),
+    plugin_calls=ArrayType(
+        _struct(
+            **_strings("name", "reason"),
+            calls=_NUMBER,
+            options=_TEXT,
+            differed=_NUMBER,
+            **dict.fromkeys(("situations", "noted"), MapType(_TEXT, _NUMBER)),
+        )
+    ),
 )
 
 #: One line of a shard summary (docs/formats.md).

@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass
 
 from pyspark.sql import DataFrame
 
 from kcontroller_reports.aggregates.figures import aggregate
 
+_KEY = ("setup", "name", "reason", "options")
+_COUNTS = ("situations", "noted")
+
 
 @dataclass(frozen=True, slots=True)
 class PluginCalls:
-    """The calls of one chosen plugin in a setup's runs."""
+    """The calls of one chosen plugin, with the same options, in a setup's runs.
+
+    Runs that recorded only the number of calls have their own row, in which the fields with a default are None.
+    """
 
     setup: str
     name: str
@@ -19,6 +26,10 @@ class PluginCalls:
     calls: int
     runs: int
     runs_without_calls: int
+    options: str | None = None  # a JSON object, or empty
+    differed: int | None = None  # also None for a strategy
+    situations: dict[str, int] | None = None
+    noted: dict[str, int] | None = None
 
     @property
     def label(self) -> str:
@@ -26,13 +37,37 @@ class PluginCalls:
 
 
 def sum_plugin_calls(runs: DataFrame) -> tuple[PluginCalls, ...]:
-    """Returns the plugins with the fewest calls first."""
+    """Returns the plugins without a call first, then those that never differed, then those with the fewest calls."""
     entries = runs.selectExpr("setup", "inline(result.plugin_calls)").where("name IS NOT NULL AND calls IS NOT NULL")
     totals = aggregate(
-        entries.groupBy("setup", "name", "reason"),
+        entries.groupBy(*_KEY),
         calls="sum(calls)",
         runs="count(*)",
         runs_without_calls="count_if(calls = 0)",
-    )
-    plugins = [PluginCalls(**row.asDict()) for row in totals.collect()]
-    return tuple(sorted(plugins, key=lambda plugin: (plugin.calls, plugin.label, plugin.setup)))
+        differed="if(count(differed) = count(*), sum(differed), NULL)",
+        **{field: f"count({field}) = count(*)" for field in _COUNTS},
+    ).collect()
+    counts = _sum_counts(entries) if any(row[field] for row in totals for field in _COUNTS) else {}
+
+    plugins = []
+    for row in totals:
+        key = tuple(row[name] for name in _KEY)
+        maps = {field: counts.get((*key, field), {}) if row[field] else None for field in _COUNTS}
+        plugins.append(PluginCalls(**row.asDict() | maps))
+    return tuple(sorted(plugins, key=_importance))
+
+
+def _importance(plugin: PluginCalls) -> tuple[bool, bool, int, str, str, str]:
+    return plugin.calls > 0, plugin.differed != 0, plugin.calls, plugin.label, plugin.setup, repr(plugin.options)
+
+
+def _sum_counts(entries: DataFrame) -> dict[tuple[str | None, ...], dict[str, int]]:
+    """Returns the sum of each map in `_COUNTS`, by the values of `_KEY` and the map's name."""
+    maps = entries.selectExpr(*_KEY, "explode(map('situations', situations, 'noted', noted)) AS (field, counts)")
+    items = maps.selectExpr(*_KEY, "field", "posexplode(counts) AS (place, item, n)").where("n IS NOT NULL")
+    sums = aggregate(items.groupBy(*_KEY, "field", "item"), n="sum(n)", place="min(place)")
+    counts: defaultdict[tuple[str | None, ...], dict[str, int]] = defaultdict(dict)
+    for row in sorted(sums.collect(), key=lambda row: (row["place"], row["item"])):
+        key = tuple(row[name] for name in (*_KEY, "field"))
+        counts[key][row["item"]] = row["n"]
+    return counts

@@ -41,7 +41,9 @@ def report_md(
     parts = {
         "headings": [_head(summary, overview)],
         "limit tables": [table_md(overview.limits)] if overview.limits.rows else [],
-        "plugin tables": [table_md(overview.plugin_calls)] if overview.plugin_calls.rows else [],
+        "plugin tables": [
+            table_md(table) for table in (overview.plugin_calls, overview.plugin_situations) if table.rows
+        ],
         "failures": [("## Failures\n\n" if number == 0 else "") + text for number, text in enumerate(current)],
         "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "comparison sections": [comparisons] if comparisons else [],

@@ -83,6 +83,7 @@ class Overview:
     status: Status
     limits: Table  # the worst ones of the current setups
     plugin_calls: Table  # of the current setups
+    plugin_situations: Table  # of the current setups
     setups: Table
     coverage: tuple[tuple[str, str], ...]  # (setup, how much was tested), for the first current setups
     failures: tuple[FailureLines, ...]  # a failure that occurs at several commits is listed once
@@ -105,6 +106,7 @@ def build_overview(summary: Summary) -> Overview:
         status=build_status(summary, found),
         limits=_of_current_setups(summary, tables.limits()),
         plugin_calls=_of_current_setups(summary, tables.plugin_calls()),
+        plugin_situations=_of_current_setups(summary, tables.plugin_situations()),
         setups=tables.setups(),
         coverage=tuple((setup.label, ", ".join(setup.coverage)) for setup in current if setup.coverage),
         failures=tuple(
@@ -156,7 +158,7 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield Block(3, "limits", [titles, worst])
         yield from (Block(6, "limits", [line]) for line in others)
     if overview.plugin_calls.rows:
-        yield Block(4, "plugin calls", table(overview.plugin_calls))
+        yield Block(4, "plugin calls", table(overview.plugin_calls, without="options"))
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
     for number, (setup, coverage) in enumerate(overview.coverage):

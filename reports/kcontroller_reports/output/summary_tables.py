@@ -20,6 +20,7 @@ from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Setup, Summary
 from kcontroller_reports.formatting import milliseconds, seconds
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
+from pytest_kcontroller.model.plugin_wording import NEVER_DIFFERED, never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
 
 RECOVERY_ENDS = "ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr"
@@ -33,6 +34,7 @@ Link = Callable[[str, str], str | None]
 
 _TIMES = ("p50_us", "p95_us", "p99_us", "max_us")
 _CAMPAIGN = Column("campaign", "campaign", style="first name")
+_PLUGIN = shown("plugin", attrgetter("label"), "first name")
 _UNAVAILABLE = number("unavailable, max", "unavailable_max_us", seconds, description="the largest value of a run")
 _UNCOUNTED = "the number of runs without a final read, whose losses are unknown"
 _TIME_UNITS = {limit.name: f" {limit.unit}" for limit in LIMITS if limit.unit in ("ms", "s")}
@@ -211,14 +213,53 @@ class Tables:
         def calls(total: int) -> Cell:
             return Cell(f"{total:,}") if total else Cell("0: NEVER CALLED", "unknown")
 
+        def differed(plugin: PluginCalls) -> Cell:
+            if plugin.reason is None or not plugin.calls:
+                return Cell("")
+            if plugin.differed is None:
+                return Cell("unknown", "soft")
+            return Cell(count(plugin.differed)) if plugin.differed else Cell(f"0: {NEVER_DIFFERED}", "unknown")
+
+        def options(text: str | None) -> str:
+            return "unknown" if text is None else text
+
+        def optional(key: str, about: str) -> Column:
+            return Column(key=key, description=f"{about}; null if not recorded", required=False)
+
         columns = [
-            shown("plugin", attrgetter("label"), "first name"),
+            _PLUGIN,
             *stored("name", "reason"),
+            replace(optional("options", "a JSON object, or empty"), title="options", show=options, style="soft wide"),
             number("calls", "calls", calls),
+            shown("differed from built-in", differed, "number"),
             number("runs", "runs"),
             number("runs without a call", "runs_without_calls"),
+            optional("differed", "a selector's choices that differed from the built-in rule's"),
+            optional("situations", "the calls in each situation that can occur, zeros included"),
+            optional("noted", "by rule, the breaches that only got a note"),
         ]
         return self._table("Plugin calls", PluginCalls, self._summary.plugin_calls, columns, key="plugin_calls")
+
+    def plugin_situations(self) -> Table:
+        """Displays more of the rows of `plugin_calls`. One table would be wider than the page."""
+
+        def column(title: str, field: str, show: Callable[[Mapping[str, int]], str | Cell]) -> Column:
+            def cell(counts: Mapping[str, int] | None) -> str | Cell:
+                return Cell("unknown", "soft") if counts is None else show(counts)
+
+            return Column(title, show=cell, style="wide", value=attrgetter(field))
+
+        def noted(counts: Mapping[str, int]) -> Cell:
+            return Cell(", ".join(f"{rule} {calls:,}" for rule, calls in counts.items()), "unknown")
+
+        columns = [
+            _PLUGIN,
+            column("calls by situation", "situations", occurred),
+            column("never occurred", "situations", never_occurred),
+            column("noted breaches", "noted", noted),
+        ]
+        called = [plugin for plugin in self._summary.plugin_calls if plugin.calls]
+        return self._table("Plugin situations", PluginCalls, called, columns, key="")
 
     def records(self) -> Table:
         def causes(lost: Mapping[str, int]) -> str:

@@ -358,6 +358,12 @@ def test_a_released_store_takes_the_figure_of_an_absent_plugin(
     spark: SparkSession, sample: Path, tmp_path: Path
 ) -> None:
     described = [{"name": "leader_moves", "label": "<b>mine</b>", "unit": "a|b", "lower_is_better": False}]
+    judged = {
+        "options": '{"zone": "<i>a|b</i>"}',
+        "differed": 2,
+        "situations": {"unclean": 0, "reassignment": 3},
+        "noted": {"preferred-election": 1},
+    }
     with SummaryWriter(tmp_path / f"runs{SUFFIX}") as writer:
         for seed, value in enumerate((-1, 2.5, 9, None, float("nan"))):
             figures = {"leader_moves": value, "records_skipped": 4, "of_a_later_release": 1, "recovery_ms": None}
@@ -365,6 +371,8 @@ def test_a_released_store_takes_the_figure_of_an_absent_plugin(
             verdicts["plugin_calls"] = [
                 {"kind": "selector", "name": "zones", "reason": "offline", "calls": seed},
                 {"kind": "assignment", "name": "idle", "reason": None, "calls": 0},
+                {"kind": "selector", "name": "same", "reason": "preferred", "calls": 20, **judged, "differed": 0},
+                {"kind": "selector", "name": "mine", "reason": "reassigned", "calls": 9, **(judged if seed else {})},
             ]
             writer.add(f"seed-{seed}", run_json(seed, "new"), verdicts)
     out = tmp_path / "report"
@@ -378,9 +386,22 @@ def test_a_released_store_takes_the_figure_of_an_absent_plugin(
     assert "leader moves" in {row["label"] for row in rows if row["campaign"] != "new"}
     assert r"| new | \<b\>mine\</b\> | a\|b | higher | 3 | -1 | 2.5 | 9 |" in (out / "report.md").read_text()
     calls = json.loads((out / "summary.json").read_text())["plugin_calls"]
-    assert [(row["name"], row["calls"], row["runs_without_calls"]) for row in calls] == [
-        ("idle", 0, 5),
-        ("zones", 10, 1),
+    assert [(row["name"], row["calls"], row["runs_without_calls"], row["differed"]) for row in calls] == [
+        ("idle", 0, 5, None),
+        ("same", 100, 0, 0),
+        ("mine", 9, 0, None),
+        ("zones", 10, 1, None),
+        ("mine", 36, 0, 8),
     ]
+    assert [(row["options"], row["situations"], row["noted"]) for row in calls[3:]] == [
+        (None, None, None),
+        (judged["options"], {"unclean": 0, "reassignment": 12}, {"preferred-election": 4}),
+    ]
+    markdown = (out / "report.md").read_text()
+    assert "| 100 | 0: NEVER DIFFERED | 5 | 0 |" in markdown
+    assert "| reassignment 15 | unclean election | preferred-election 5 |" in markdown
+    assert "| unknown | 10 | unknown | 5 | 1 |" in markdown
+    assert "| unknown | unknown | unknown |" in markdown
+    assert "&lt;i&gt;a|b&lt;/i&gt;" in (out / "report.html").read_text()
     assert "&lt;b&gt;mine&lt;/b&gt;" in (out / "report.html").read_text()
     assert spark.read.parquet(str(out / "tables/figures.parquet")).where("campaign = 'new'").count() == 13
