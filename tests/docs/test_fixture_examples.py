@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from examples import GETTING_STARTED, OF_TESTS, of, passed, starter_files, without_numbers, without_times
-from pages import ROOT, blocks
+from pages import ROOT, blocks, commands
 
 from tests.integration.cli.test_cli_plugins_new import install
 
@@ -40,6 +40,9 @@ def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_projec
     project.path /= "project"  # only its parent is on PYTHONPATH
     project.path.mkdir()
     assert walk_through(project, GETTING_STARTED) == [0, 0, 0]
+    (builtin,) = (command for command in commands("kcontroller", GETTING_STARTED) if "builtin:" in command.text)
+    ran = project.kcontroller(*builtin.words[1:], "--seeds", "4")
+    assert ran.returncode == 0, ran.stdout + ran.stderr
     assert walk_through(project, ROOT / "docs/guides/campaigns.md") == [1, 0, 0]
 
 

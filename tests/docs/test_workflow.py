@@ -87,7 +87,7 @@ def test_every_shell_step_runs_as_written(tmp_path):
     assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testsuite").get("tests") == "1"
     cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
     missing = ["missing runs"] * 2  # only shard 1 of each of the two batches ran
-    assert sorted(case.get("classname") for case in cases) == ["demote", "explore", *missing]
+    assert sorted(case.get("classname") for case in cases) == ["demote", *missing, "plugins"]
     runs = (tmp_path / "campaigns").glob("runs/*/*/verdicts.json")
     assert ['"name": "demote"' in run.read_text() for run in runs] == [True, True]
     assert list(artifacts["runs-1"].glob("*.runs.jsonl.gz"))
