@@ -110,6 +110,7 @@ class Run(ABC):
             failed = status > 0 and self.settings.program is None
             logged = last_error(self.directory / "logs", node) if failed else ""
             self.record(ProcessExited(node=node, status=status, logged=logged))
+        self.expected_exits.discard(node)  # a fault's healing may start the node's next process
         self.on_exit(node, status)
 
 
