@@ -8,7 +8,17 @@ from types import ModuleType, NoneType, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from kcontroller_chaos.history import transactions
-from pytest_kcontroller.model.history import broker, controller, engine, faults, node, preference, program, timing
+from pytest_kcontroller.model.history import (
+    broker,
+    controller,
+    engine,
+    faults,
+    node,
+    plugins,
+    preference,
+    program,
+    timing,
+)
 from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, field_names, kinds
 from pytest_kcontroller.model.history.fields import COLUMNS
 
@@ -16,6 +26,7 @@ GROUPS: Mapping[str, ModuleType] = {
     "Node process": node,
     "Controller": controller,
     "Preferred leaders": preference,
+    "Chosen plugins": plugins,
     "Broker": broker,
     "Your program": program,
     "Engine and tests": engine,

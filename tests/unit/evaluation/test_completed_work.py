@@ -77,7 +77,8 @@ def test_the_calls_of_each_chosen_plugin_add_up_over_runs():
         at(0, "plugin.chosen", plugin="mine", reason=None),
         at(1, "selector.called", plugin="mine", reason="offline", calls=3),
     )
-    assert total_calls(plugin_calls(run) * 2) == [
-        {"kind": "selector", "name": "mine", "reason": "offline", "calls": 6},
-        {"kind": "assignment", "name": "mine", "reason": None, "calls": 0},
+    totals = total_calls(plugin_calls(run) * 2)
+    assert [(total["kind"], total["name"], total["reason"], total["calls"]) for total in totals] == [
+        ("selector", "mine", "offline", 6),
+        ("assignment", "mine", None, 0),
     ]
