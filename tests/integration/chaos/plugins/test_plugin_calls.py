@@ -130,6 +130,12 @@ def test_several_runs_report_the_sum(command, capsys):
     assert "\n  never occurred: unclean election, no live ISR member, " in output
 
 
+def test_the_json_of_a_run_has_the_calls(capsys):
+    _, verdicts, _ = run(*CHOSEN, "--json")
+    (document,) = json.loads(capsys.readouterr().out)["runs"]
+    assert document["plugin_calls"] == verdicts["plugin_calls"]
+
+
 def test_a_selector_that_gives_up_is_named():
     status, _, invariants = run("--selector", "offline=gives-up")
     assert status == 1
