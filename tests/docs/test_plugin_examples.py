@@ -23,7 +23,8 @@ GUIDE = ROOT / "docs/guides/plugins.md"
 def test_the_reference_adds_every_kind_of_plugin(docs_project: Callable[..., Any]) -> None:
     """The project has only the page's files and the example selector, and no checkout."""
     project = docs_project([*blocks(PLUGINS), *starter_files("demote.py")])
-    passed(project.pytest(), tests=4 + len(RULES.keys() - {*POLICIES, STABLE}))
+    of_other_reasons = {STABLE, *(rule for rule, reason in POLICIES.items() if reason != "offline")}
+    passed(project.pytest(), tests=4 + len(RULES.keys() - of_other_reasons))
     for command in commands("kcontroller", PLUGINS):
         ran = project.kcontroller(*command.words[1:])
         status = 1 if "--mutant" in command.words else 0
