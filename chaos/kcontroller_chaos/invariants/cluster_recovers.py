@@ -22,6 +22,7 @@ from typing import NamedTuple
 from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA
 from kcontroller_chaos.analysis.facts.partitions import timelines
 from kcontroller_chaos.analysis.health.cluster import health
+from kcontroller_chaos.analysis.health.selectors import HELD_UP
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
@@ -58,17 +59,29 @@ class ClusterRecovers(TimedInvariant):
 
         recovery = history.of(RunRecovery)[-1]
         unrecoverable = _unrecoverable(history)
+        held_up = _held_up(history)
         problems = [*_unfinished(history, recovery), *_wrong_replica_lists(history), *_left_on_disk(history, recovery)]
         found: list[Verdict] = []
         excused: list[str] = []
         for problem in problems:
             if problem.subject in unrecoverable:
                 excused.append(f"{problem.subject}, {unrecoverable[problem.subject]}")
+            elif problem.code == Unfinished.REASSIGNMENT and problem.subject in held_up:
+                excused.append(f"{problem.subject}, {HELD_UP}")
             else:
                 found.append(_not_converged(history, problem))
         if recovery["restless"] is not None:
             found.append(_not_at_rest(history, recovery["restless"]))
         return first_of(found, 1).except_for(excused)
+
+
+def _held_up(history: History) -> list[str]:
+    """The partitions whose reassignment waits for a selector that waives `reassigned-election`."""
+    if (tree := history.tree) is None:
+        return []
+    selectors = health(history).selectors
+    waiting = (partition for partition in tree["partitions"] if selectors.holds_up_move(partition, tree["t_us"]))
+    return [f"{partition['topic']}-{partition['partition']}" for partition in waiting]
 
 
 def _not_converged(history: History, problem: _Problem) -> Violation:

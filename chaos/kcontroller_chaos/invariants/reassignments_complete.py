@@ -2,7 +2,8 @@
 
 A request is a write to /admin/reassign_partitions by a client other than a controller, or a request that a controller
 recorded and started. It does not count if the controller rejected it or the topic was deleted since. A reassignment may
-wait for a target broker that is down. A partition may end on any replicas if a tool has withdrawn its entry, or has
+wait for a target broker that is down, or for a selector that declined and waives `reassigned-election`.
+A partition may end on any replicas if a tool has withdrawn its entry, or has
 rewritten its topic without the reassignment, because the controller may or may not have started it.
 """
 
@@ -14,6 +15,7 @@ from typing import NamedTuple
 
 from kcontroller_chaos.analysis.facts.changes import PlanChange, TopicChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.health.selectors import HELD_UP, Selectors
 from kcontroller_chaos.analysis.tolerances import EVENT_ORDER_SLACK_US
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
@@ -46,11 +48,16 @@ class ReassignmentsComplete(Invariant):
         requested = tree.get("requested", {})
         checks = 0
         replaced = with_replaced_ids(history)
+        selectors = Selectors(history)
         found: list[Verdict] = []
+        waived: list[str] = []
         for partition in tree["partitions"]:
             name = _partition_name(partition)
             in_progress = bool(partition.get("adding") or partition.get("removing") or name in requested)
             if (not in_progress and name not in targets) or partition["topic"] in replaced:
+                continue
+            if in_progress and selectors.holds_up_move(partition, tree["t_us"]):
+                waived.append(f"{name}, {HELD_UP}")
                 continue
             checks += 1
             seen = _problem(partition, targets.get(name), in_progress, tree["brokers"])
@@ -62,7 +69,7 @@ class ReassignmentsComplete(Invariant):
                     "now": partition,
                 }
                 found.append(Verdict.violated(checks, seen=f"{name} {seen}", where=name, witness=witness))
-        return first_of(found, checks)
+        return first_of(found, checks).except_for(waived)
 
 
 def _problem(partition: Event, target: list[int] | None, in_progress: bool, live: list[int]) -> str | None:

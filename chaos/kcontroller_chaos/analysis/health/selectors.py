@@ -16,6 +16,7 @@ from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import (
     LeaderElected,
+    PluginBreach,
     PluginChosen,
     SelectorCalled,
     SelectorDiffered,
@@ -23,9 +24,11 @@ from pytest_kcontroller.model.history import (
     SelectorWaited,
     SelectorWaiting,
 )
+from pytest_kcontroller.model.policies import REASSIGNED_ELECTION
 
 SHORT_WAITS_PER_BOUND = 10
 """Waits that follow each other excuse nothing if they add up to at most this fraction of the bound."""
+HELD_UP = "whose selector declined to move the leader, and waives that"
 
 
 class Selectors:
@@ -63,6 +66,27 @@ class Selectors:
             blocks.append(Block(start_us, end_us, self._label(ElectionReason.OFFLINE)))
         return blocks
 
+    def waived_moves(self, tp: TopicPartition) -> list[Block]:
+        """Returns when the `reassigned` selector kept the partition's old leader, and so held up its reassignment.
+
+        That excuses the reassignment only if the selector waives `reassigned-election`, and until the next election.
+        """
+        differing = self._differing.get((ElectionReason.REASSIGNED, tp), ())
+        declined_us = [t_us for t_us, leader in differing if leader == NO_LEADER]
+        if not declined_us or REASSIGNED_ELECTION in self._broken_rules:
+            return []
+        blocks = []
+        for start_us in declined_us:
+            end_us = min((t_us for t_us in self._elections.get(tp, ()) if t_us > start_us), default=FOREVER)
+            blocks.append(Block(start_us, end_us, self._label(ElectionReason.REASSIGNED)))
+        return blocks
+
+    def holds_up_move(self, partition: Event, at_us: int) -> bool:
+        """Whether a waived decline explains why a partition of `zk.tree` is still being reassigned."""
+        target = [replica for replica in partition["replicas"] if replica not in partition.get("removing", ())]
+        blocks = self.waived_moves(TopicPartition(partition["topic"], partition["partition"]))
+        return partition["leader"] not in target and any(block.reaches(at_us, at_us) for block in blocks)
+
     def waits(self, writer: str, until_us: int, bound_us: int) -> Iterator[Block]:
         """Yields the waits for log ends of a process that ran until `until_us`, except those that the bound covers."""
         series: list[list[Block]] = []
@@ -97,6 +121,10 @@ class Selectors:
             tp = TopicPartition(row["topic"], row["partition"])
             choices[row["reason"], tp].append((row["t_us"], row["leader"]))
         return choices
+
+    @cached_property
+    def _broken_rules(self) -> frozenset[str]:
+        return frozenset(event["rule"] for event in self._history.of(PluginBreach))
 
     @cached_property
     def _clean_declines(self) -> dict[str, list[int]]:

@@ -89,6 +89,8 @@ def reassignments(facts: Facts) -> Iterator[Due]:
         if target and state and all(node in state.isr for node in target):
             what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
             all_electable = reduce(and_, (facts.health.electable_for(node, tp) for node in target))
+            if state.leader not in target:
+                all_electable = all_electable.blocked(facts.health.selectors.waived_moves(tp))
             yield Due(what, tp, span_of(period), all_electable)
 
 

@@ -70,17 +70,25 @@ DECLINES = """
 """
 OFFLINE = 'selectors.offline = "mine"'
 SHUTDOWN = 'selectors.controlled_shutdown = "mine"'
+REASSIGN = """
+[[workload]]
+kind = "admin"
+action = "reassign"
+topic = "my-orders"
+replicas = [1]
+at_s = 3
+"""
 STRICT = "\nstrict_policies = true"
 MODULES = (f"kct_judged_{number}" for number in itertools.count())
 
 
 @pytest.fixture
 def run(tmp_path, monkeypatch):
-    def run(cluster, *, selector="", strategy="", fault="kill"):
+    def run(cluster, *, selector="", strategy="", fault="kill", workload=""):
         module = next(MODULES)
         (tmp_path / f"{module}.py").write_text(PLUGIN.format(selector=selector, strategy=strategy))
         monkeypatch.syspath_prepend(tmp_path)
-        campaign = CAMPAIGN.format(cluster=cluster, fault=fault)
+        campaign = CAMPAIGN.format(cluster=cluster, fault=fault) + workload
         spec = search.RunSpec(campaign=campaign, backend="sim", plugins=(module,), out=tmp_path)
         (summary,) = search.run(spec, executor=search.InProcessExecutor())
         return summary.details
@@ -141,3 +149,17 @@ def test_the_own_rule_decides(run, kind, cluster, invariant, body, overall):
 def test_older_attributes_named_check_and_waive_are_not_read(run):
     verdicts = run(OFFLINE, selector="    waive = 3\n    def check(self, *call):\n        assert 0")
     assert verdicts["overall"] == "held"
+
+
+@pytest.mark.parametrize(
+    ("waive", "violated"),
+    [
+        (["reassigned-election"], set()),
+        (["shutdown-election"], {"reassignments-end-in-target", "due-work-is-done", "cluster-recovers"}),
+    ],
+)
+def test_only_its_waiver_excuses_a_reassignment_that_the_selector_holds_up(run, waive, violated):
+    selector = f"    kcontroller_waive = {waive}\n{DECLINES}"
+    verdicts = run('selectors.reassigned = "mine"', selector=selector, workload=REASSIGN)
+    assert set(failed(verdicts)) == violated
+    assert any("my-orders-0, whose selector declined" in note for note in verdicts["notes"]) == (not violated)

@@ -12,7 +12,7 @@ from pytest_kcontroller.model.situations import POSSIBLE
 
 pytestmark = pytest.mark.slow
 
-OUTAGE, HEALTHY, PLACEMENT, DEGRADED = "2", "4", "5", "8"
+OUTAGE, HEALTHY, PLACEMENT, DEGRADED = "2", "3", "1", "6"
 """A seed of each scenario."""
 
 MODULE = "campaign_plugins"
@@ -49,10 +49,10 @@ class Highest(First):
 
 class Declining(First):
     name = "declining"
-    kcontroller_waive = ["unclean-election", "preferred-election", "shutdown-election"]
+    kcontroller_waive = ["unclean-election", "preferred-election", "shutdown-election", "reassigned-election"]
 
     def select(self, partition, reason):
-        is_needed = reason in ("offline", "reassigned") and not partition.unclean_allowed
+        is_needed = reason == "offline" and not partition.unclean_allowed
         return super().select(partition, reason) if is_needed else None
 
 
