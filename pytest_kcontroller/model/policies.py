@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.declared import declared_attribute
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
 
@@ -43,7 +44,9 @@ def with_implied(waived: Iterable[str]) -> frozenset[str]:
 
 def declared_waivers(plugin: object, policies: Collection[str]) -> frozenset[str]:
     """Returns which of its kind's `policies` a plugin waives. Raises UsageError for any other name."""
-    declared = getattr(plugin, WAIVE, ())
+    declared = declared_attribute(plugin, WAIVE)
+    if declared is None:
+        return frozenset()
     where = f"{type(plugin).__name__}.{WAIVE}"
     if not isinstance(declared, tuple | list | set | frozenset):
         hint = f'write {WAIVE} = ["{declared if isinstance(declared, str) else "RULE"}"]'

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from pytest_kcontroller.model.declared import declared_attribute
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
 from pytest_kcontroller.runtime.scale import scale_timeout
@@ -26,7 +27,7 @@ class Ruling(NamedTuple):
 
 
 def has_own_rule(plugin: object) -> bool:
-    return getattr(plugin, METHOD, None) is not None
+    return declared_attribute(plugin, METHOD) is not None
 
 
 class OwnRule:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import pickle
 from dataclasses import asdict, replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,6 +17,7 @@ from pytest_kcontroller.model.rack_reads import was_rack_read
 from pytest_kcontroller.plugin.assigning import Assigner
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
+from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.testing import assignment_request, seeded_draw
 
 RACKS = {0: "a", 1: "a", 2: "b", 3: "b"}
@@ -125,3 +127,27 @@ def test_an_invalid_waiver_is_rejected_when_the_plugin_is_chosen(waive, message)
     with pytest.raises(UsageError, match=r"Mine\.kcontroller_waive") as raised:
         strategies.make("mine")
     assert message in str(raised.value)
+
+
+@pytest.mark.parametrize("look_up", [lambda name: None, lambda name: False, Mock(), {}.__getitem__])
+def test_a_plugin_that_responds_to_every_name_declares_only_what_it_defines(look_up):
+    class Responsive(Rejects):
+        def __getattr__(self, name):
+            return look_up(name)
+
+    assert not has_own_rule(Responsive())
+    assert broken(Responsive, NEW) == ["rejections"]
+    assert broken(waiving(Responsive, "rejections"), NEW) == []
+
+
+@pytest.mark.parametrize("default", [(), (None,)])
+def test_a_wrapper_forwards_the_own_rule_and_the_waivers(default):
+    class Inner(waiving(FirstTwo, "spread")):
+        def kcontroller_check(self, request, placement):
+            return False
+
+    class Wrapper:
+        def __getattr__(self, name):
+            return getattr(Inner(), name, *default)
+
+    assert broken(Wrapper, replace(NEW, partitions=80)) == ["own-rule"]
