@@ -15,13 +15,13 @@ import pytest
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.policies import STRICT_KEY
 from pytest_kcontroller.model.wording import NOTE_SECTION
-from pytest_kcontroller.runtime.own_rule import has_own_rule
+from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.testing.checking import check
 from pytest_kcontroller.testing.names import Names
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.report import Report, Verdict
-from pytest_kcontroller.testing.rules import checked_waivers
+from pytest_kcontroller.testing.rules import EXCEPTIONS, checked_waivers
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
@@ -65,6 +65,9 @@ class _Contract(ABC):
         print(f"{contract_rule}: {report.status(contract_rule)}", *report.name_lines(), sep="\n")
         if verdict is Verdict.FAILED:
             pytest.fail(report.explain(contract_rule), pytrace=False)
+        if contract_rule == EXCEPTIONS and OWN_RULE in report.violations and not self._rules().own_rule:
+            # Only an instance has the rule, so it was not collected as a test.
+            pytest.fail(replace(report, rules=replace(self._rules(), own_rule=True)).explain(OWN_RULE), pytrace=False)
         if verdict is Verdict.NOTED and self._item is not None:
             self._item.add_report_section("call", NOTE_SECTION, report.explain(contract_rule, f"{STRICT_KEY} = true"))
         if report.checked_nothing and contract_rule in report.rules.result_rules:

@@ -53,12 +53,16 @@ class NewTopicsOnly(RackAwareStrategy):
     def kcontroller_check(self, request, placement):
         return len(placement) == request.partitions
 
+class RuleOfTheInstance(StripedStrategy):
+    def __init__(self):
+        self.kcontroller_check = lambda request, placement: False
+
 class TestSometimes(AssignmentStrategyContract):
     strategy = NewTopicsOnly
     strict_policies = True
 
 class TestNever(AssignmentStrategyContract):
-    strategy = StripedStrategy
+    strategy = RuleOfTheInstance
     strict_policies = True
 """
 
@@ -77,7 +81,10 @@ def test_selectors(tmp_path):
 def test_strategies(tmp_path):
     (tmp_path / "test_mine.py").write_text(STRATEGIES)
     output = run_pytest("-v", "-rs", cwd=tmp_path).stdout
-    assert " 1 failed, " in output
+    assert " 2 failed, " in output
+    assert (
+        "TestNever::test_rule[exceptions] FAILED" in output and "own-rule: kcontroller_check returned False" in output
+    )
     assert "TestSometimes::test_rule[consistent-racks] FAILED" in output
     assert "TestSometimes::test_rule[own-rule] PASSED" in output
     assert "consistent-racks: never exercised" in output
