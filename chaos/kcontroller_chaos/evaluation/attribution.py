@@ -36,6 +36,8 @@ class Attribution(NamedTuple):
     known: list[str]
     explained: int
     unexplained: Violation | None
+    is_cause: bool = False
+    """Whether they cause the known failures instead, as a selector's breaches can."""
 
 
 @dataclass(slots=True, eq=False)
@@ -111,6 +113,7 @@ def attribute(
 
     # A breach that is covered only through one of its consequences must not cover the others, so the order matters.
     others = list(chain.from_iterable(findings.values()))
+    declines_follow = any(finding.known for finding in findings.get(ELECTS, ()))
     _cover_breaches([*roots, *others], [*findings.get(ELECTS, ()), *findings.get(RESULTS_VALID, ())])
     consequences = _cover_consequences(others, known)
     _propagate(consequences, [finding for finding in pending if not finding.known])
@@ -122,7 +125,8 @@ def attribute(
             unexplained = next((finding.violation for finding in own if not finding.known), None)
             if unexplained is not None:
                 unexplained = as_violation(with_cause(history, name, by_name[name].kind, unexplained, by_user=False))
-            attributions[name] = Attribution(sorted(set(causes)), len(causes), unexplained)
+            is_cause = name == RESULTS_VALID or (name == ELECTS and not declines_follow)
+            attributions[name] = Attribution(sorted(set(causes)), len(causes), unexplained, is_cause)
     return attributions
 
 

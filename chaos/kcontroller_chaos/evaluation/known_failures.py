@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kcontroller_chaos.analysis.choices import RESULTS_VALID
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.attribution import Attribution, attribute
 from kcontroller_chaos.evaluation.documents import KnownFailure, Verdicts
@@ -67,7 +66,7 @@ def _mark_consequences(
         causes = "; ".join(f"{cause}: {reasons[cause]}" for cause in attribution.known)
         new = attribution.unexplained
         if new is None:
-            entry["known"] = f"causes {causes}" if name == RESULTS_VALID else f"follows from {causes}"
+            entry["known"] = f"causes {causes}" if attribution.is_cause else f"follows from {causes}"
             entry["follows_from"] = attribution.known
             continue
 

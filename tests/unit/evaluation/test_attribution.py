@@ -6,7 +6,7 @@ from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM, SAME_AS, STALL
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.evaluation import attribution
-from kcontroller_chaos.evaluation.attribution import attribute
+from kcontroller_chaos.evaluation.attribution import Attribution, attribute
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant, kcontroller_invariants
 
@@ -93,7 +93,7 @@ def test_a_plugins_failure_without_a_subject_covers_nothing():
 def test_every_violation_of_both_invariants_counts():
     b0, unrelated = {"topic": "b", "partition": 0}, after({"topic": "c", "partition": 0})
     result = attributions({"old": [on(A0), on(b0)], "new": [after(A0), after(b0), unrelated]})
-    assert result == {"new": (["old"], 2, unrelated)}
+    assert result == {"new": Attribution(["old"], 2, unrelated)}
 
 
 def test_only_an_attributed_violation_explains_further_ones():
@@ -101,12 +101,12 @@ def test_only_an_attributed_violation_explains_further_ones():
     result = attributions(
         {"old": [on(A0)], "new": [after(A0), after(b0)], "next": [after(A0, "new"), after(b0, "new")]}
     )
-    assert result["next"] == (["old"], 1, after(b0, "new"))
+    assert result["next"] == Attribution(["old"], 1, after(b0, "new"))
 
 
 def test_the_symptom_of_a_bug_needs_that_bug_to_be_enabled():
     violations = {"new": [on(A0, same_as=("old:BUG-1",))]}
-    assert attributions(violations, bugs=["BUG-1"]) == {"new": (["old"], 1, None)}
+    assert attributions(violations, bugs=["BUG-1"]) == {"new": Attribution(["old"], 1, None)}
     assert attributions(violations, bugs=["BUG-2"]) == {}
 
 

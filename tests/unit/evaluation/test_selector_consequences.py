@@ -184,3 +184,11 @@ def test_what_an_entry_covers(events, expected, rules, failing):
 
 def test_the_effects_name_only_built_in_invariants():
     assert {name.partition(":")[0] for row in EFFECTS.values() for name in row} <= set(INVARIANTS)
+
+
+@pytest.mark.parametrize(("expected", "covered", "is_cause"), [(LED, ELECTS, True), (ELECTS, LED, False)])
+def test_a_decline_is_the_cause_whichever_is_expected(expected, covered, is_cause):
+    history = run_of(OFFLINE)
+    invariants = [INVARIANTS[ELECTS], rule(LED, on())]
+    entries = [invariant.evaluate(history) for invariant in invariants]
+    assert attribute(history, invariants, entries, [expected], ())[covered].is_cause is is_cause
