@@ -100,6 +100,7 @@ nav:
       - Command line: cli.md
       - Built-in nodes and Kafka: nodes.md
       - Performance: performance.md
+      - Glossary: glossary.md
       - Compatibility: compatibility.md
       - Changelog: changelog.md
   - Python API:

@@ -373,7 +373,7 @@ def test_examples_import_only_public_modules() -> None:
 
 
 def test_glossary_lists_every_backend() -> None:
-    (row,) = re.findall(r"^\| backend \|.*", (ROOT / "docs/troubleshooting.md").read_text(), re.MULTILINE)
+    (row,) = re.findall(r"^\| backend \|.*", (ROOT / "docs/glossary.md").read_text(), re.MULTILINE)
     assert re.findall(r"`(\w+)`", row) == list(NAMES)
 
 
