@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from difflib import get_close_matches
 from inspect import getattr_static
 
 UNDEFINED_NAME = "kcontroller_undefined"
@@ -17,6 +19,16 @@ def declared_attribute(plugin: object, name: str) -> object:
     if _look_up(plugin, UNDEFINED_NAME) is not None:
         return None
     return _look_up(plugin, name)
+
+
+def misspelled_attributes(plugin: object, known: Sequence[str]) -> dict[str, str]:
+    """Maps each attribute that resembles a `known` one, which the plugin lacks, to that name."""
+    missing = [name for name in known if declared_attribute(plugin, name) is None]
+    found = {}
+    for name in dir(plugin):
+        if name.startswith("kcontroller") and (close := get_close_matches(name, missing, 1, cutoff=0.8)):
+            found[name] = close[0]
+    return found
 
 
 def _look_up(plugin: object, name: str) -> object:

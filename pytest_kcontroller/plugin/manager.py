@@ -32,9 +32,10 @@ from pytest_kcontroller import hookspecs
 from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
+from pytest_kcontroller.model.declared import misspelled_attributes
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginChosen, SelectorDefinesPreferred
-from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICIES, declared_waivers
+from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICIES, WAIVE, declared_waivers
 from pytest_kcontroller.model.selection import check_reason, defines_preferred_leader
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
@@ -56,6 +57,7 @@ from pytest_kcontroller.plugin.options import split_choice as split_choice
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES, load_with_timeout
+from pytest_kcontroller.runtime.own_rule import METHOD as OWN_RULE_METHOD
 from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
@@ -109,6 +111,16 @@ class Offers(Generic[T]):
             hint = _unknown_name_hint(name, self.names, where)
             raise UsageError(f"unknown {self.kind} {name!r}", where=where, hint=hint)
         return self._offers[name]
+
+    def chosen(self, name: str, reason: str | None) -> PluginChosen:
+        """Returns the event for a selector or strategy that a cluster uses."""
+        misspelled = misspelled_attributes(self.get(name), (OWN_RULE_METHOD, WAIVE))
+        notes = [
+            f"the {self.kind} {name} has `{wrong}`, which nothing reads; did you mean `{right}`?"
+            for wrong, right in misspelled.items()
+        ]
+        builtin = is_builtin(self.plugin_of(name))
+        return PluginChosen(plugin=name, reason=reason, builtin=builtin, note="; ".join(notes))
 
     def make_builtin(self, name: str) -> T:
         """Returns the built-in object of this name, without options, even if a plugin has replaced it."""
@@ -208,13 +220,11 @@ class Plugins:
         events: list[HistoryEvent] = []
         for reason in self.chosen_reasons(selectors):
             name = _selector_name(selectors, reason)
-            builtin = is_builtin(self.selectors.plugin_of(name))
-            events.append(PluginChosen(plugin=name, reason=reason.value, builtin=builtin))
+            events.append(self.selectors.chosen(name, reason.value))
             if reason is ElectionReason.PREFERRED and defines_preferred_leader(self.selectors.get(name)):
                 events.append(SelectorDefinesPreferred(plugin=name))
         if (name := split_choice(assignment)[0]) != DEFAULT_STRATEGY or name in self.assignments.replaced:
-            builtin = is_builtin(self.assignments.plugin_of(name))
-            events.append(PluginChosen(plugin=name, reason=None, builtin=builtin))
+            events.append(self.assignments.chosen(name, None))
         return events
 
     def mutant(self, name: str | None, *, where: str = "") -> Mutant | None:

@@ -60,7 +60,7 @@ class OwnRule:
     def _apply(self, arguments: Sequence[object]) -> Ruling:
         try:
             result = self._check(*arguments)
-        except AssertionError as error:
+        except _assertion_errors() as error:
             message = safe_repr(error, _first_line)
             return Ruling(message or f"an assertion of {METHOD} failed", format_traceback(error))
         except CallAborted:
@@ -72,6 +72,12 @@ class OwnRule:
         if result is False:
             return Ruling(f"{METHOD} returned False")
         return Ruling(f"{METHOD} returned {safe_repr(result)}; use assert, or return True or False", decided=False)
+
+
+def _assertion_errors() -> tuple[type[BaseException], ...]:
+    """Includes the exception of `pytest.fail`. A node does not import pytest unless the plugin does."""
+    pytest = sys.modules.get("pytest")
+    return (AssertionError,) if pytest is None else (AssertionError, pytest.fail.Exception)
 
 
 def _first_line(error: object) -> str:

@@ -80,7 +80,10 @@ def _onset(history: History, kind: str, violation: Violation) -> Span | None:
 def _partitions(history: History, violation: Violation, *, by_user: bool) -> list[TopicPartition]:
     """A violation that names no partition concerns those whose states its transaction wrote."""
     subjects = subjects_of(violation, from_text=by_user)
-    named = [TopicPartition(one.topic, one.partition) for one in subjects if one.topic and one.partition is not None]
+    named = []
+    for subject in subjects:
+        if subject.topic and subject.partition is not None:
+            named.append(TopicPartition(subject.topic, subject.partition))
     if named:
         return named
     zxid = _zxid(violation)

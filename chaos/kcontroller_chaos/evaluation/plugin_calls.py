@@ -60,7 +60,8 @@ def _noted(history: History) -> list[Event]:
 
 
 def breach_notes(history: History) -> Iterator[str]:
-    """Yields a note for each rule whose breaches violate no invariant."""
+    """Yields a note for each rule whose breaches violate no invariant, and for each misspelled declaration."""
+    yield from dict.fromkeys(chosen["note"] for chosen in history.of(PluginChosen) if chosen.get("note"))
     for (_, rule), breaches in by_rule(_noted(history)).items():
         note = f"{describe_rule(breaches)}; {describe_call(breaches[0])}"
         if rule in POLICIES:

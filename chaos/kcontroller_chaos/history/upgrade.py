@@ -46,7 +46,7 @@ ADDED_FIELDS: Mapping[str, Mapping[str, int]] = {
     "fault.asked": {"effects": 5},
     "node.status": {"stray_logs": 4},
     "node.stopping": {"error": 5},
-    "plugin.chosen": {"module": 9, "choice": 9, "builtin": 11, "strict_policies": 11},
+    "plugin.chosen": {"module": 9, "choice": 9, "builtin": 11, "strict_policies": 11, "note": 11},
     "process.exited": {"logged": 5},
     "program.ended": {"alive_us": 5},
     "run.audited": {"unchecked": 6, "obligations": 7},

@@ -240,6 +240,7 @@ class PluginChosen(EngineEvent):
     choice: Annotated[str, About("the name, or a table with the name and the options, as JSON text")] = ""
     builtin: Annotated[bool, About("whether the plugin ships with this package")] = False
     strict_policies: Annotated[bool, About("whether a breach of a policy rule is a violation")] = False
+    note: Annotated[str, About("names the plugin's attributes that seem to be misspelled; empty if it has none")] = ""
 
 
 @event

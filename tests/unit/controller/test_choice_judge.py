@@ -179,6 +179,7 @@ def raising(*arguments):
         (lambda *arguments: None, [], None),
         (lambda *arguments: True, [], None),
         (lambda *arguments: False, ["own-rule"], None),
+        (lambda *arguments: pytest.fail("no"), ["own-rule"], None),
         (lambda *arguments: [], [], "kcontroller_check returned []; use assert"),
         (lambda self, choice: True, [], "kcontroller_check raised TypeError("),
         (raising, [], "kcontroller_check raised KeyError('rack')"),

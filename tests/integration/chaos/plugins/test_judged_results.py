@@ -149,6 +149,13 @@ def test_the_own_rule_decides(run, kind, cluster, invariant, body, overall):
 def test_older_attributes_named_check_and_waive_are_not_read(run):
     verdicts = run(OFFLINE, selector="    waive = 3\n    def check(self, *call):\n        assert 0")
     assert verdicts["overall"] == "held"
+    assert not verdicts["notes"]
+
+
+def test_a_misspelled_own_rule_gets_a_note(run):
+    verdicts = run(OFFLINE, selector="    def kcontroller_checks(self, *call):\n        assert 0")
+    (note,) = verdicts["notes"]
+    assert note.endswith("mine has `kcontroller_checks`, which nothing reads; did you mean `kcontroller_check`?")
 
 
 @pytest.mark.parametrize(
