@@ -115,7 +115,9 @@ nav:
   - Internals:
       - Built-in invariants: invariant-details.md
       - Deadlines: deadlines.md
+      - Verdicts in detail: verdict-details.md
       - Figures: figures.md
+      - Trends in detail: trends.md
       - File formats: formats.md
       - History events: api/history.md
       - Protocols: protocols.md

@@ -1,4 +1,4 @@
-"""Finds the violations that only repeat a known failure under another name (docs/verdicts.md).
+"""Finds the violations that only repeat a known failure under another name (docs/verdict-details.md).
 
 analysis/consequences.py has the possible causes of each violation, and the defects that it shows directly.
 """

@@ -1,6 +1,6 @@
 """Finds the planned runs that neither the report nor the store has.
 
-docs/reports.md (Missing runs) defines a *job*, a *batch* and *skipped* runs.
+docs/trends.md (Missing runs) defines a *job*, a *batch* and *skipped* runs.
 """
 
 from __future__ import annotations
