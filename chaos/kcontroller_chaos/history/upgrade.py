@@ -178,7 +178,7 @@ def upgrade_document(document: Json, file: Path) -> Json:
             document["schedule"] = _with(document["schedule"], concurrent_topics=False)
     if file.name == "run.json" and isinstance(thresholds := document.get("thresholds"), dict):
         limits = dict.fromkeys((*_LIMITS_OF_SCHEMA_3, *_LIMITS_OF_SCHEMA_4, *_LIMITS_OF_SCHEMA_5, *_LIMITS_OF_SCHEMA_6))
-        document = {**document, "thresholds": _with(thresholds, **limits)}
+        document = {**document, "thresholds": _with(thresholds, choices_differed=0, **limits)}
     return {**document, "schema": SCHEMA}
 
 
