@@ -141,7 +141,13 @@ def test_a_contract_that_checked_nothing_does_not_pass(tmp_path: Path, capsys: p
     layout.write_text('{"partitions": [{"topic": "billing", "partition": 0, "replicas": [1001, 1002]}]}')
     status, document = check(f"one-site --may-reject --brokers 7 --layout {layout}", capsys)
     assert (status, document["passed"], document["waived"]) == (4, False, ["rejections"])
-    assert with_verdict(document, "never exercised") == {"placement", "added-partitions", "spread", "racks"}
+    assert with_verdict(document, "never exercised") == {
+        "placement",
+        "added-partitions",
+        "spread",
+        "racks",
+        "consistent-racks",
+    }
     assert document["unused_names"] == {"brokers": [7, 1001, 1002], "racks": [], "topics": ["billing"]}
 
 

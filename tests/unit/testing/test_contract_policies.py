@@ -69,7 +69,7 @@ class TestNever(AssignmentStrategyContract):
 
 def test_selectors(tmp_path):
     (tmp_path / "test_mine.py").write_text(SELECTORS)
-    output = run_pytest("-v", "-rs", "-Werror", "-o", "kc_strict_policies=true", cwd=tmp_path).stdout
+    output = run_pytest("-v", "-rs", "-Werror", "-pno:asyncio", "-o", "kc_strict_policies=true", cwd=tmp_path).stdout
     assert " 2 failed, " in output
     assert "TestDeclared::test_rule[own-rule] FAILED" in output and "own-rule: broker 2 leads" in output
     assert "TestSwings::test_rule[settled-preference] FAILED" in output
