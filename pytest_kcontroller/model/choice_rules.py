@@ -69,5 +69,5 @@ def _recipient_problems(choice: LeaderChoice, view: PartitionView, reason: Elect
     default = default_recipients(view.assignment, view.brokers, reason)
     if missing := [broker for broker in default if view.brokers.registered(broker) and broker not in choice.recipients]:
         yield f"brokers {missing} are not notified of the new leader"
-    if strangers := [broker for broker in choice.recipients if broker not in (*view.assignment.replicas, *view.isr)]:
-        yield f"brokers {strangers} are notified, but have no replica"
+    if outsiders := [broker for broker in choice.recipients if broker not in (*view.assignment.replicas, *view.isr)]:
+        yield f"brokers {outsiders} are notified, but have no replica"

@@ -11,8 +11,6 @@ from pytest_kcontroller.model.text import safe_repr
 
 WAIVE = "kcontroller_waive"
 """The attribute in which a plugin lists the policy rules that it breaks on purpose."""
-STRICT_KEY = "kc_strict_policies"
-"""The ini key that makes every breach of a policy rule a failure."""
 
 PREFERRED_ELECTION = "preferred-election"
 REASSIGNED_ELECTION = "reassigned-election"

@@ -1,4 +1,4 @@
-"""Plurals and abridged lists for messages."""
+"""Plurals and abridged lists for messages, and the names that the fixtures and the contracts share."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ from collections.abc import Sequence
 
 NOTE_SECTION = "kcontroller note"
 """The title of the sections of a test's report that pytest's summary shows as notes."""
+POLICIES_KEY = "kc_strict_policies"
+"""The ini key that makes every breach of a policy rule a failure."""
 
 
 def inflect(number: int, singular: str, plural: str = "") -> str:

@@ -215,6 +215,10 @@ class Plugins:
                 reasons.append(reason)
         return reasons
 
+    def chooses_any(self, selectors: Mapping[str, Choice], assignment: Choice | None) -> bool:
+        """Whether a selector or the strategy is not the built-in default. An `assignment` of None is that default."""
+        return bool(self.chosen(selectors, assignment or DEFAULT_STRATEGY))
+
     def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[HistoryEvent]:
         """Returns the events for each selector, and for the strategy, that is not the built-in default."""
         events: list[HistoryEvent] = []

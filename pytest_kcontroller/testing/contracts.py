@@ -13,8 +13,7 @@ from typing import Any, ClassVar
 import pytest
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.policies import STRICT_KEY
-from pytest_kcontroller.model.wording import NOTE_SECTION
+from pytest_kcontroller.model.wording import NOTE_SECTION, POLICIES_KEY
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.testing.checking import check
@@ -69,7 +68,7 @@ class _Contract(ABC):
             # Only an instance has the rule, so it was not collected as a test.
             pytest.fail(replace(report, rules=replace(self._rules(), own_rule=True)).explain(OWN_RULE), pytrace=False)
         if verdict is Verdict.NOTED and self._item is not None:
-            self._item.add_report_section("call", NOTE_SECTION, report.explain(contract_rule, f"{STRICT_KEY} = true"))
+            self._item.add_report_section("call", NOTE_SECTION, report.explain(contract_rule, f"{POLICIES_KEY} = true"))
         if report.checked_nothing and contract_rule in report.rules.result_rules:
             pytest.fail(report.explain_nothing("`broker_ids`, `rack_names` or `layout_file`"), pytrace=False)
         if verdict is Verdict.NOT_CHECKED:
@@ -81,7 +80,7 @@ class _Contract(ABC):
         if self.strict_policies is not None or self._item is None:
             return bool(self.strict_policies)
         with suppress(ValueError):  # the key is unknown if the pytest plugin is disabled
-            return bool(self._item.config.getini(STRICT_KEY))
+            return bool(self._item.config.getini(POLICIES_KEY))
         return False
 
     @classmethod

@@ -122,7 +122,7 @@ def exited(t_s, node, status=1, **fields):
 
 def declines(t_s, partitions="t-0"):
     first = {"topic": "t", "partition": 0, "candidate": 2}
-    return of_node(t_s, 1, "selector.no-leader", plugin="mine", affected=1, partitions=partitions, **first)
+    return of_node(t_s, 1, "selector.no-leader", plugin="mine", affected=1, partitions=partitions.split(), **first)
 
 
 def elects(t_s):

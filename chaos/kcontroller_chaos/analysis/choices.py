@@ -49,7 +49,7 @@ def declines(history: History) -> Iterator[Choice]:
             if event["rule"] == AVAILABILITY:
                 calls[event["writer"], _partition(event)] = event
             continue
-        names = [name.rpartition("-") for name in event.get("partitions", "").split()]
+        names = [name.rpartition("-") for name in event.get("partitions", ())]
         for tp in [TopicPartition(topic, int(number)) for topic, _, number in names] or [_partition(event)]:
             span = _states(history).span(AVAILABILITY, tp, event["t_us"])
             breach = calls.pop((event["writer"], tp), None)

@@ -55,10 +55,13 @@ def verdict_on_results(
     ]
     violations = [*invalid, *_breach_violations(breaches, choices, checks)]
     failures = [event for event in history.of(PluginRuleFailed) if (event["reason"] is not None) == selectors]
-    if violations or not failures:
+    if not failures:
         return first_of(violations, checks, why)
+
     first = failures[0]
     seen = f"the own rule of {plugin_label(first['plugin'], first['reason'])} gave no verdict: {first['why']}"
+    if violations:  # an `[[expected]]` entry may cover them
+        return first_of(violations, checks).except_for([f"the results for which {seen}"])
     return replace(Verdict.unknown(seen), checks=checks, witness=call_witness(first, choices) or None)
 
 

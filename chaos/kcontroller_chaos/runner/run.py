@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import importlib
 import platform
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import closing
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -244,7 +244,7 @@ def run_facts(
     campaign_facts: dict[str, Any] = {"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256}
     if campaign.choices:
         campaign_facts["choices"] = dict(campaign.choices)
-    if notes := [*campaign.notes, *options.notes]:
+    if notes := [*campaign.notes, *options.notes, *_unused_plugin_keys(campaign, settings)]:
         campaign_facts["notes"] = notes
     return dict(
         campaign=campaign_facts,
@@ -271,6 +271,17 @@ def run_facts(
         plan=options.plan,
         **provenance(),
     )
+
+
+def _unused_plugin_keys(campaign: Campaign, settings: ClusterSettings) -> Iterator[str]:
+    """Yields a note for each key that needs a chosen plugin, in a run that has none."""
+    if not settings.strict_policies and not campaign.thresholds.choices_differed:
+        return
+    plugins = load_plugins(settings.plugins)
+    if settings.strict_policies and not plugins.chooses_any(settings.selectors, settings.assignment):
+        yield "`strict_policies` has no effect, because no plugin is chosen; pass --selector or --assignment"
+    if campaign.thresholds.choices_differed and not plugins.chosen_reasons(settings.selectors):
+        yield "`choices_differed` has no effect, because no selector is chosen; pass --selector"
 
 
 async def run_schedule(

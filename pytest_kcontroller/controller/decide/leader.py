@@ -247,7 +247,7 @@ class Elections:
                     partition=tp.partition,
                     candidate=candidate,
                     affected=len(missed),
-                    partitions=" ".join(str(tp) for tp, _ in missed),
+                    partitions=[str(tp) for tp, _ in missed],
                 )
             )
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import field
 from typing import Annotated
 
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
@@ -259,4 +260,4 @@ class SelectorNoLeader(HistoryEvent):
     partition: Partition
     candidate: Annotated[int, About("the broker that the built-in selector would have elected")]
     affected: Annotated[int, About("the number of such partitions in this batch; the event names the first")]
-    partitions: Annotated[str, About("all these partitions, separated by spaces")] = ""
+    partitions: Annotated[list[str], About("each such partition, as TOPIC-NUMBER")] = field(default_factory=list)

@@ -62,3 +62,13 @@ def test_builtin_selectors_decline_only_without_a_live_isr_member(name: str) -> 
         assert [box.state(partition).leader for partition in ("t-0", "t-1")] == [2, -1]
         assert box.events("selector.no-leader") == []
         assert [(one["plugin"], one["calls"]) for one in box.events("selector.called")] == [(name, 2)]
+
+
+def test_each_declined_partition_is_named_whatever_its_topic() -> None:
+    """A tool can write a topic that Kafka's own checks would reject."""
+    with box_with(MinIsr()) as box:
+        box.create_topic("my topic", [[1, 3], [1, 2]])
+        box.start()
+        box.remove_broker(1)
+        (event,) = box.events("selector.no-leader")
+        assert event["partitions"] == ["my topic-0", "my topic-1"]

@@ -78,7 +78,7 @@ def unexpected(events, expected, *rules):
 
 
 def test_each_partition_of_a_decline_is_a_violation_with_its_call():
-    events = [CHOSEN, breach(4, "availability", 1), declines(5) | {"affected": 2, "partitions": "t-0 t-1"}]
+    events = [CHOSEN, breach(4, "availability", 1), declines(5) | {"affected": 2, "partitions": ["t-0", "t-1"]}]
     first, second = violations(check(ELECTS, events))
     assert (first.witness["partition"], second.witness["partition"]) == (0, 1)
     assert "failed_call" not in first.witness
@@ -143,7 +143,7 @@ def test_a_preference_explains_only_writes_that_move_the_leader(last_leader, nam
 
 
 INVALID = of_node(5, 1, "selector.bad-answer", plugin="mine", topic="t", partition=0, why="it raised")
-BOTH_DECLINED = [expire(4, 1), declines(5) | {"affected": 2, "partitions": "t-0 t-1"}]
+BOTH_DECLINED = [expire(4, 1), declines(5) | {"affected": 2, "partitions": ["t-0", "t-1"]}]
 COVERAGE = {
     "a decline covers its partition": (OFFLINE, ELECTS, [rule(LED, on())], set()),
     "but no other": (OFFLINE, ELECTS, [rule(LED, on(), on(1))], {LED}),

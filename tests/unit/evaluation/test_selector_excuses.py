@@ -19,8 +19,8 @@ from tests.tools.duty_runs import (
     restarts,
     selector,
 )
-from tests.unit.evaluation.test_fault_periods import at
-from tests.unit.evaluation.test_znode_invariants import of_node
+from tests.tools.invariant_runs import at
+from tests.tools.service_events import of_node
 
 UNCLEAN = {"unclean.leader.election.enable": True}
 REBALANCING = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 30}

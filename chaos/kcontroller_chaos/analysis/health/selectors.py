@@ -130,7 +130,7 @@ class Selectors:
     def _clean_declines(self) -> dict[str, list[int]]:
         times_us = defaultdict[str, list[int]](list)
         for event in self._history.of(SelectorNoLeader):
-            for name in event.get("partitions", "").split():
+            for name in event.get("partitions", ()):
                 times_us[name].append(event["t_us"])
         return times_us
 

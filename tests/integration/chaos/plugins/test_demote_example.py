@@ -1,4 +1,4 @@
-"""The campaign of Getting started fails if its selector demotes nobody."""
+"""The campaign of Getting started fails if its selector demotes no broker."""
 
 import json
 import sys
