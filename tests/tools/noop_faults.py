@@ -18,6 +18,8 @@ from pytest_kcontroller.runtime.timeouts import within
 CONCURRENCY = 5
 """How many faults are observed concurrently. The observations themselves load the machine."""
 OBSERVE_S = 1.5
+ROUNDS = 3
+"""A machine that stalls makes probes fail just as a fault does. A wrong observation repeats in every round."""
 SEVERE: Mapping[str, Mapping[str, Any]] = {"latency": {"delay_ms": 1500}}
 """A busy machine can cause the default delay without any fault, so use a larger one."""
 
@@ -42,16 +44,21 @@ def observed_without_injection(backend: Backend, faults: Sequence[type[Fault]]) 
         except (TimeoutError, EnvironmentFailure):  # EnvironmentFailure: the fault has no possible target
             return None
 
-    async def observe_all() -> list[str | None]:
+    async def observe_once(kinds: Sequence[type[Fault]]) -> dict[type[Fault], str]:
+        results: list[str | None] = []
+        for start in range(0, len(kinds), CONCURRENCY):
+            batch = [kind(**SEVERE.get(kind.kind, {})) for kind in kinds[start : start + CONCURRENCY]]
+            results += await gather_all([observed(fault) for fault in batch])
+        return {kind: result for kind, result in zip(kinds, results, strict=True) if result is not None}
+
+    async def observe_all() -> list[str]:
         following = asyncio.get_running_loop().create_task(feed.follow())
         try:
-            found: list[str | None] = []
-            for start in range(0, len(faults), CONCURRENCY):
-                found += await gather_all(
-                    [observed(one(**SEVERE.get(one.kind, {}))) for one in faults[start : start + CONCURRENCY]]
-                )
-            return found
+            found = await observe_once(faults)
+            for _ in range(ROUNDS - 1):
+                found = await observe_once(list(found))
+            return list(found.values())
         finally:
             following.cancel()
 
-    return [one for one in backend.driver.call(observe_all()) if one is not None]
+    return backend.driver.call(observe_all())
