@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import importlib
+import os
 import signal
 import sys
 import threading
@@ -22,6 +23,7 @@ from pytest_kcontroller.cli.output.json_output import only_json, tolerant_stdout
 from pytest_kcontroller.cli.output.streams import prepare_streams, tolerant
 from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.variables import variable_notes
 from pytest_kcontroller.runtime.platforms import require_posix
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
@@ -85,6 +87,8 @@ def _run(argv: Sequence[str] | None) -> int:
         parser.error(f"unknown command {words[0]!r}\n  -> {_command_hint(words[0], commands)}")
     args = parser.parse_args(words)
     args.owns_process = argv is None
+    for note in variable_notes(os.environ):
+        print_note(note)
     output = only_json(permanently=argv is None) if getattr(args, "json", False) else nullcontext()
     tolerance = tolerant_stdout() if args.command in CHECKING_COMMANDS else nullcontext()
     try:

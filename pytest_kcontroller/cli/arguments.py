@@ -6,11 +6,12 @@ import argparse
 import json
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos import backends
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
@@ -117,6 +118,19 @@ def checked_plugin_choices(args: argparse.Namespace) -> dict[str, Any]:
         if choices["assignment"] is not None:
             plugins.assignments.make(choices["assignment"], where="--assignment")
     return {key: value for key, value in choices.items() if value}
+
+
+def note_unused_choices(modules: Sequence[str], selectors: Mapping[str, Any], assignment: Any) -> None:
+    """Prints what has no effect in the plugins of a command that starts nodes without a campaign."""
+    if not modules and not selectors and assignment is None:
+        return
+    from pytest_kcontroller.cli.unused_plugins import note_unused_in_cluster
+    from pytest_kcontroller.plugin.manager import load_plugins
+
+    plugins = load_plugins(modules)
+    note_unused_in_cluster(plugins, modules, selectors, assignment)
+    for note in plugins.declaration_notes(selectors, assignment):
+        print_note(note)
 
 
 def plugin_choice(text: str, option: str) -> str | dict[str, Any]:

@@ -6,6 +6,7 @@ import argparse
 from contextlib import AbstractContextManager, nullcontext
 
 from kcontroller_chaos import backends
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.zookeeper import CONTAINER, EMBEDDED, ZOOKEEPER_KINDS
 
@@ -36,13 +37,26 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def zookeeper_image(args: argparse.Namespace, backend: str) -> str | None:
-    """Returns ZooKeeper's image, or None if it does not run in a container. Raises UsageError."""
+    """Returns ZooKeeper's image, or None if it does not run in a container. Raises UsageError.
+
+    Also prints a note for each of the other options that the backend ignores.
+    """
+    _note_ignored(args, backends.backend(backend))
     kind = backends.backend(backend).zookeeper_kind(args.zookeeper or EMBEDDED)
     if kind != CONTAINER and args.zookeeper_image is None:
         return None
     from pytest_kcontroller.infra.zookeeper.source import image_of
 
     return image_of(kind, args.zookeeper_image, option="--zookeeper-image")
+
+
+def _note_ignored(args: argparse.Namespace, backend: backends.Backend) -> None:
+    ignored = {"--toxiproxy": args.toxiproxy} if backend.simulated else {}
+    if not backend.containers:
+        ignored |= {"--node-base": args.node_base, "--node-requirements": args.node_requirements}
+    for option, value in ignored.items():
+        if value:
+            print_note(f"{option} has no effect on backend {backend.name}")
 
 
 def exported(args: argparse.Namespace) -> AbstractContextManager[None]:

@@ -1,10 +1,13 @@
-"""Reads an optional attribute of a plugin, whose `__getattr__` may respond to any name."""
+"""Reads what a user's class declares. A plugin's `__getattr__` may respond to any name."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import dis
+from collections.abc import Iterable, Iterator
 from difflib import get_close_matches
+from functools import cached_property
 from inspect import getattr_static
+from types import CodeType, FunctionType
 
 UNDEFINED_NAME = "kcontroller_undefined"
 
@@ -21,14 +24,61 @@ def declared_attribute(plugin: object, name: str) -> object:
     return _look_up(plugin, name)
 
 
-def misspelled_attributes(plugin: object, known: Sequence[str]) -> dict[str, str]:
-    """Maps each attribute that resembles a `known` one, which the plugin lacks, to that name."""
-    missing = [name for name in known if declared_attribute(plugin, name) is None]
-    found = {}
-    for name in dir(plugin):
-        if name.startswith("kcontroller") and (close := get_close_matches(name, missing, 1, cutoff=0.8)):
-            found[name] = close[0]
+def resembled_name(name: str, known: Iterable[str]) -> str | None:
+    """Returns the known name of which `name` may be a misspelling. Case and underscores do not count."""
+    by_letters = {letters(candidate): candidate for candidate in known}
+    close = get_close_matches(letters(name), by_letters, 1, cutoff=0.8)
+    return by_letters[close[0]] if close else None
+
+
+def letters(name: str) -> str:
+    return name.lower().replace("_", "")
+
+
+def class_attributes(classes: Iterable[type]) -> dict[str, object]:
+    """Returns what the bodies of the classes define, without special names. An earlier class takes precedence."""
+    found: dict[str, object] = {}
+    for cls in classes:
+        for name, value in vars(cls).items():
+            if not name.startswith("__"):
+                found.setdefault(name, value)
     return found
+
+
+def names_used(classes: Iterable[type], *operations: str) -> set[str]:
+    """Returns the names and strings to which the methods of the classes apply one of the bytecode operations."""
+    codes = [code for cls in classes for value in vars(cls).values() for code in _method_code(value)]
+    return {
+        instruction.argval
+        for code in codes
+        for instruction in dis.get_instructions(code)
+        if instruction.opname in operations and isinstance(instruction.argval, str)
+    }
+
+
+def names_read(classes: Iterable[type]) -> set[str]:
+    """Returns the attributes that the methods of the classes may read. Their strings count, because of `getattr`."""
+    return names_used(classes, "LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR", "LOAD_CONST")
+
+
+def _method_code(value: object) -> Iterator[CodeType]:
+    if isinstance(value, staticmethod | classmethod):
+        yield from _method_code(value.__func__)
+    elif isinstance(value, property):
+        yield from _method_code(value.fget)
+    elif isinstance(value, cached_property):
+        yield from _method_code(value.func)
+    elif isinstance(value, FunctionType):
+        yield from _with_nested(value.__code__)
+    if (wrapped := getattr_static(value, "__wrapped__", None)) is not None and isinstance(wrapped, FunctionType):
+        yield from _method_code(wrapped)
+
+
+def _with_nested(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _with_nested(constant)
 
 
 def _look_up(plugin: object, name: str) -> object:

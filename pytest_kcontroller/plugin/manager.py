@@ -20,6 +20,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
@@ -32,14 +33,13 @@ from pytest_kcontroller import hookspecs
 from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
-from pytest_kcontroller.model.declared import misspelled_attributes
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginChosen, SelectorDefinesPreferred
-from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICIES, WAIVE, declared_waivers
+from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICIES, declared_waivers
 from pytest_kcontroller.model.selection import check_reason, defines_preferred_leader
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.plugin import copies, importing
+from pytest_kcontroller.plugin import copies, declarations, importing
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
 from pytest_kcontroller.plugin.failures import (
     INTERRUPTS,
@@ -57,7 +57,6 @@ from pytest_kcontroller.plugin.options import split_choice as split_choice
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES, load_with_timeout
-from pytest_kcontroller.runtime.own_rule import METHOD as OWN_RULE_METHOD
 from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
@@ -112,15 +111,20 @@ class Offers(Generic[T]):
             raise UsageError(f"unknown {self.kind} {name!r}", where=where, hint=hint)
         return self._offers[name]
 
-    def chosen(self, name: str, reason: str | None) -> PluginChosen:
+    def chosen(self, name: str, reason: str | None, notes: Sequence[str] = ()) -> PluginChosen:
         """Returns the event for a selector or strategy that a cluster uses."""
-        misspelled = misspelled_attributes(self.get(name), (OWN_RULE_METHOD, WAIVE))
-        notes = [
-            f"the {self.kind} {name} has `{wrong}`, which nothing reads; did you mean `{right}`?"
-            for wrong, right in misspelled.items()
-        ]
         builtin = is_builtin(self.plugin_of(name))
         return PluginChosen(plugin=name, reason=reason, builtin=builtin, note="; ".join(notes))
+
+    def notes(self, choice: Choice, inspect_plugin: Callable[[object, Collection[str]], list[str]]) -> list[str]:
+        """Applies a function of `declarations` to an instance and its options. A built-in plugin gets no notes."""
+        name, options = split_choice(choice)
+        plugin = self.get(name)
+        if is_builtin(self.plugin_of(name)):
+            return []
+        with suppress(UsageError):  # the code that needs the instance reports this
+            plugin = self._instantiate(choice, "")
+        return inspect_plugin(plugin, options)
 
     def make_builtin(self, name: str) -> T:
         """Returns the built-in object of this name, without options, even if a plugin has replaced it."""
@@ -210,26 +214,51 @@ class Plugins:
         """Returns the election reasons whose selector is not the built-in default."""
         reasons = []
         for reason in sorted(ElectionReason):
-            name = _selector_name(selectors, reason)
+            name = selector_name(selectors, reason)
             if name != _default_selector(reason) or name in self.selectors.replaced:
                 reasons.append(reason)
         return reasons
 
     def chooses_any(self, selectors: Mapping[str, Choice], assignment: Choice | None) -> bool:
         """Whether a selector or the strategy is not the built-in default. An `assignment` of None is that default."""
-        return bool(self.chosen(selectors, assignment or DEFAULT_STRATEGY))
+        return bool(self.chosen_reasons(selectors)) or self._is_chosen_strategy(assignment or DEFAULT_STRATEGY)
+
+    def _is_chosen_strategy(self, assignment: Choice) -> bool:
+        name = split_choice(assignment)[0]
+        return name != DEFAULT_STRATEGY or name in self.assignments.replaced
 
     def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[HistoryEvent]:
         """Returns the events for each selector, and for the strategy, that is not the built-in default."""
         events: list[HistoryEvent] = []
         for reason in self.chosen_reasons(selectors):
-            name = _selector_name(selectors, reason)
-            events.append(self.selectors.chosen(name, reason.value))
+            name = selector_name(selectors, reason)
+            notes = self.selectors.notes(selectors.get(reason.value, name), declarations.selector_notes)
+            events.append(self.selectors.chosen(name, reason.value, notes))
             if reason is ElectionReason.PREFERRED and defines_preferred_leader(self.selectors.get(name)):
                 events.append(SelectorDefinesPreferred(plugin=name))
-        if (name := split_choice(assignment)[0]) != DEFAULT_STRATEGY or name in self.assignments.replaced:
-            events.append(self.assignments.chosen(name, None))
+        if self._is_chosen_strategy(assignment):
+            notes = self.assignments.notes(assignment, declarations.strategy_notes)
+            events.append(self.assignments.chosen(split_choice(assignment)[0], None, notes))
         return events
+
+    def reason_notes(self, selectors: Mapping[str, Choice]) -> list[str]:
+        """Returns a note for each declaration of a selector that needs a reason for which it is not chosen."""
+        names = {reason: selector_name(selectors, reason) for reason in ElectionReason}
+        notes: list[str] = []
+        for name in self.selectors.names:
+            reasons = [reason for reason in names if names[reason] == name]
+            if reasons and not is_builtin(self.selectors.plugin_of(name)):
+                notes += declarations.reason_notes(self.selectors.get(name), reasons)
+        return notes
+
+    def declaration_notes(self, selectors: Mapping[str, Choice], assignment: Choice | None) -> list[str]:
+        """Returns the distinct notes of the events that `chosen` returns."""
+        events = self.chosen(selectors, assignment or DEFAULT_STRATEGY)
+        return list(dict.fromkeys(event.note for event in events if isinstance(event, PluginChosen) and event.note))
+
+    def name_of(self, module: str) -> str:
+        """Returns the plugin name of a loaded module. That of an installed one is the name of its entry point."""
+        return self._manager.get_name(import_plugin(module)) or module
 
     def mutant(self, name: str | None, *, where: str = "") -> Mutant | None:
         if name is None:
@@ -520,7 +549,7 @@ def _default_selector(reason: str) -> str:
     return reason.replace("_", "-")
 
 
-def _selector_name(selectors: Mapping[str, Choice], reason: ElectionReason) -> str:
+def selector_name(selectors: Mapping[str, Choice], reason: ElectionReason) -> str:
     return split_choice(selectors.get(reason.value, _default_selector(reason.value)))[0]
 
 

@@ -14,8 +14,10 @@ import pytest
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.wording import NOTE_SECTION, POLICIES_KEY
+from pytest_kcontroller.plugin.declarations import selector_notes, strategy_notes
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
+from pytest_kcontroller.testing.attributes import attribute_notes
 from pytest_kcontroller.testing.checking import check
 from pytest_kcontroller.testing.names import Names
 from pytest_kcontroller.testing.recipe import Recipe
@@ -25,6 +27,7 @@ from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
 _reports: dict[type, Report | UsageError] = {}
+_noted: set[type] = set()
 
 
 class _Contract(ABC):
@@ -60,6 +63,10 @@ class _Contract(ABC):
         report = self._report(self._is_strict())
         if isinstance(report, UsageError):
             pytest.fail(str(report), pytrace=False)
+        if self._item is not None and type(self) not in _noted:
+            _noted.add(type(self))
+            for note in self._notes():
+                self._item.add_report_section("call", NOTE_SECTION, note)
         verdict = report.verdict(contract_rule)
         print(f"{contract_rule}: {report.status(contract_rule)}", *report.name_lines(), sep="\n")
         if verdict is Verdict.FAILED:
@@ -75,6 +82,16 @@ class _Contract(ABC):
             pytest.skip(f"not checked, because the plugin breaks {', '.join(report.violations)}")
         if verdict is not Verdict.PASSED:
             pytest.skip(f"{contract_rule}: {verdict}")
+
+    @classmethod
+    def _notes(cls) -> list[str]:
+        """Returns the notes on what the test class and its plugin declare without effect."""
+        plugin = cls._plugin()
+        if isinstance(plugin, type):
+            with suppress(Exception):  # it was created in the contract's process, so the class will do
+                plugin = plugin(**cls.options)
+        plugin_notes = selector_notes if issubclass(cls, LeaderSelectorContract) else strategy_notes
+        return [*attribute_notes(cls), *plugin_notes(plugin, cls.options)]
 
     def _is_strict(self) -> bool:
         if self.strict_policies is not None or self._item is None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import importlib
 import platform
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -29,6 +29,7 @@ from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.runner.final_wait import awaited_in
 from kcontroller_chaos.runner.provenance import provenance
+from kcontroller_chaos.runner.unused import unused_keys
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cluster import support
@@ -244,7 +245,8 @@ def run_facts(
     campaign_facts: dict[str, Any] = {"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256}
     if campaign.choices:
         campaign_facts["choices"] = dict(campaign.choices)
-    if notes := [*campaign.notes, *options.notes, *_unused_plugin_keys(campaign, settings)]:
+    unused = unused_keys(campaign, settings, backends.backend(options.backend))
+    if notes := [*campaign.notes, *options.notes, *unused]:
         campaign_facts["notes"] = notes
     return dict(
         campaign=campaign_facts,
@@ -273,15 +275,11 @@ def run_facts(
     )
 
 
-def _unused_plugin_keys(campaign: Campaign, settings: ClusterSettings) -> Iterator[str]:
-    """Yields a note for each key that needs a chosen plugin, in a run that has none."""
-    if not settings.strict_policies and not campaign.thresholds.choices_differed:
-        return
-    plugins = load_plugins(settings.plugins)
-    if settings.strict_policies and not plugins.chooses_any(settings.selectors, settings.assignment):
-        yield "`strict_policies` has no effect, because no plugin is chosen; pass --selector or --assignment"
-    if campaign.thresholds.choices_differed and not plugins.chosen_reasons(settings.selectors):
-        yield "`choices_differed` has no effect, because no selector is chosen; pass --selector"
+def setting_notes(campaign: Campaign, options: Options) -> list[str]:
+    """Returns what has no effect in the campaign's keys with these options, or in its plugins. Runs have these notes."""
+    settings = cluster_settings(campaign, options)
+    declarations = campaign.catalogue.plugins.declaration_notes(settings.selectors, settings.strategy)
+    return [*unused_keys(campaign, settings, backends.backend(options.backend)), *declarations]
 
 
 async def run_schedule(

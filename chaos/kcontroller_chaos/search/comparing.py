@@ -22,12 +22,15 @@ from kcontroller_chaos.evaluation.final_balance import FinalImbalance
 from kcontroller_chaos.evaluation.measuring import UNMEASURED_NOTE
 from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_chaos.figures import Figure
+from kcontroller_chaos.runner.run import setting_notes
+from kcontroller_chaos.runner.unused import NONE_CHOSEN, dropped_options
 from kcontroller_chaos.search import describe
 from kcontroller_chaos.search.compared_variants import variant_spec
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError, UsageError
+from pytest_kcontroller.plugin.options import split_choice
 
 DEFAULT_SEEDS = range(1, 51)
 _RECOVERY = "recovery_ms"
@@ -51,6 +54,8 @@ class _Variant:
     unmeasured: dict[int, list[str]] = field(default_factory=dict)
     """The notes on the figures of plugins that failed."""
     calls: Counter[str] = field(default_factory=Counter)
+    differed: Counter[str] = field(default_factory=Counter)
+    """For each selector: the choices that differed from the built-in rule's."""
     known_failures: int = 0
     unfinished: dict[str, set[int]] = field(default_factory=lambda: {_RECOVERY: set(), _FAILOVER: set()})
     """The seeds of the held runs in which a recovery or a failover did not finish."""
@@ -64,6 +69,8 @@ class _Variant:
         for plugin in details.get("plugin_calls", ()):
             reason = f" for {plugin['reason']} elections" if plugin["reason"] else ""
             self.calls[f"{plugin['name']}{reason}"] += plugin["calls"]
+            if "differed" in plugin:
+                self.differed[f"{plugin['name']}{reason}"] += plugin["differed"]
         if run.unexpected == Outcome.HELD:
             self.figures[run.spec.seed] = details.get("figures", {})
             self.brokers[run.spec.seed] = details.get("brokers", ())
@@ -164,6 +171,7 @@ def compare(
         figures=tuple(withhold_by_length(withhold_unfair(results, figures, unequal, unfinished), *endings)),
         notes=(
             *_file_notes(campaign, first, second),
+            *_setting_notes(spec, first, second),
             *_notes(first, second, held, figures),
             *_notes(second, first, held, figures),
         ),
@@ -233,6 +241,30 @@ def _file_notes(campaign: Campaign, a: _Variant, b: _Variant) -> list[str]:
     return list(dict.fromkeys(originals.get(_without_location(note), note) for note in notes))
 
 
+def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:
+    """Yields what has no effect in the variants' settings and plugins, and in the options that both replace."""
+    with environment(base.env):
+        of_a, of_b = (setting_notes(variant.spec.load_campaign(), variant.spec) for variant in (a, b))
+    yield from (note if note in of_b else f"A: {note}" for note in of_a if not _needs_plugin(note) or note in of_b)
+    yield from (f"B: {note}" for note in of_b if note not in of_a and not _needs_plugin(note))
+
+    shared = {f"selectors.{reason}": choice for reason, choice in base.selectors.items()}
+    if base.assignment is not None:
+        shared["assignment"] = base.assignment
+    for key, choice in shared.items():
+        if key in a.settings and key in b.settings:
+            yield f"Both variants set `{key}`, so the shared choice {split_choice(choice)[0]} has no effect."
+            continue
+        for variant in (a, b):
+            notes = dropped_options(key, choice, variant.settings.get(key, choice), "the shared choice")
+            yield from (f"{variant.name}: {note}" for note in notes)
+
+
+def _needs_plugin(note: str) -> bool:
+    """Whether the note is on a key that needs a chosen plugin. Such a key has its effect if one variant has one."""
+    return NONE_CHOSEN in note
+
+
 def _without_location(note: str) -> str:
     return note.partition(": `")[2]
 
@@ -240,6 +272,8 @@ def _without_location(note: str) -> str:
 def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequence[Figure]) -> Iterator[str]:
     for plugin in sorted(name for name, calls in variant.calls.items() if not calls):
         yield f"{variant.name} never called {plugin}, so the figures do not show its effect."
+    for plugin in sorted(name for name, count in variant.differed.items() if variant.calls[name] and not count):
+        yield f"In {variant.name}, {plugin} never differed from the built-in rule, so the figures do not show its effect."
     if variant.known_failures:
         yield f"The runs of {variant.name} with an [[expected]] violation ({variant.known_failures}) count as held."
     if count := len(variant.unfinished[_FAILOVER]):

@@ -15,6 +15,7 @@ from kcontroller_chaos.evaluation.coverage import untested_reason
 from kcontroller_chaos.evaluation.documents import PluginCalls
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
+from kcontroller_chaos.runner.run import setting_notes
 from kcontroller_chaos.search.coverage import Coverage
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
@@ -79,9 +80,10 @@ class Hunt:
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """What has no effect in the campaign's files. Each run has these notes too."""
+        """What has no effect in the campaign's files and plugins. Each run has these notes too."""
         with environment(self.spec.env):
-            return self.spec.load_campaign().notes
+            campaign = self.spec.load_campaign()
+            return (*campaign.notes, *setting_notes(campaign, self.spec))
 
     @property
     def violation(self) -> RunSummary | None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.compat.plain_names import plain_text
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
 from kcontroller_chaos.search import Executor, InProcessExecutor, RunSpec, RunSummary, describe
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -18,7 +19,7 @@ from pytest_kcontroller.cli.output.failures import print_error
 from pytest_kcontroller.cli.output.screen import Screen, duration
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.infra.markdown import escape
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.text import printable, printable_lines
 
 STEP_SUMMARY = "GITHUB_STEP_SUMMARY"
 SUMMARY_ROWS = 200
@@ -42,7 +43,7 @@ class Batch:
     _first_with_cause: dict[object, str] = field(default_factory=dict)
     _elapsed_s: Callable[[], float] = field(default_factory=stopwatch)
     _last_finished_s: float = 0
-    _server_note_shown: bool = False
+    _shown_notes: set[str] = field(default_factory=set)
 
     def execute(self) -> ExitCode:
         """Runs the batch and returns the worst exit code.
@@ -106,19 +107,15 @@ class Batch:
                 self._first_with_cause[describe.failure_key(run)] = run.spec.name
             elif not self.verbose:
                 details = [f"same failure as {first}; to reproduce: {describe.replay_command(run)}"]
-        if not run.spec.simulated:
-            details = self._without_repeated_server_note(details)
+        details = self._without_repeated_notes(run, details)
         screen.print(describe.summary_line(run, screen.coloured(describe.verdict_text(run), run.unexpected)), details)
 
-    def _without_repeated_server_note(self, details: list[str]) -> list[str]:
-        """The note on the toxiproxy server holds for the whole batch, so only the first run with it shows it."""
-        from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT
-
-        others = [line for line in details if not line.endswith(IMITATED_CUT)]
-        if self._server_note_shown:
-            return others
-        self._server_note_shown = others != details
-        return details
+    def _without_repeated_notes(self, run: RunSummary, details: list[str]) -> list[str]:
+        """Only the first run with a note shows it. Every run stores all its notes."""
+        notes = {printable_lines(plain_text(note)) for note in run.notes}
+        new = [line for line in details if _note_key(line, run) not in self._shown_notes]
+        self._shown_notes.update(_note_key(line, run) for line in new if line in notes)
+        return new
 
     def _print_totals(self, screen: Screen) -> None:
         if self.stopped:
@@ -147,6 +144,15 @@ class Batch:
             "causes": [cause_document(group) for group in describe.failure_groups(self.runs)],
             "never_exercised": describe.never_exercised(self.runs),
         }
+
+
+def _note_key(line: str, run: RunSummary) -> str:
+    """The note on the toxiproxy server holds for the whole batch, whichever faults it names."""
+    if run.spec.simulated:
+        return line
+    from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT
+
+    return IMITATED_CUT if line.endswith(IMITATED_CUT) else line
 
 
 def append_step_summary(runs: Sequence[RunSummary], planned: int) -> None:

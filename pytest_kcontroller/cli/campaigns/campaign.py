@@ -16,6 +16,7 @@ from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors, plan
 from pytest_kcontroller.cli.output.json_output import run_documented, tolerant_stdout
 from pytest_kcontroller.cli.scaffold import campaign as new
+from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.wording import inflect
@@ -142,6 +143,7 @@ def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
         hint = f"remove --jobs, use --backend {backends.simulated().name}, or use --shard on several machines"
         raise NotOnThisBackend(f"backend {backend.name!r} runs one seed at a time", hint=hint)
     index, count = parse_shard(args.shard)
+    note_unused_in_runs(campaigns)
     if warning := missing_commit_warning():
         print(warning, file=sys.stderr)
     batch = [(spec, seeds or spec.load_campaign().seeds) for spec in campaigns]

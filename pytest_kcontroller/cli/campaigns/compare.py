@@ -11,15 +11,17 @@ from typing import TYPE_CHECKING, Any
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors
-from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error
+from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error, print_note
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model.text import printable, printable_lines
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import Comparison, RunSpec, RunSummary
+    from pytest_kcontroller.cluster.base import ClusterSettings
 
 HELP = "compare two selectors, strategies, settings or Kafka releases on the same schedules"
 
@@ -79,6 +81,7 @@ def run(args: argparse.Namespace) -> int:
     spec = replace(spec, zookeeper_image=server_options.zookeeper_image(args, spec.backend))
     executors.check(args, spec.backend)
     jobs = _jobs(args, spec)
+    _note_unused(spec, a, b)
     keep = args.keep or args.executor == executors.SPARK
     if args.out:
         storage.prepare_directory(args.out)
@@ -111,6 +114,32 @@ def run(args: argparse.Namespace) -> int:
         return comparison.exit_code
 
     return run_documented("compare", args.json, work, lambda: document)
+
+
+def _note_unused(spec: RunSpec, a: dict[str, Any], b: dict[str, Any]) -> None:
+    """Prints a note on unused plugins, and on variants that are the same. Raises UsageError for an invalid variant."""
+    from kcontroller_chaos.runner.run import cluster_settings
+    from kcontroller_chaos.search.compared_variants import variant_spec
+
+    spec.check()
+    campaign = spec.load_campaign()
+    variants = [variant_spec(spec, campaign, a, "variant A"), variant_spec(spec, campaign, b, "variant B")]
+    note_unused_in_runs(variants)
+    if campaign.alternatives or not {"plan", "layout"}.isdisjoint(a | b):
+        return
+    first, second = (_with_defaults(cluster_settings(variant.load_campaign(), variant)) for variant in variants)
+    if first == second:
+        print_note(
+            "variants A and B have the same settings; a key that a variant does not set keeps the campaign's value"
+        )
+
+
+def _with_defaults(settings: ClusterSettings) -> ClusterSettings:
+    from pytest_kcontroller.model.election import ElectionReason
+    from pytest_kcontroller.plugin.manager import selector_name
+
+    defaults = {reason.value: selector_name({}, reason) for reason in ElectionReason}
+    return replace(settings, selectors={**defaults, **settings.selectors}, assignment=settings.strategy)
 
 
 def _save(comparison: Comparison, directory: Path, screen: Screen) -> None:

@@ -14,9 +14,10 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns import executors
 from pytest_kcontroller.cli.campaigns.findings import Finding
 from pytest_kcontroller.cli.campaigns.hunt_coverage import coverage_document, coverage_lines
-from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error
+from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error, print_note
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen, duration
+from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
 from pytest_kcontroller.model.text import printable_lines
 from pytest_kcontroller.model.wording import pluralize
@@ -68,6 +69,9 @@ def run(args: argparse.Namespace) -> int:
         hint = f"hunts only run in simulation; use {command}"
         raise NotOnThisBackend(error.what, where=error.where, hint=hint) from None
     executors.check(args, spec.backend)
+    note_unused_in_runs([spec])
+    if args.no_shrink and "shrink_seconds" in getattr(args, "given_options", ()):
+        print_note("--shrink-seconds has no effect with --no-shrink")
     hunt = Hunt(replace(spec, seed=args.from_seed))
     findings: list[Finding] = []
     screen = Screen(sys.stdout)

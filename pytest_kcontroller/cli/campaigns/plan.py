@@ -12,6 +12,7 @@ from kcontroller_chaos.compat.plain_names import plain_name
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.model.wording import pluralize
 
@@ -41,13 +42,16 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.schedule import JITTER_US, build_schedule
     from kcontroller_chaos.campaign.variations import format_choices
     from kcontroller_chaos.catalogue.key import format_literal
+    from kcontroller_chaos.runner.run import setting_notes
     from kcontroller_chaos.search import RunSpec, describe
 
     arguments.check_seed(args.seed, "--seed")
     spec = RunSpec.from_file(args.file, seed=args.seed, **arguments.checked_plugin_choices(args))
     campaign = spec.load_campaign()
+    note_unused_in_runs([spec])
     schedule = build_schedule(campaign, spec.seed)
     remarks = [*filter(None, [schedule.no_fault_reason]), *campaign.remarks]
+    remarks += setting_notes(campaign, replace(spec, backend=backends.with_releases().name))  # it ignores no key
     if campaign.generator is not None and campaign.generator.stretchable:
         remarks.append(
             "the generated faults assume that the service negotiates a session timeout of "

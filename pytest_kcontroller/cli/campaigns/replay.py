@@ -11,6 +11,7 @@ from typing import Any
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import UsageError
 
 HELP = "run the schedule of a stored run again, and compare the verdict"
@@ -74,6 +75,7 @@ def run(args: argparse.Namespace) -> int:
         image = server_options.zookeeper_image(args, backend)
         spec = replace(spec, backend=backend, kafka_release=args.kafka_release, zookeeper_image=image)
         spec.check()
+        note_unused_in_runs([spec])
     batch = Batch(LazySequence(range(min(args.times, sys.maxsize)), lambda _: spec), verbose=args.verbose)
 
     def work() -> int:

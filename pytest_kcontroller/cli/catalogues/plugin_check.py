@@ -7,6 +7,7 @@ from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
 
@@ -76,6 +77,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.model.text import printable
+    from pytest_kcontroller.plugin.declarations import selector_notes, strategy_notes
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.runtime.own_rule import has_own_rule
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
@@ -92,12 +94,16 @@ def run(args: argparse.Namespace) -> int:
     rules: SelectorRules | StrategyRules
     if kind == _SELECTOR:
         rules = SelectorRules.of(plugins.selectors.make(choice), args.reason, where="--reason")
+        notes = plugins.selectors.notes(choice, selector_notes)
         subject = f"leader selector {args.name} for {', '.join(rules.reasons)}"
     else:
         own_rule = has_own_rule(plugins.assignments.make(choice))
         rack_aware = {"spread": True, "any": False}.get(args.racks)
         rules = StrategyRules(rack_aware, args.balanced, args.may_reject, own_rule=own_rule)
+        notes = plugins.assignments.notes(choice, strategy_notes)
         subject = f"assignment strategy {args.name}"
+    for note in notes:
+        print_note(note)
     waived = checked_waivers(_split(args.waive), rules, where="--waive")
     rules = replace(rules, waived=waived, strict_policies=args.strict_policies)
     report = check(

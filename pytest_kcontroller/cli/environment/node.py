@@ -80,7 +80,11 @@ def run(args: argparse.Namespace) -> int:
     settings = NodeSettings(**values)
     args.plugin = [*settings.plugins, *args.plugin]
     choices = arguments.checked_plugin_choices(args)
+    for reason, choice in choices.get("selectors", {}).items():
+        if settings.selectors.get(reason, choice) != choice:
+            note_override("--selector", settings.selectors[reason], choice, f"selectors.{reason} is also set")
     settings = replace(settings, **choices | {"selectors": {**settings.selectors, **choices.get("selectors", {})}})
+    arguments.note_unused_choices(args.plugin, settings.selectors, settings.assignment)
     from pytest_kcontroller.infra.supervision.directories import session_directory
     from pytest_kcontroller.node.process import run_node  # imports kazoo and the codec
 

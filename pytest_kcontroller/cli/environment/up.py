@@ -98,6 +98,7 @@ def run(args: argparse.Namespace) -> int:
     if (invalid := backend.find_invalid_config(config, args.kafka_release)) is not None:
         raise UsageError(invalid.what, where="--config", hint=invalid.hint)
     choices = arguments.checked_plugin_choices(args)
+    arguments.note_unused_choices(args.plugin, choices.get("selectors", {}), choices.get("assignment"))
     image = server_options.zookeeper_image(args, backend.name)
     backend.load().check(image, args.kafka_release)
     settings = ClusterSettings(

@@ -262,7 +262,7 @@ def test_a_failed_step_of_a_fault_is_named_once():
     assert detail_lines(run)[0] == "not observed: a (kill), b (pause): no exit; not-lasting: resumed; no stop"
 
 
-def test_the_note_on_the_toxiproxy_server_is_shown_once_per_batch():
+def test_equal_notes_are_shown_once_per_batch():
     held = result("held", notes=[f"faults a, b: {IMITATED_CUT}", "another note"])
     run = replace(held, spec=replace(SPEC, backend="process"))
     output = io.StringIO()
@@ -270,4 +270,4 @@ def test_the_note_on_the_toxiproxy_server_is_shown_once_per_batch():
     for _ in batch.specs:
         batch._print_run(Screen(output), run)
     assert output.getvalue().count(IMITATED_CUT) == 1
-    assert output.getvalue().count("another note") == 3
+    assert output.getvalue().count("another note") == 1
