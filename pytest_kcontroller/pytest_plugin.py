@@ -30,6 +30,7 @@ from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
 from pytest_kcontroller.fixtures.cluster import backend_choice, marker
 from pytest_kcontroller.fixtures.conftests import running_key
+from pytest_kcontroller.fixtures.declarations.hooks import DeclarationChecks
 from pytest_kcontroller.fixtures.definitions.brokers import kafka_release, kc_stub_brokers
 from pytest_kcontroller.fixtures.definitions.clusters import (
     OpenCluster,
@@ -84,6 +85,7 @@ from pytest_kcontroller.fixtures.stash import (
     restorers_key,
     session_leaks_key,
 )
+from pytest_kcontroller.fixtures.usage import UsageSummary
 from pytest_kcontroller.infra.progress import bypass_capture
 from pytest_kcontroller.infra.zookeeper import ZOOKEEPER_KINDS
 
@@ -126,7 +128,9 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(ScopeHooks())
     config.pluginmanager.register(NoteSummary(config))
     config.pluginmanager.register(PluginSummary(config))
+    config.pluginmanager.register(UsageSummary(config))
     settings = read_settings(config)
+    config.pluginmanager.register(DeclarationChecks(config, settings.backend))
     if settings.kafka_release and not backend(settings.backend).releases:
         note = f"backend {settings.backend} runs no Kafka release, so its tests ignore --kc-kafka-release"
         add_session_note(config, note)
