@@ -63,7 +63,8 @@ class LeaderSelector(Protocol):
     the selector serves. Choosing it for another reason is then a usage error.
 
     The class attribute `needs_log_ends = True` makes the controller fill `PartitionView.log_ends` in elections with two
-    or more candidates. `needs_log_ends = "unclean"` limits that to unclean elections.
+    or more candidates. `needs_log_ends = "unclean"` limits that to unclean elections. `needs_config = True` makes it
+    read the topic's configs for `PartitionView.config`.
 
     With the class attribute `defines_preferred_leader = True`, the choice of a `preferred` selector takes the place of
     the first replica. It is then also called for new partitions, whose leader is -1, and while the first replica leads.
@@ -85,7 +86,10 @@ class LeaderSelector(Protocol):
 
 
 class AssignmentStrategy(Protocol):
-    """Places the replicas of new partitions. It must not do I/O or keep state."""
+    """Places the replicas of new partitions. It must not do I/O or keep state.
+
+    The class attribute `needs_config = True` supplies `AssignmentRequest.config`.
+    """
 
     name: str
 

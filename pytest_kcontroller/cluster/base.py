@@ -17,9 +17,10 @@ from pytest_kcontroller.cluster.admin.topics import (
     added_partitions_request,
     check_added,
     check_topic,
+    cluster_load,
     extend_topic,
-    loaded_brokers,
     read_topic,
+    read_topic_config,
     write_topic,
 )
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS, Capability
@@ -40,8 +41,9 @@ from pytest_kcontroller.cluster.usage_errors import unknown_node
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scale_timeout, scaled
-from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
+from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.config_input import UNDECLARED, config_input
 from pytest_kcontroller.model.history import PluginChosen, Record, StrategyBadAnswer
 from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
@@ -355,11 +357,14 @@ class BaseCluster(Cluster):
         check_topic(name, partitions, replication_factor, assignment, self.nodes, config)
         bad_answer = None
         if assignment is None:
+            brokers, topics = cluster_load(await self.tree())
             request = AssignmentRequest(
-                brokers=await self._registered_brokers(),
+                brokers=brokers,
                 partitions=partitions,
                 replication_factor=replication_factor,
                 topic=name,
+                config=config_input(config),
+                topics=topics,
             )
             assignment, bad_answer = self.assign_replicas(request)
         create = partial(
@@ -372,10 +377,14 @@ class BaseCluster(Cluster):
         self, name: str, *, partitions: int = 1, assignment: Mapping[int, Sequence[int]] | None = None
     ) -> StrategyBadAnswer | None:
         bad_answer = None
-        brokers = await self._registered_brokers()
+        brokers, topics = cluster_load(await self.tree())
         topic, version = await self.write("a topic was read", partial(read_topic, name=name))
         if assignment is None:
-            assignment, bad_answer = self.assign_replicas(added_partitions_request(topic, brokers, partitions))
+            request = replace(added_partitions_request(topic, brokers, partitions), topics=topics)
+            if self._assigner.needs_config:
+                config = await self.write("a topic's config was read", partial(read_topic_config, name=name))
+                request = replace(request, config=config)
+            assignment, bad_answer = self.assign_replicas(request)
         check_added(topic, assignment, self.nodes)
         added = partial(extend_topic, topic=topic, version=version, assignment=assignment)
         await self.write(f"partitions were added to the topic {name!r}", added)
@@ -402,12 +411,11 @@ class BaseCluster(Cluster):
         finally:
             client.close()
 
-    async def _registered_brokers(self) -> tuple[AssignableBroker, ...]:
-        return loaded_brokers(await self.tree())
-
     def assign_replicas(
         self, request: AssignmentRequest
     ) -> tuple[Mapping[int, Sequence[int]], StrategyBadAnswer | None]:
+        if not self._assigner.needs_config:
+            request = replace(request, config=UNDECLARED)
         assigned = self._assigner.assign(request)
         return assigned.replicas, assigned.failure_event(request)
 

@@ -1,4 +1,4 @@
-"""Reads the one dynamic config that the controller needs from ZooKeeper: unclean.leader.election.enable.
+"""Reads dynamic configs from ZooKeeper: unclean.leader.election.enable, and topic configs for a selector.
 
 A topic's config is read on every lookup. The broker-level default is read at failover and after a change notification.
 If ZooKeeper has neither, the node's static setting applies.
@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.skipped import Skipped
+from pytest_kcontroller.model.config_input import Config, Unavailable, config_input
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.zookeeper.config_znodes import (
@@ -76,6 +77,18 @@ class Configs:
         except CorruptZnodeError as error:
             self._report_corrupt(error, node)
             return None
+
+    async def of_topics(self, topics: Iterable[str]) -> dict[str, Config]:
+        """Returns the configs that are set for each topic."""
+        paths = {name: config_path(TOPIC_CONFIGS, name) for name in topics}
+        configs: dict[str, Config] = {}
+        for name, node in zip(paths, await self._store.get_many(list(paths.values())), strict=True):
+            try:
+                configs[name] = config_input({} if node is None else decode_config(node.data, paths[name]))
+            except CorruptZnodeError as error:
+                self._report_corrupt(error, node)
+                configs[name] = Unavailable(f"the topic's config is unreadable: {error}")
+        return configs
 
     # --- the broker
 

@@ -16,6 +16,7 @@ from types import MappingProxyType
 from pytest_kcontroller.controller.deletions import Deletions
 from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, Broker, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster_view import UNKNOWN_CONTROLLER
 from pytest_kcontroller.model.election import BrokerTable, BrokerView
 from pytest_kcontroller.model.selection import without_brokers
 
@@ -67,7 +68,8 @@ class _Placement(Mapping[int, tuple[int, ...]]):
 class Context:
     """The active controller's cluster state. `epoch_version`, the version of /controller_epoch, fences every write."""
 
-    def __init__(self, epoch: int, epoch_version: int) -> None:
+    def __init__(self, epoch: int, epoch_version: int, node: int = UNKNOWN_CONTROLLER) -> None:
+        self.node = node
         self.epoch = epoch
         self.epoch_version = epoch_version
         self.failed_over = False

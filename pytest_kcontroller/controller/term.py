@@ -51,7 +51,7 @@ class Term:
         self.selector_defines_preferred = elections.defines_preferred_leader
         """Whether the `preferred` selector's choice takes the place of the first replica."""
         self._timer: asyncio.TimerHandle | None = None
-        self.context = context = Context(elected.epoch, elected.epoch_version)
+        self.context = context = Context(elected.epoch, elected.epoch_version, node)
         self.requests = Requests(node, context, channels.send)
         self.skipped = skipped = Skipped(runtime.record)
         self.states = StateZnodes(context, store, runtime.holds, runtime.record, skipped)

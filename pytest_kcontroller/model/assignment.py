@@ -7,10 +7,12 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import islice
+from operator import itemgetter
 
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import are_broker_ids
+from pytest_kcontroller.model.cluster_view import LazyTopics, PlacedPartition, Row
 from pytest_kcontroller.model.rack_reads import NotesRackRead, note_rack_reads
 
 __all__ = [
@@ -76,6 +78,10 @@ class AssignmentRequest:
     """
     sizes: Mapping[int, int] = field(default_factory=dict, hash=False)
     """Partition number -> bytes of one replica, for the partitions of `existing` whose size is known."""
+    config: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    """The configs that are set for the topic, without defaults. Reading them requires `needs_config = True`."""
+    topics: Mapping[str, Mapping[int, PlacedPartition]] = field(default_factory=LazyTopics, compare=False, repr=False)
+    """Topic -> partition number -> replicas and leader, for the partitions that the load of `brokers` counts."""
 
 
 class Load:
@@ -84,6 +90,7 @@ class Load:
     def __init__(self) -> None:
         self._replicas: Counter[int] = Counter()
         self._leaders: Counter[int] = Counter()
+        self._rows: list[Row] = []
 
     def add(self, partitions: Iterable[tuple[Sequence[int], int | None]]) -> None:
         """Counts partitions, given as (replicas, leader). The leader is None for a partition without a state."""
@@ -94,6 +101,21 @@ class Load:
             leaders += replicas[:1] if leader is None else (leader,)
         self._replicas.update(hosts)
         self._leaders.update(leaders)
+
+    def add_rows(self, rows: Iterable[Row]) -> None:
+        """Counts partitions, and keeps them for `topics`."""
+        added = list(rows)
+        self._rows += added
+        self.add(map(itemgetter(2, 3), added))
+
+    def add_new(self, topic: str, partitions: Mapping[int, Sequence[int]]) -> None:
+        """Like `add_rows`, for partitions that have no state yet."""
+        self.add_rows((topic, number, replicas, None) for number, replicas in partitions.items())
+
+    def topics(self) -> LazyTopics:
+        """Returns the partitions that have been kept so far, in constant time."""
+        count = len(self._rows)
+        return LazyTopics(lambda: self._rows[:count])
 
     def broker(self, broker: int, rack: str | None) -> AssignableBroker:
         """Returns a broker with its counts."""

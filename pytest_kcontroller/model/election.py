@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, are_broker_ids
+from pytest_kcontroller.model.cluster_view import ClusterView
 
 __all__ = [
     "BrokerTable",
@@ -152,6 +153,10 @@ class PartitionView:
 
     This is a read-only view of the controller's state. Use `dict(existing)` to keep it beyond the call.
     """
+    config: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    """The configs that are set for the topic, without defaults. Reading them requires `needs_config = True`."""
+    cluster: ClusterView = field(default_factory=ClusterView, compare=False, repr=False)
+    """The controller's id, the brokers' out-of-sync replicas, and all topics."""
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.partition}"

@@ -12,6 +12,8 @@ from types import MappingProxyType
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster_view import ClusterView
+from pytest_kcontroller.model.config_input import Config
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, LogEnd, PartitionView
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
@@ -110,6 +112,8 @@ def partition_view(
     unclean_allowed: bool = False,
     previous_leader: int = NO_LEADER,
     existing: Mapping[int, tuple[int, ...]] | None = None,
+    config: Config = MappingProxyType({}),
+    cluster: ClusterView | None = None,
 ) -> PartitionView:
     """Returns the view that a selector gets for `reason`.
 
@@ -138,6 +142,8 @@ def partition_view(
         brokers=brokers,
         previous_leader=previous_leader if state.leader == NO_LEADER else state.leader,
         existing=existing,
+        config=config,
+        cluster=ClusterView() if cluster is None else cluster,
     )
 
 

@@ -152,6 +152,7 @@ class Node:
             address_of=lambda broker: self._link(broker, CLIENT_PLANE),
             active=lambda: self._controller.active,
             assign=assign,
+            strategy_needs_config=assigner.needs_config,
             draw=rng.stream("topic-ids").randrange,
         )
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
+from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
 from pytest_kcontroller.model.rack_reads import was_rack_read
 from pytest_kcontroller.model.text import safe_repr
@@ -65,6 +66,8 @@ class Assigner:
         self._draw = draw
         self._limit_s = limit_s
         self._judge = judge
+        self.needs_config = needs_config(strategy)
+        """Whether a request must have the topic's configs. Otherwise its `config` must be `UNDECLARED`."""
         self.record: Record = lambda event: None
         """Receives the events on each call of a strategy other than the fallback."""
 

@@ -13,6 +13,8 @@ from typing import TypeVar
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
+from pytest_kcontroller.model.cluster_view import LazyTopics, Row
+from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input, needs_config
 from pytest_kcontroller.model.text import printable, safe_repr
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
@@ -68,18 +70,24 @@ def rebalance(
     *,
     limit_s: float,
     fixed_bytes: Mapping[int, int] | None = None,
+    configs: Mapping[str, Config] | None = None,
 ) -> Topics:
     """Returns the new placement of `topics` on the brokers in `racks`. Raises StrategyFailedError.
 
     There is one request for each run of a topic's partitions with equally many replicas, in the order of the topics'
-    names. `assign` gets one at a time, and sees its earlier results in `existing` and in the brokers' load. A strategy
-    with the method `assign_all` gets all requests in one call instead. `limit_s` is the timeout of each call.
-    `fixed_bytes` is each broker's load outside `topics`, which every request includes.
+    names. `assign` gets one at a time, and sees its earlier results in `existing`, `topics` and the brokers' load. A
+    strategy with the method `assign_all` gets all requests in one call instead. `limit_s` is the timeout of each call.
+    `fixed_bytes` is each broker's load outside `topics`, which every request includes. `configs` maps a topic to its
+    configs.
     """
     placed = {topic: dict(enumerate(topics[topic])) for topic in sorted(topics)}
     fixed = BrokerLoads({}, {}, fixed_bytes)
     brokers = tuple(fixed.broker(broker, racks[broker]) for broker in sorted(racks))
-    requests = list(_requests(placed, brokers, sizes))
+    if needs_config(strategy):
+        configs = {topic: config_input((configs or {}).get(topic)) for topic in placed}
+    else:
+        configs = dict.fromkeys(placed, UNDECLARED)
+    requests = list(_requests(placed, brokers, sizes, configs))
     if (assign_all := getattr(strategy, "assign_all", None)) is not None:
         results = _call("", limit_s, lambda: list(map(_copy, assign_all(list(map(copy_request, requests)), draw))))
         if len(results) != len(requests):
@@ -91,7 +99,11 @@ def rebalance(
         for request in requests:
             numbers = range(request.first_partition, request.first_partition + request.partitions)
             loads.add({number: request.existing[number] for number in numbers}, request.sizes, sign=-1)
-            loaded = replace(request, brokers=tuple(loads.broker(broker.id, broker.rack) for broker in brokers))
+            loaded = replace(
+                request,
+                brokers=tuple(loads.broker(broker.id, broker.rack) for broker in brokers),
+                topics=LazyTopics(partial(_other_rows, placed, request.topic, numbers)),
+            )
             result = _call(f"topic {request.topic!r}: ", limit_s, partial(_assign, strategy, loaded, draw), loaded)
             replicas = _validated(result, loaded)
             loads.add(replicas, request.sizes)
@@ -99,8 +111,18 @@ def rebalance(
     return {topic: tuple(partitions.values()) for topic, partitions in placed.items()}
 
 
+def _other_rows(placed: Mapping[str, Mapping[int, tuple[int, ...]]], own: str, numbers: range) -> Iterator[Row]:
+    for topic, partitions in placed.items():
+        for number, replicas in partitions.items():
+            if topic != own or number not in numbers:
+                yield topic, number, replicas, None
+
+
 def _requests(
-    placed: Mapping[str, Mapping[int, tuple[int, ...]]], brokers: tuple[AssignableBroker, ...], sizes: Sizes
+    placed: Mapping[str, Mapping[int, tuple[int, ...]]],
+    brokers: tuple[AssignableBroker, ...],
+    sizes: Sizes,
+    configs: Mapping[str, Config],
 ) -> Iterator[AssignmentRequest]:
     for topic, existing in placed.items():
         first = 0
@@ -114,6 +136,7 @@ def _requests(
                 topic=topic,
                 existing=existing,
                 sizes=sizes.get(topic, {}),
+                config=configs[topic],
             )
             first += count
 

@@ -9,10 +9,14 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import selection
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, check_request
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster_view import LazyTopics, Row
+from pytest_kcontroller.model.config_input import config_input, mutable_config
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LogEnd, PartitionView
+from pytest_kcontroller.model.given_cluster import given_cluster
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.runtime.rng import NamedRng
 
+_Topics = Mapping[str, Mapping[int, tuple[Sequence[int], int]]]
 _REASONS = {reason.value: reason for reason in ElectionReason}
 
 
@@ -38,6 +42,10 @@ def partition_view(
     controller_epoch: int = 1,
     log_ends: Mapping[int, tuple[int, int]] | None = None,
     existing: Mapping[int, Sequence[int]] | None = None,
+    config: Mapping[str, object] | None = None,
+    controller: int | None = None,
+    out_of_sync: Mapping[int, int] | None = None,
+    topics: _Topics | None = None,
 ) -> PartitionView:
     """Returns the view that a selector gets for `reason`. Raises UsageError for an unknown reason or broker.
 
@@ -46,6 +54,10 @@ def partition_view(
     `racks` and `leaders` map a broker to its rack and to the number of partitions that it leads. `log_ends` maps a
     replica to its `(last_epoch, end_offset)`; the view keeps those of live replicas. `existing` maps the topic's other
     partitions to their replicas.
+
+    `config` holds the topic's configs. `controller` defaults to the lowest registered broker. `out_of_sync` maps a broker
+    to its number of such replicas, by default those of this partition. `topics` maps a topic and a partition number to
+    `(replicas, leader)`; this topic is added.
     """
     isr = tuple(replicas if isr is None else isr)
     racks = dict(racks or {})
@@ -62,6 +74,8 @@ def partition_view(
         shutting_down=shutting_down,
         racks=racks,
         leaders=leaders.keys() - {NO_LEADER},
+        controller=() if controller is None else (controller,),
+        out_of_sync=out_of_sync or (),
     )
     registered = {
         broker: BrokerView(id=broker, shutting_down=broker in shutting_down, rack=racks.get(broker))
@@ -77,16 +91,30 @@ def partition_view(
     )
     last_racks = {broker: racks.get(broker) for broker in brokers if broker in registered or broker in racks}
     placement = _placement({**(existing or {}), partition: replicas})
+    tp = TopicPartition(topic, partition)
+    table = BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(last_racks))
+    cluster = given_cluster(
+        tp,
+        tuple(replicas),
+        state,
+        table,
+        placement,
+        controller=controller,
+        out_of_sync=out_of_sync,
+        rows=_rows(topics).copy,
+    )
     view = selection.partition_view(
-        TopicPartition(topic, partition),
+        tp,
         Assignment(tuple(replicas), tuple(adding), tuple(removing)),
         state,
-        BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(last_racks)),
+        table,
         election_reason(reason, where="reason"),
         controller_epoch=controller_epoch,
         unclean_allowed=unclean_allowed,
         previous_leader=previous_leader,
         existing=MappingProxyType(placement),
+        config=config_input(config),
+        cluster=cluster,
     )
     if not log_ends:
         return view
@@ -108,13 +136,17 @@ def assignment_request(
     sizes: Mapping[int, int] | None = None,
     broker_bytes: Mapping[int, int] | None = None,
     partial_racks: bool = False,
+    config: Mapping[str, object] | None = None,
+    topics: _Topics | None = None,
 ) -> AssignmentRequest:
     """Returns the request that a strategy gets. Raises AssignmentError if Kafka's own checks reject it first.
 
     `racks` maps a broker to its rack. As in a CreateTopics request, racks are ignored unless every broker has one.
     `partial_racks` keeps them, as `kcluster` and a campaign's admin actions do. `replicas`, `leaders` and `broker_bytes`
     map a broker to its load without the requested partitions. `existing` and `sizes` map the topic's partitions to their
-    replicas and bytes. A replica that is not in `brokers` is on a dead broker, or on one to drain.
+    replicas and bytes. A replica that is not in `brokers` is on a dead broker, or on one to drain. `config` holds the
+    topic's configs. `topics` maps a topic and a partition number to `(replicas, leader)`; the partitions of `existing`
+    that are not requested are added.
     """
     racks = racks or {}
     replicas = replicas or {}
@@ -122,6 +154,9 @@ def assignment_request(
     stored = broker_bytes or {}
     _check_known(brokers, "`brokers`", racks=racks, replicas=replicas, leaders=leaders, broker_bytes=stored)
     racks = racks if partial_racks or all(racks.get(broker) is not None for broker in brokers) else {}
+    requested = range(first_partition, first_partition + partitions)
+    kept = [(topic, number, hosts, None) for number, hosts in (existing or {}).items() if number not in requested]
+    rows = [*kept, *_rows(topics)]
     request = AssignmentRequest(
         brokers=tuple(
             AssignableBroker(broker, racks.get(broker), *(load.get(broker, 0) for load in (replicas, leaders, stored)))
@@ -134,6 +169,8 @@ def assignment_request(
         topic=topic,
         existing=_placement(existing or {}),
         sizes=dict(sizes or {}),
+        config=mutable_config(config_input(config)),
+        topics=LazyTopics(lambda: rows),
     )
     check_request(request)
     return request
@@ -153,6 +190,19 @@ def election_reason(name: str, *, where: str) -> ElectionReason:
 
 def _placement(existing: Mapping[int, Sequence[int]]) -> dict[int, tuple[int, ...]]:
     return {number: tuple(replicas) for number, replicas in sorted(existing.items())}
+
+
+def _rows(topics: _Topics | None) -> list[Row]:
+    rows: list[Row] = []
+    for name, partitions in (topics or {}).items():
+        for number, placed in partitions.items():
+            match placed:
+                case ([*replicas], int(leader)):
+                    rows.append((name, number, replicas, leader))
+                case _:
+                    hint = 'write (replicas, leader), as in {"audit": {0: ([1, 2], 1)}}'
+                    raise UsageError(f"{placed!r} does not describe a partition", where="topics", hint=hint)
+    return rows
 
 
 def _log_end(end: object) -> LogEnd:

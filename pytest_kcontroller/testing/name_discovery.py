@@ -23,7 +23,7 @@ from pytest_kcontroller.testing.names import MAX_ID, Names, Pool
 MAX_DEPTH = 6
 MAX_ITEMS = 500
 MAX_GROUPS = 1000
-_PROTOCOL = {"name", "reasons", "needs_log_ends"}
+_PROTOCOL = {"name", "reasons", "needs_config", "needs_log_ends"}
 _BROKER_WORDS = {"broker", "id", "node", "leader"}
 _RACK_WORDS = {"rack", "zone", "az", "dc", "datacenter", "region", "site"}
 _QUANTITY_WORDS = {

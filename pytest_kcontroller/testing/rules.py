@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.cluster_view import Input
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.runtime.own_rule import OWN_RULE
 from pytest_kcontroller.testing.names import Names
@@ -85,6 +86,14 @@ class Rules(Protocol):
 
     def random_case(self, rng: random.Random, names: Names = ...) -> Case:
         """Returns any input that a plugin can get. Hypothesis shrinks it towards the first option of each choice."""
+        ...
+
+    def vary(self, case: Case, inputs: Collection[Input], names: Names) -> Case:
+        """Returns the case with values for the `inputs` that the plugin uses."""
+        ...
+
+    def inputs_read(self, argument: Any) -> Collection[Input]:
+        """Returns the inputs that have been read from a view or request."""
         ...
 
     def build(self, case: Case) -> Any:

@@ -155,6 +155,11 @@ def after_election(case: Case, leader: int, isr: Sequence[int]) -> Case:
     counts = Counter[int](case.get("leaders", {}))
     counts -= Counter([case["leader"]])
     counts[leader] += 1
+    if "out_of_sync" in case:
+        lagging = Counter[int](case["out_of_sync"])
+        lagging.update(replica for replica in case["replicas"] if replica not in isr)
+        lagging.subtract(replica for replica in case["replicas"] if replica not in case["isr"])
+        case = {**case, "out_of_sync": dict(+lagging)}
     return {
         **case,
         "leader": leader,

@@ -14,6 +14,8 @@ from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model import policies
 from pytest_kcontroller.model.choice_rules import ELECTION_RULES, choice_problems
 from pytest_kcontroller.model.cluster import as_tuple
+from pytest_kcontroller.model.cluster_view import Input, inputs_read
+from pytest_kcontroller.model.config_input import UNDECLARED
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import LogEndsNeed, check_reason, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.text import safe_repr
@@ -21,6 +23,7 @@ from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
 from pytest_kcontroller.testing import selector_cases
 from pytest_kcontroller.testing.builders import election_reason, partition_view
+from pytest_kcontroller.testing.input_variation import vary_election
 from pytest_kcontroller.testing.names import NO_NAMES, Names
 from pytest_kcontroller.testing.rules import COMMON_RULES, EXCEPTIONS, Case, Outcome, keywords
 from pytest_kcontroller.testing.validation import choice_rejection
@@ -110,8 +113,15 @@ class SelectorRules:
         case = selector_cases.random_case(rng, self.reasons, names, self.log_ends)
         return rng.choice(selector_cases.preference_cases(case)) if self.defines_preferred else case
 
+    def vary(self, case: Case, inputs: Collection[Input], names: Names) -> Case:
+        return vary_election(case, inputs, names)
+
+    def inputs_read(self, argument: PartitionView) -> Collection[Input]:
+        return inputs_read(argument.cluster)
+
     def build(self, case: Case) -> PartitionView:
-        return partition_view(**case)
+        arguments: Case = {"config": UNDECLARED, **case}
+        return partition_view(**arguments)
 
     def call(self, plugin: Any, case: Case, argument: PartitionView) -> Outcome:
         choice = plugin.select(argument, ElectionReason(case["reason"]))

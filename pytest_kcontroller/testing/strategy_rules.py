@@ -11,10 +11,13 @@ from typing import Any
 from pytest_kcontroller.model import placement_rules, policies
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.cluster import as_tuple
+from pytest_kcontroller.model.cluster_view import Input, were_topics_read
+from pytest_kcontroller.model.config_input import UNDECLARED
 from pytest_kcontroller.model.placement_rules import Placement
 from pytest_kcontroller.runtime.own_rule import OWN_RULE
 from pytest_kcontroller.testing import strategy_cases
 from pytest_kcontroller.testing.builders import assignment_request, seeded_draw
+from pytest_kcontroller.testing.input_variation import vary_request
 from pytest_kcontroller.testing.names import NO_NAMES, Names
 from pytest_kcontroller.testing.rules import COMMON_RULES, EXCEPTIONS, Case, Outcome, keywords
 from pytest_kcontroller.testing.validation import assignment_rejection
@@ -74,8 +77,15 @@ class StrategyRules:
     def random_case(self, rng: random.Random, names: Names = NO_NAMES) -> Case:
         return strategy_cases.random_case(rng, names)
 
+    def vary(self, case: Case, inputs: Collection[Input], names: Names) -> Case:
+        return vary_request(case, inputs, names)
+
+    def inputs_read(self, argument: AssignmentRequest) -> Collection[Input]:
+        return (Input.TOPICS,) if were_topics_read(argument.topics) else ()
+
     def build(self, case: Case) -> AssignmentRequest:
-        return assignment_request(**_without(case, *_CALL_KEYS))
+        arguments: Case = {"config": UNDECLARED, **_without(case, *_CALL_KEYS)}
+        return assignment_request(**arguments)
 
     def call(self, plugin: Any, case: Case, argument: AssignmentRequest) -> Outcome:
         """Like `kcontroller rebalance`, places existing partitions with `assign_all` if the strategy has it."""

@@ -16,6 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.cluster_view import Input
+from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.policies import declared_waivers
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import format_exception
@@ -81,6 +83,8 @@ class _Checker:
         self._plugin, self._other = plugins
         self._waived = declared_waivers(self._plugin, rules.policies).union(rules.waived)
         self._own_rule = OwnRule(self._other) if has_own_rule(self._other) else None
+        self._inputs = {Input.CONFIG} if needs_config(self._plugin) else set()
+        """The inputs to vary: those that the plugin has declared, or has read so far."""
         self._verdicts: dict[str, list[Violation]] = {}
         self.findings = Findings(waived=self._waived)
 
@@ -125,19 +129,27 @@ class _Checker:
     def _new_violations(self, case: Case) -> list[Violation]:
         """Evaluates each input once, so that Hypothesis can also shrink the input of a nondeterministic plugin."""
         if (key := repr(case)) not in self._verdicts:
-            given = self._rules.build(case)
-            outcome = self._call(case, given)
-            self.findings.results.append((case, outcome.text))
-            problems = {rule: text for rule, text in self._problems(case, given, outcome) if rule not in self._waived}
-            self.findings.evaluated.update(problems.keys())
-            if not problems.keys().isdisjoint(self._rules.result_rules):
-                self.findings.exercised.update(_names_in(case))
-            self._verdicts[key] = [
-                Violation(rule, problem, self._rules.source(case), outcome.text)
-                for rule, problem in problems.items()
-                if problem
-            ]
+            self._verdicts[key] = self._violations(case)
         return [violation for violation in self._verdicts[key] if violation.rule not in self.findings.violations]
+
+    def _violations(self, plain: Case) -> list[Violation]:
+        """Starts again when the plugin reads an input for the first time, because the case has no value for it."""
+        inputs = frozenset(self._inputs)
+        case = self._rules.vary(plain, inputs, self.findings.names) if inputs else plain
+        given = self._rules.build(case)
+        outcome = self._call(case, given)
+        problems = {rule: text for rule, text in self._problems(case, given, outcome) if rule not in self._waived}
+        if self._inputs != inputs:
+            return self._violations(plain)
+        self.findings.results.append((case, outcome.text))
+        self.findings.evaluated.update(problems.keys())
+        if not problems.keys().isdisjoint(self._rules.result_rules):
+            self.findings.exercised.update(_names_in(case))
+        return [
+            Violation(rule, problem, self._rules.source(case), outcome.text)
+            for rule, problem in problems.items()
+            if problem
+        ]
 
     def _problems(self, case: Case, given: Any, outcome: Outcome) -> Iterator[tuple[str, str]]:
         original = self._rules.build(case)
@@ -151,6 +163,7 @@ class _Checker:
         yield from self._rules.evaluate(case, original, outcome, self._call)
         if self._own_rule is not None and (arguments := self._rules.own_rule_arguments(case, outcome)):
             (ruling,) = self._own_rule.apply([arguments])
+            self._inputs.update(self._rules.inputs_read(arguments[0]))
             yield OWN_RULE, ruling.problem
         text = self._call(case, given).text
         yield SAME_CALLS, "" if text == outcome.text else f"the second call gave: {text}"
@@ -167,6 +180,8 @@ class _Checker:
         except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
             *_, (frame, line) = traceback.walk_tb(error.__traceback__)
             return Outcome(f"raised {format_exception(error)} at {frame.f_code.co_filename}:{line}", error=error)
+        finally:
+            self._inputs.update(rules.inputs_read(given))
 
 
 def _names_in(case: Case) -> Iterator[tuple[str, int | str]]:

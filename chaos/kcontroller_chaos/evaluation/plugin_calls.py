@@ -11,7 +11,13 @@ from kcontroller_chaos.evaluation.documents import PluginCalls
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._plugins import selector_calls, strategy_calls
 from pytest_kcontroller.model import situations
-from pytest_kcontroller.model.history import PluginBreach, PluginChosen, PluginJudged, SelectorDiffered
+from pytest_kcontroller.model.history import (
+    PluginBreach,
+    PluginChosen,
+    PluginJudged,
+    SelectorDiffered,
+    SelectorReadUndeclared,
+)
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.plugin.options import PYTHON_VALUES
@@ -60,8 +66,11 @@ def _noted(history: History) -> list[Event]:
 
 
 def breach_notes(history: History) -> Iterator[str]:
-    """Yields a note for each rule whose breaches violate no invariant, and for each misspelled declaration."""
+    """Yields a note for each rule whose breaches violate no invariant, and for each misspelled or missing declaration."""
     yield from dict.fromkeys(chosen["note"] for chosen in history.of(PluginChosen) if chosen.get("note"))
+    yield from dict.fromkeys(
+        SelectorReadUndeclared.of(event).describe() for event in history.of(SelectorReadUndeclared)
+    )
     for (_, rule), breaches in by_rule(_noted(history)).items():
         note = f"{describe_rule(breaches)}; {describe_call(breaches[0])}"
         if rule in POLICIES:

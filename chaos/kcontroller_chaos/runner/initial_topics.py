@@ -12,6 +12,7 @@ from pytest_kcontroller.cluster.admin.topics import write_topic
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, Load
+from pytest_kcontroller.model.config_input import config_input
 from pytest_kcontroller.model.history import Record
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.rng import NamedRng
@@ -75,12 +76,14 @@ async def _place(cluster: Cluster, topics: Sequence[TopicSpec], record: Record) 
                 partitions=topic.partitions,
                 replication_factor=topic.replication_factor,
                 topic=topic.name,
+                config=config_input(topic.config),
+                topics=load.topics(),
             )
             with _reporting_rejection(topic):
                 assignment, invalid_result = cluster.assign_replicas(request)
             if invalid_result is not None:
                 record(invalid_result)
-        load.add((replicas, None) for replicas in assignment.values())
+        load.add_new(topic.name, assignment)
         assignments[topic.name] = assignment
     return assignments
 

@@ -34,6 +34,7 @@ class ClientContext:
     active: Callable[[], bool]
     assign: Assign
     draw: Callable[[int], int]
+    strategy_needs_config: bool = False
     store: Store | None = None
     """The store (the ZooKeeper client) of the current session, if there is one."""
     cluster_id: str = ""
@@ -72,7 +73,8 @@ class ClientContext:
         A handler calls it once per request and adds the partitions that it creates, since the cache gets them later.
         """
         load = Load()
-        load.add((p.replicas, p.leader) for topic in self.state.metadata.topics.values() for p in topic.values())
+        topics = self.state.metadata.topics
+        load.add_rows((name, number, p.replicas, p.leader) for name in topics for number, p in topics[name].items())
         return load
 
     def assignable(self, load: Load) -> tuple[AssignableBroker, ...]:

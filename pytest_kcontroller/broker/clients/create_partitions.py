@@ -15,6 +15,7 @@ from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change
 from pytest_kcontroller.model.assignment import AssignmentError, Load
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
+from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input
 from pytest_kcontroller.model.new_partitions import add_partitions_request, check_added_replicas
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import is_topic_name
@@ -25,6 +26,7 @@ from pytest_kcontroller.wire.messages import (
     CreatePartitionsTopic,
     CreatePartitionsTopicResult,
 )
+from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path, decode_config
 from pytest_kcontroller.zookeeper.session import Node
 from pytest_kcontroller.zookeeper.znodes import (
     CorruptZnodeError,
@@ -51,7 +53,7 @@ async def handle(context: ClientContext, request: CreatePartitionsRequest) -> Cr
             if counts[topic.name] > 1:
                 raise RejectedError(ErrorCode.INVALID_REQUEST, "Duplicate topic in request.")
             new = await _add(context, topic, load, write=not request.validate_only)
-            load.add((replicas, None) for replicas in new.values())
+            load.add_new(topic.name, new)
             added += [TopicPartition(topic.name, number) for number in new]
             results[topic.name] = None
         except AssignmentError as error:
@@ -88,13 +90,14 @@ async def _add(context: ClientContext, requested: CreatePartitionsTopic, load: L
     added = Replicas()
     if await store.exists(delete_topic_path(requested.name)) is not None:
         raise RejectedError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is queued for deletion.")
+    config = await _config_for_strategy(context, requested)
 
     def with_new_partitions(znode: Node | None) -> bytes:
         nonlocal added
         topic = _read(requested.name, znode)
         if added and len(topic.partitions) == requested.count:
             return b"" if znode is None else znode.data  # the write succeeded and only its response was lost
-        added = _assign(context, requested, topic, load)
+        added = _assign(context, requested, topic, load, config)
         new = {number: Assignment(replicas) for number, replicas in added.items()}
         return encode_topic(replace(topic, partitions=topic.partitions | new))
 
@@ -103,6 +106,18 @@ async def _add(context: ClientContext, requested: CreatePartitionsTopic, load: L
     else:
         with_new_partitions(await store.get(path))
     return added
+
+
+async def _config_for_strategy(context: ClientContext, requested: CreatePartitionsTopic) -> Config:
+    """Reads the topic's configs if the strategy needs them. Raises RejectedError if they are corrupt."""
+    if not context.strategy_needs_config or requested.assignments is not None:
+        return UNDECLARED
+    path = config_path(TOPIC_CONFIGS, requested.name)
+    znode = await context.session_store().get(path)
+    try:
+        return config_input({} if znode is None else decode_config(znode.data, path))
+    except CorruptZnodeError as error:
+        raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
 
 
 def _read(name: str, znode: Node | None) -> TopicState:
@@ -120,7 +135,9 @@ def _read(name: str, znode: Node | None) -> TopicState:
     return topic
 
 
-def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: TopicState, load: Load) -> Replicas:
+def _assign(
+    context: ClientContext, requested: CreatePartitionsTopic, topic: TopicState, load: Load, config: Config
+) -> Replicas:
     """Returns the replicas of the new partitions. Raises RejectedError and AssignmentError."""
     existing = {number: assignment.replicas for number, assignment in topic.partitions.items()}
     extra = requested.count - len(existing)
@@ -136,7 +153,7 @@ def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: Top
     brokers = context.assignable(load)
     if requested.assignments is None:
         request = add_partitions_request(existing, requested.count, brokers, requested.name)
-        return dict(context.assign(requested.name, request))
+        return dict(context.assign(requested.name, replace(request, config=config, topics=load.topics())))
     ids = [broker.id for broker in brokers]
     chosen = [tuple(assignment.broker_ids) for assignment in requested.assignments]
     if unknown := sorted({broker for replicas in chosen for broker in replicas if broker not in ids}):

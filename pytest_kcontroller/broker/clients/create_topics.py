@@ -17,6 +17,7 @@ from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change, create
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, Load
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
+from pytest_kcontroller.model.config_input import UNDECLARED, config_input
 from pytest_kcontroller.model.kafka_config import DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS
 from pytest_kcontroller.model.new_partitions import (
     TopicExistsError,
@@ -48,6 +49,10 @@ class _Plan:
     topic: TopicState
     config: dict[str, str]
 
+    @property
+    def replicas(self) -> dict[int, tuple[int, ...]]:
+        return {number: assignment.replicas for number, assignment in self.topic.partitions.items()}
+
 
 async def handle(context: ClientContext, request: CreateTopicsRequest) -> CreateTopicsResponse:
     counts = Counter(topic.name for topic in request.topics)
@@ -65,7 +70,7 @@ async def handle(context: ClientContext, request: CreateTopicsRequest) -> Create
             if not request.validate_only:
                 await _write(context.session_store(), plan)
                 created[name] = plan
-            load.add((assignment.replicas, None) for assignment in plan.topic.partitions.values())
+            load.add_new(name, plan.replicas)
             results[name] = _success(context, plan, with_id=not request.validate_only)
         except AssignmentError as error:
             results[name] = _failure(name, RejectedError.of(error))
@@ -90,7 +95,7 @@ async def create_with_defaults(context: ClientContext, name: str, load: Load) ->
     except AssignmentError as error:
         raise RejectedError.of(error) from None
     await _write(context.session_store(), plan)
-    load.add((assignment.replicas, None) for assignment in plan.topic.partitions.values())
+    load.add_new(name, plan.replicas)
 
 
 async def _plan(context: ClientContext, requested: CreatableTopic, load: Load) -> _Plan:
@@ -102,19 +107,21 @@ async def _plan(context: ClientContext, requested: CreatableTopic, load: Load) -
         raise RejectedError(
             ErrorCode.INVALID_CONFIG, f"Null value not supported for topic configs: {', '.join(map(safe_repr, nulls))}"
         )
-    assignment = _assign(context, requested, load)
+    config = {config.name: str(config.value) for config in requested.configs}
+    assignment = _assign(context, requested, load, config)
     store = context.session_store()
     existing = await store.children(TOPICS)
     marked = await store.children(DELETE_TOPICS)
     check_new_topic(name, existing.names if existing else (), marked.names if marked else ())
     check_replicas(assignment)
-    config = {config.name: str(config.value) for config in requested.configs}
     check_topic_config(config)
     partitions = {number: Assignment(tuple(replicas)) for number, replicas in sorted(assignment.items())}
     return _Plan(TopicState(name=name, topic_id=_new_id(context), partitions=partitions), config)
 
 
-def _assign(context: ClientContext, requested: CreatableTopic, load: Load) -> dict[int, tuple[int, ...]]:
+def _assign(
+    context: ClientContext, requested: CreatableTopic, load: Load, config: dict[str, str]
+) -> dict[int, tuple[int, ...]]:
     partitions = requested.num_partitions
     replicas = requested.replication_factor
     if requested.assignments:
@@ -129,8 +136,15 @@ def _assign(context: ClientContext, requested: CreatableTopic, load: Load) -> di
     replicas = DEFAULT_REPLICATION_FACTOR.of(context.config) if replicas == USE_DEFAULT else replicas
     if partitions > MAX_PARTITIONS:
         raise RejectedError(ErrorCode.INVALID_PARTITIONS, f"{partitions} partitions do not fit into a znode")
+    if context.strategy_needs_config:
+        check_topic_config(config)  # earlier than in Kafka, so that a strategy gets only valid values
     request = AssignmentRequest(
-        brokers=context.assignable(load), partitions=partitions, replication_factor=replicas, topic=requested.name
+        brokers=context.assignable(load),
+        partitions=partitions,
+        replication_factor=replicas,
+        topic=requested.name,
+        config=config_input(config) if context.strategy_needs_config else UNDECLARED,
+        topics=load.topics(),
     )
     return dict(context.assign(requested.name, request))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import traceback
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -55,6 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.catalogues.view_file import load_view, parse_view
+    from pytest_kcontroller.model.config_input import UNDECLARED, needs_config
     from pytest_kcontroller.model.election import ElectionReason
     from pytest_kcontroller.model.selection import check_reason
     from pytest_kcontroller.model.suggestions import nearest
@@ -74,6 +76,8 @@ def run(args: argparse.Namespace) -> int:
         view = parse_view(args.view, Path("VIEW.json"), reason)
     else:
         view = load_view(Path(args.view), reason)
+    if not needs_config(selector):
+        view = replace(view, config=UNDECLARED)
     choice, rejection, frames = _call(selector, view, reason, args.limit_s)
     builtin = plugins.selectors_for({})[reason]
     fallback = None if rejection is None else builtin.select(view, reason)

@@ -19,6 +19,11 @@
 - `brokers[].end_offset` (default: unknown): log end offset of its replica, for `log_ends`.
 - `brokers[].last_epoch` (default: 0, or -1 if the log is empty): leader epoch of its replica's last record.
 - `existing` (default: only this partition): the replicas of all partitions of the topic, by partition number.
+- `config` (default: `{}`): the topic's configs, as strings.
+- `controller` (default: the lowest registered broker): the controller's id.
+- `out_of_sync` (default: those of this partition): the number of out-of-sync replicas, by broker id.
+- `topics` (default: only this topic): `{"replicas": [1, 2], "leader": 1}` by topic and partition number.
+- `omitted` (default: `[]`): `"config"` or `"topics"`, if the run could not record it; reading it then raises.
 
 The selector gets the same view as in a controller. For `reassigned`, its assignment has only the target replicas.
 `unclean_allowed` applies only to `offline`, when no ISR member is live.
@@ -28,17 +33,24 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from types import MappingProxyType
-from typing import Annotated
+from typing import Annotated, Any
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import file_kinds
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster_view import Row
+from pytest_kcontroller.model.config_input import Unavailable, config_input
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LogEnd, PartitionView
+from pytest_kcontroller.model.given_cluster import given_cluster
 from pytest_kcontroller.model.selection import partition_view, with_log_ends
 from pytest_kcontroller.model.shapes import (
+    INTEGER,
     integer,
+    list_of,
+    record,
     shape_of,
 )
 from pytest_kcontroller.model.text_files import parse_json, read_text
@@ -47,6 +59,7 @@ _HINT = "docs/cli.md lists the keys of a view file"
 _Count = Annotated[int, integer(0)]
 _CountOrNone = Annotated[int, integer(-1)]
 """-1 stands for none."""
+_Partition = Annotated[dict[str, Any], record({"replicas": list_of(INTEGER), "leader": integer(-1)}, closed=True)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,6 +87,11 @@ class _ViewFile:
     unclean_allowed: bool = False
     brokers: tuple[_Broker, ...]
     existing: dict[str, list[int]] | None = None
+    config: dict[str, str] | None = None
+    controller: _CountOrNone | None = None
+    out_of_sync: dict[str, _Count] | None = None
+    topics: dict[str, dict[str, _Partition]] | None = None
+    omitted: tuple[str, ...] = ()
 
 
 def load_view(path: Path, reason: ElectionReason = ElectionReason.OFFLINE) -> PartitionView:
@@ -89,24 +107,51 @@ def parse_view(text: str, path: Path, reason: ElectionReason) -> PartitionView:
     for key, what, hint in _conflicts(file):
         raise UsageError(what, where=f"{path}: `{key}`", hint=hint)
     existing = {int(number): tuple(replicas) for number, replicas in (file.existing or {}).items()}
+    tp = TopicPartition(file.topic, file.partition)
+    state = LeaderAndIsr(
+        leader=file.leader,
+        isr=file.isr,
+        leader_epoch=file.leader_epoch,
+        partition_epoch=file.partition_epoch,
+        controller_epoch=file.controller_epoch,
+    )
+    table = _broker_table(file.brokers)
+    counts = file.out_of_sync
+    cluster = given_cluster(
+        tp,
+        file.assignment.replicas,
+        state,
+        table,
+        existing,
+        controller=file.controller,
+        out_of_sync=None if counts is None else {int(broker): count for broker, count in counts.items()},
+        rows=partial(_rows, file),
+    )
     view = partition_view(
-        TopicPartition(file.topic, file.partition),
+        tp,
         file.assignment,
-        LeaderAndIsr(
-            leader=file.leader,
-            isr=file.isr,
-            leader_epoch=file.leader_epoch,
-            partition_epoch=file.partition_epoch,
-            controller_epoch=file.controller_epoch,
-        ),
-        _broker_table(file.brokers),
+        state,
+        table,
         reason,
         controller_epoch=file.controller_epoch,
         unclean_allowed=file.unclean_allowed,
         previous_leader=file.previous_leader,
         existing=MappingProxyType(existing) if existing else None,
+        config=_omitted("config") if "config" in file.omitted else config_input(file.config),
+        cluster=cluster,
     )
     return with_log_ends(view, {broker.id: end for broker in file.brokers if (end := _log_end(broker)) is not None})
+
+
+def _omitted(key: str) -> Unavailable:
+    return Unavailable(f"the run could not record `{key}`; replay the run, or add the key and delete `omitted`")
+
+
+def _rows(file: _ViewFile) -> Iterator[Row]:
+    topics = _omitted("topics") if "topics" in file.omitted else file.topics or {}
+    for topic, partitions in topics.items():
+        for number, placed in partitions.items():
+            yield topic, int(number), placed["replicas"], placed["leader"]
 
 
 def _conflicts(file: _ViewFile) -> Iterator[tuple[str, str, str]]:
@@ -122,6 +167,16 @@ def _conflicts(file: _ViewFile) -> Iterator[tuple[str, str, str]]:
     for key in file.existing or ():
         if not key.isdecimal():
             yield "existing", f"{key!r} is not a partition number", 'write it as {"0": [1, 2]}'
+    for key in file.out_of_sync or ():
+        if not key.isdecimal():
+            yield "out_of_sync", f"{key!r} is not a broker id", 'write it as {"1": 20}'
+    for partitions in (file.topics or {}).values():
+        for key in partitions:
+            if not key.isdecimal():
+                yield "topics", f"{key!r} is not a partition number", 'write it as {"audit": {"0": {...}}}'
+    for key in file.omitted:
+        if key not in ("config", "topics"):
+            yield "omitted", f"{key!r} cannot be omitted", 'list "config" or "topics"'
     if file.leader != NO_LEADER and file.previous_leader not in (NO_LEADER, file.leader):
         what = f"{file.previous_leader} is not the leader, {file.leader}"
         yield "previous_leader", what, "omit it unless `leader` is -1"

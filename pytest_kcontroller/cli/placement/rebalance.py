@@ -17,6 +17,7 @@ from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
+    from kcontroller_chaos.campaign.layout import Layout
     from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 
 HELP = "write a reassignment plan that drains or adds brokers, without a cluster"
@@ -78,13 +79,14 @@ def run(args: argparse.Namespace) -> int:
     notes += size_notes
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
-            name, placed = _place(
-                args, layout.topics, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
+            name, placed, config_notes = _place(
+                args, layout, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
             )
     except StrategyFailedError as error:
         with tolerant_stdout():
             _report_failure(args, error, error.details)
         return ExitCode.VIOLATED
+    notes += config_notes
     plan = plan_of(layout.topics, placed)
     figures = figures_of(layout.topics, placed, brokers, racks, sizes, fixed_bytes)
     if not plan["partitions"]:
@@ -107,12 +109,13 @@ def run(args: argparse.Namespace) -> int:
 
 def _place(
     args: argparse.Namespace,
-    topics: Topics,
+    layout: Layout,
     racks: Mapping[int, str | None],
     sizes: Sizes,
     fixed_bytes: Mapping[int, int],
-) -> tuple[str, Topics]:
-    """Returns the strategy's name and its placement."""
+) -> tuple[str, Topics, list[str]]:
+    """Returns the strategy's name, its placement, and notes."""
+    from pytest_kcontroller.model.config_input import needs_config
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.plugin.rebalancing import rebalance
     from pytest_kcontroller.runtime.rng import NamedRng
@@ -122,7 +125,17 @@ def _place(
     strategy = load_plugins(args.plugin).assignments.make(choice, where="--assignment")
     draw = NamedRng(args.seed).stream("assignment").randrange
     limit_s = scale_timeout(args.limit_s)
-    return strategy.name, rebalance(strategy, topics, racks, sizes, draw, limit_s=limit_s, fixed_bytes=fixed_bytes)
+    placed = rebalance(
+        strategy, layout.topics, racks, sizes, draw, limit_s=limit_s, fixed_bytes=fixed_bytes, configs=layout.configs
+    )
+    notes = []
+    missing = [topic for topic in layout.topics if topic not in layout.configs]
+    if missing and needs_config(strategy):
+        notes.append(
+            f"the strategy got an empty `config` for {len(missing)} of {len(layout.topics)} topics, such as "
+            f"{missing[0]!r}; only the output of kafka-topics --describe has configs"
+        )
+    return strategy.name, placed, notes
 
 
 def _header(status: int) -> dict[str, object]:

@@ -11,10 +11,12 @@ from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, Load, rejection_reason
 from pytest_kcontroller.model.cluster import Assignment, TopicState
+from pytest_kcontroller.model.cluster_view import Topics
+from pytest_kcontroller.model.config_input import Config, config_input
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_config import find_invalid_topic_config, format_config
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
-from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path, encode_config
+from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path, decode_config, encode_config
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,
     Create,
@@ -130,11 +132,25 @@ async def read_topic(session: ZkSession, name: str) -> tuple[TopicState, int]:
     return decode_topic(name, node.data), node.stat.version
 
 
-def loaded_brokers(tree: Tree) -> tuple[AssignableBroker, ...]:
-    """Returns the registered brokers, sorted by id, with their replica and leader counts."""
+async def read_topic_config(session: ZkSession, name: str) -> Config:
+    """Returns the configs that are set for the topic. Raises CorruptZnodeError."""
+    path = config_path(TOPIC_CONFIGS, name)
+    try:
+        node = await session.submit(GetData(path))
+    except NoNodeError:
+        return config_input({})
+    assert isinstance(node, Node)
+    return config_input(decode_config(node.data, path))
+
+
+def cluster_load(tree: Tree) -> tuple[tuple[AssignableBroker, ...], Topics]:
+    """Returns the registered brokers, sorted by id, with their replica and leader counts, and all topics."""
     load = Load()
-    load.add((p.assignment.replicas, None if p.state is None else p.state.leader) for p in tree.partitions.values())
-    return tuple(load.broker(broker.id, broker.rack) for _, broker in sorted(tree.brokers.items()))
+    load.add_rows(
+        (tp.topic, tp.partition, info.assignment.replicas, None if info.state is None else info.state.leader)
+        for tp, info in tree.partitions.items()
+    )
+    return tuple(load.broker(broker.id, broker.rack) for _, broker in sorted(tree.brokers.items())), load.topics()
 
 
 def added_partitions_request(

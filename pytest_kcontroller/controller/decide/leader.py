@@ -15,6 +15,7 @@ from types import MappingProxyType
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide import preflight
+from pytest_kcontroller.controller.decide.batch_cluster import BatchCluster
 from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
 from pytest_kcontroller.controller.decide.judge import Call, ChoiceJudge
 from pytest_kcontroller.controller.decide.selector_failure import SelectorFailure, encode_view
@@ -27,6 +28,8 @@ from pytest_kcontroller.model.cluster import (
     make_state,
     next_epoch,
 )
+from pytest_kcontroller.model.cluster_view import ClusterView
+from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.election import (
     BrokerTable,
     ElectionReason,
@@ -35,7 +38,13 @@ from pytest_kcontroller.model.election import (
     PartitionView,
     default_recipients,
 )
-from pytest_kcontroller.model.history import Record, SelectorBadAnswer, SelectorCalled, SelectorNoLeader
+from pytest_kcontroller.model.history import (
+    Record,
+    SelectorBadAnswer,
+    SelectorCalled,
+    SelectorNoLeader,
+    SelectorReadUndeclared,
+)
 from pytest_kcontroller.model.selection import (
     LogEndsNeed,
     defines_preferred_leader,
@@ -92,11 +101,14 @@ class _ElectionBatch:
     counts: Mapping[int, int]
     """Broker -> the number of partitions that it leads before these elections."""
     log_ends: LogEnds
+    cluster: BatchCluster
+    first_step: int
+    """The number of choices in `cluster` before these elections."""
 
     def view(
-        self, tp: TopicPartition, table: BrokerTable, existing: Mapping[int, tuple[int, ...]] | None
+        self, index: int, tp: TopicPartition, table: BrokerTable, existing: Mapping[int, tuple[int, ...]] | None
     ) -> PartitionView:
-        """Returns the selector's input for one partition."""
+        """Returns the selector's input for the partition at `index`."""
         context = self.context
         view = partition_view(
             tp,
@@ -108,6 +120,8 @@ class _ElectionBatch:
             unclean_allowed=tp in self.unclean,
             previous_leader=context.previous_leaders.get(tp, NO_LEADER),
             existing=existing,
+            config=self.cluster.config(tp.topic),
+            cluster=ClusterView(self.cluster, self.first_step + index),
         )
         ends = self.log_ends.get(tp)
         return with_log_ends(view, ends) if ends else view
@@ -116,8 +130,8 @@ class _ElectionBatch:
         """Yields each selection with the input that the selector got for it."""
         counts = dict(self.counts)
         table = self.context.table(counts)
-        for (tp, state), selection in zip(self.states.items(), selections, strict=False):
-            view = self.view(tp, table, self.context.placement(tp.topic))
+        for index, ((tp, state), selection) in enumerate(zip(self.states.items(), selections, strict=False)):
+            view = self.view(index, tp, table, self.context.placement(tp.topic))
             yield Call(tp, view, selection.choice, valid=selection.failure is None)
             _count(counts, state, selection)
 
@@ -145,6 +159,9 @@ class Elections:
         self._judges = judges
         self.defines_preferred_leader = defines_preferred_leader(chosen.get(ElectionReason.PREFERRED))
         self._needs = {reason: LogEndsNeed.of(selector) for reason, selector in chosen.items()}
+        self._needs_config = {reason: needs_config(selector) for reason, selector in chosen.items()}
+        self._noted: set[str] = set()
+        """The selectors whose read of undeclared log ends has been recorded."""
         self._trusted = tuple(type(selector) for selector in defaults.values())
         self._timed_out: dict[str, int] = {}
         """Selector name -> the controller epoch in which it timed out. It is skipped for the rest of that epoch."""
@@ -160,8 +177,13 @@ class Elections:
 
     def needs_log_ends(self, context: Context, reason: ElectionReason) -> bool:
         """Returns whether the selector for `reason` declares `needs_log_ends` and is not disabled."""
-        if self._needs[reason] is LogEndsNeed.NEVER:
-            return False
+        return self._needs[reason] is not LogEndsNeed.NEVER and self._is_enabled(context, reason)
+
+    def needs_config(self, context: Context, reason: ElectionReason) -> bool:
+        """Returns whether the selector for `reason` declares `needs_config` and is not disabled."""
+        return self._needs_config[reason] and self._is_enabled(context, reason)
+
+    def _is_enabled(self, context: Context, reason: ElectionReason) -> bool:
         name = self._chosen[reason].name
         return name not in self._disabled and self._timed_out.get(name) != context.epoch
 
@@ -196,15 +218,17 @@ class Elections:
         unclean: Container[TopicPartition] = (),
         counts: dict[int, int] | None = None,
         log_ends: LogEnds = MappingProxyType({}),
+        cluster: BatchCluster | None = None,
     ) -> list[tuple[TopicPartition, Elected | None]]:
         """Returns each partition's election, or None if it gets no leader. Leader counts include earlier choices.
 
         `unclean` holds the partitions that allow a leader from outside the ISR if no ISR member is live. `counts`, the
         number of partitions that each broker leads, is updated in place for elections that run before these are
-        written.
+        written. So is `cluster`.
         """
         counts = context.leader_counts() if counts is None else counts
-        batch = _ElectionBatch(context, states, reason, unclean, counts, log_ends)
+        cluster = BatchCluster(context) if cluster is None else cluster
+        batch = _ElectionBatch(context, states, reason, unclean, counts, log_ends, cluster, cluster.step)
         selections: list[_Selection] = []
         selector = self._chosen[reason]
         if type(selector) in self._trusted:
@@ -260,10 +284,9 @@ class Elections:
         selections: list[_Selection] = []
         hang = self._disabled.get(selector.name)
         if hang is None:
+            isolated = IsolatedSelector(selector, watch_log_ends=self._needs[batch.reason] is LogEndsNeed.NEVER)
             try:
-                call_with_timeout(
-                    self._limit_s, partial(self._select_remaining, batch, IsolatedSelector(selector), selections)
-                )
+                call_with_timeout(self._limit_s, partial(self._select_remaining, batch, isolated, selections))
             except CallTimeoutError as timeout:
                 selections = selections[:]  # the abandoned call may still append to the original list
                 hang = SelectorFailure(
@@ -271,6 +294,9 @@ class Elections:
                 )
             calls = min(len(selections) + 1, len(batch.states))  # includes the call that timed out, if one did
             self._record_calls(selector, batch.reason, calls)
+            if isolated.read_undeclared_log_ends and selector.name not in self._noted:
+                self._noted.add(selector.name)
+                self._record(SelectorReadUndeclared(plugin=selector.name, input="log_ends"))
         if hang is not None:
             self._timed_out[selector.name] = batch.context.epoch
         self._record_failures(batch, selector.name, [*selections, _Selection(None, hang)])
@@ -280,7 +306,7 @@ class Elections:
         """Records each failure. Only the first of its kind has the traceback and the input, which are long."""
         counts = dict(batch.counts)
         seen: set[str] = set()
-        for (tp, state), selection in zip(batch.states.items(), selections, strict=False):
+        for index, ((tp, state), selection) in enumerate(zip(batch.states.items(), selections, strict=False)):
             if (failure := selection.failure) is not None:
                 event = SelectorBadAnswer(
                     plugin=name, topic=tp.topic, partition=tp.partition, why=failure.why, reason=failure.reason.value
@@ -289,24 +315,28 @@ class Elections:
                 if kind not in seen:
                     seen.add(kind)
                     table = batch.context.table(counts)
-                    view = failure.trial_view or batch.view(tp, table, batch.context.placement(tp.topic))
+                    view = failure.trial_view or batch.view(index, tp, table, batch.context.placement(tp.topic))
                     event = replace(event, traceback=failure.traceback, input=encode_view(view))
                 self._record(event)
             _count(counts, state, selection)
 
     def _select_remaining(self, batch: _ElectionBatch, selector: LeaderSelector, selections: list[_Selection]) -> None:
-        """Appends the missing results in partition order. No other side effects: it may run in an abandoned thread."""
+        """Appends the missing results in partition order. It changes only the batch: it may run in an abandoned thread."""
         counts = dict(batch.counts)
         context = batch.context
         table = context.table(counts)
         topic = None
         existing = None
+        is_plugin = isinstance(selector, IsolatedSelector)  # the default selectors never read the cluster
         for index, (tp, state) in enumerate(batch.states.items()):
             if index == len(selections):
                 if tp.topic != topic:
                     topic = tp.topic
                     existing = context.placement(tp.topic)
-                selections.append(self._select(batch.view(tp, table, existing), batch.reason, selector))
+                selection = self._select(batch.view(index, tp, table, existing), batch.reason, selector)
+                if is_plugin:
+                    batch.cluster.add(tp, state, selection.choice)
+                selections.append(selection)
             _count(counts, state, selections[index])
 
     def _select(self, view: PartitionView, reason: ElectionReason, selector: LeaderSelector) -> _Selection:

@@ -6,10 +6,9 @@ import json
 from dataclasses import asdict
 from typing import NamedTuple
 
+from pytest_kcontroller.model.cluster_view import MAX_RECORDED_PARTITIONS, recorded_cluster
+from pytest_kcontroller.model.config_input import recorded_config
 from pytest_kcontroller.model.election import ElectionReason, PartitionView
-
-MAX_EXISTING = 200
-"""`existing` is omitted for a topic with more partitions, because the input must fit on a command line."""
 
 
 class SelectorFailure(NamedTuple):
@@ -37,8 +36,12 @@ def encode_view(view: PartitionView) -> str:
         "unclean_allowed": view.unclean_allowed,
         "brokers": [_broker_entry(view, broker) for broker in brokers if broker >= 0],
     }
-    if 0 < len(view.existing) <= MAX_EXISTING:
+    if 0 < len(view.existing) <= MAX_RECORDED_PARTITIONS:
         document["existing"] = dict(view.existing)
+    optional = recorded_config(view.config) | recorded_cluster(view.cluster)
+    document |= {key: value for key, value in optional.items() if value is not None}
+    if omitted := [key for key, value in optional.items() if value is None]:
+        document["omitted"] = omitted
     return json.dumps(document, separators=(",", ":"))
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import deque
 
 from pytest_kcontroller.model.cluster import TopicPartition, next_epoch
+from pytest_kcontroller.model.cluster_view import cluster_digest
+from pytest_kcontroller.model.config_input import recorded_config
 from pytest_kcontroller.model.election import PartitionView
 
 MAX_MOVES = 32
@@ -28,7 +30,8 @@ class Swings:
         self._next_epochs[tp] = view.controller_epoch, next_epoch(view.leader_epoch)
 
         loads = tuple((broker.id, broker.live, view.brokers.leaders(broker.id)) for broker in view.brokers)
-        digest = hash((view.leader, view.isr, view.assignment.replicas, loads))
+        config = repr(recorded_config(view.config))
+        digest = hash((view.leader, view.isr, view.assignment.replicas, loads, config, cluster_digest(view.cluster)))
         self._inputs[tp].append(digest)
         if self._inputs[tp].count(digest) < 3:
             return ""

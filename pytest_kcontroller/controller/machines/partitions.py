@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from contextlib import closing
 from dataclasses import replace
 
 from pytest_kcontroller.controller.batch import Batch, Requests
 from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
+from pytest_kcontroller.controller.decide.batch_cluster import BatchCluster
 from pytest_kcontroller.controller.decide.leader import Elected, Elections, LogEnds, first_leader
 from pytest_kcontroller.controller.log_ends import LogEndReader
 from pytest_kcontroller.controller.machines.rejections import StateChangeLog
@@ -153,14 +155,23 @@ class PartitionMachine:
         """Returns the new states for which the `preferred` selector chooses a leader. Their ISRs stay complete."""
         selected: States = {}
         counts = self._context.leader_counts()
-        async for chunk in Chunks(first.items()):
-            leaderless = {tp: replace(state, leader=NO_LEADER) for tp, state in chunk}
-            elections = self._elections.elect(self._context, leaderless, ElectionReason.PREFERRED, counts=counts)
-            self._record_preferred(elections)
-            for tp, election in elections:
-                if election is not None:
-                    selected[tp] = replace(first[tp], leader=election.state.leader)
+        reason = ElectionReason.PREFERRED
+        with closing(await self._batch_cluster(first, reason)) as cluster:
+            async for chunk in Chunks(first.items()):
+                leaderless = {tp: replace(state, leader=NO_LEADER) for tp, state in chunk}
+                elections = self._elections.elect(self._context, leaderless, reason, counts=counts, cluster=cluster)
+                self._record_preferred(elections)
+                for tp, election in elections:
+                    if election is not None:
+                        selected[tp] = replace(first[tp], leader=election.state.leader)
         return selected
+
+    async def _batch_cluster(self, states: States, reason: ElectionReason) -> BatchCluster:
+        """Reads the topics' configs anew for each batch, but only for a selector that needs them."""
+        if not states or not self._elections.needs_config(self._context, reason):
+            return BatchCluster(self._context)
+        topics = dict.fromkeys(tp.topic for tp in states)
+        return BatchCluster(self._context, await self._configs.of_topics(topics))
 
     def _record_preferred(self, elections: Iterable[tuple[TopicPartition, Elected | None]]) -> None:
         leaders = {tp: NO_LEADER if election is None else election.state.leader for tp, election in elections}
@@ -194,12 +205,15 @@ class PartitionMachine:
         while states := await rewrite.states():
             initial = initial or states
             unclean, unreadable = await self._unclean(states, to)
+            cluster = await self._batch_cluster(states, to.election)
             ends = await self._read_log_ends(states, to.election, unclean)
             elected: States = {}
             unwritten: States = {tp: states[tp] for tp in unreadable}
             counts = self._context.leader_counts()
             async for chunk in Chunks(states.items()):
-                elections = self._elections.elect(self._context, dict(chunk), to.election, unclean, counts, ends)
+                elections = self._elections.elect(
+                    self._context, dict(chunk), to.election, unclean, counts, ends, cluster
+                )
                 kept: dict[TopicPartition, Elected] = {}
                 for tp, election in elections:
                     unelected.pop(tp, None)
@@ -216,6 +230,7 @@ class PartitionMachine:
                         recipients[tp] = election.recipients
                 if is_preferred:
                     self._record_preferred(elections if self._elections.defines_preferred_leader else kept.items())
+            cluster.close()
             unelected |= dict.fromkeys(unreadable, FailureReason.NO_CONFIG)
             await rewrite.write(elected)
             await rewrite.read_again(unwritten)

@@ -102,6 +102,7 @@ from pytest_kcontroller.model.history.plugins import (
     PluginJudged,
     PluginRuleFailed,
     SelectorDiffered,
+    SelectorReadUndeclared,
     SelectorWaited,
     SelectorWaiting,
 )
@@ -193,6 +194,7 @@ __all__ = [
     "SelectorDiffered",
     "SelectorNoLeader",
     "SelectorPreferred",
+    "SelectorReadUndeclared",
     "SelectorWaited",
     "SelectorWaiting",
     "SessionGranted",

@@ -82,6 +82,16 @@ class SelectorDiffered(Batch):
 
 
 @event
+class SelectorReadUndeclared(HistoryEvent):
+    """A selector has read an input that is empty, because it lacks the declaration. A node records this once."""
+
+    kind = "selector.read-undeclared"
+    text = "the selector {plugin} reads `{input}`, which is always empty unless its class sets `needs_{input} = True`"
+    plugin: Plugin
+    input: Annotated[str, About("the attribute of the partition view")]
+
+
+@event
 class SelectorWaiting(HistoryEvent):
     """The controller requests log ends for a selector. It handles no other event until `selector.waited`."""
 

@@ -23,13 +23,17 @@ QUANTITIES = (
 )
 PARTITION_NUMBERS = ("partition", "existing.keys", "sizes.keys")
 """The endings of the paths whose integers are not broker ids. Any other integer field counts as a broker id."""
+ON_DEMAND = ("config", "topics")
+"""The fields that a contract varies only for a plugin that uses them (test_contract_policy_inputs.py)."""
 
 
 def values_by_path(value, path, found):
     """Collects all values and their parts. The items of a collection share one path."""
     found[path].append(value)
     if is_dataclass(value) or hasattr(value, "_fields"):
-        for name in getattr(value, "_fields", None) or [field.name for field in fields(value)]:
+        for name in getattr(value, "_fields", None) or [
+            field.name for field in fields(value) if field.name not in ON_DEMAND
+        ]:
             values_by_path(getattr(value, name), f"{path}.{name}", found)
     elif isinstance(value, Mapping):
         found[f"{path}.keys"] += value
