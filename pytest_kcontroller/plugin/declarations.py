@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import dis
 import inspect
+import re
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from types import CodeType, FunctionType
@@ -28,6 +29,8 @@ from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.own_rule import METHOD as OWN_RULE
 
+Options = Mapping[str, object]
+
 LOG_ENDS = "needs_log_ends"
 PREFERRED = "defines_preferred_leader"
 REASONS = "reasons"
@@ -38,26 +41,13 @@ _VALID = {LOG_ENDS: (True, False, "unclean"), PREFERRED: (True, False)}
 _RULE_WORDS = ("check", "rule", "valid", "verify")
 
 
-def selector_notes(selector: object, options: Collection[str]) -> list[str]:
+def selector_notes(selector: object, options: Options) -> list[str]:
     """Returns the notes on a selector or its class, if it gets these options."""
     plugin = _Plugin(selector, _OF_SELECTOR)
     return plugin.notes("leader selector", options, _selector_problems(plugin))
 
 
-def reason_notes(selector: object, reasons: Collection[str]) -> Iterator[str]:
-    """Yields a note for each declaration that none of the election reasons honours, which a campaign chooses it for.
-
-    Tests and contracts do not get these, because a suite may test one reason at a time.
-    """
-    plugin = _Plugin(selector, _OF_SELECTOR)
-    served = _own_reasons(plugin)
-    for declaration, reason in _needing_other_reasons(plugin, reasons):
-        if not served or reason in served:  # else `selector_notes` has it
-            subject = f"the leader selector {plugin.value('name')} has `{declaration}`"
-            yield f"{subject}, which has no effect unless it is chosen for the reason `{reason}`"
-
-
-def strategy_notes(strategy: object, options: Collection[str]) -> list[str]:
+def strategy_notes(strategy: object, options: Options) -> list[str]:
     """Returns the notes on a strategy or its class, if it gets these options."""
     plugin = _Plugin(strategy, _OF_STRATEGY)
     problems = (f"has `{name}`, which only a selector can declare" for name in _VALID if name in plugin.attributes)
@@ -87,8 +77,9 @@ class _Plugin:
             return declared_attribute(self.plugin, name)
         return None
 
-    def notes(self, kind: str, options: Collection[str], more: Iterator[str]) -> list[str]:
-        problems = [*self._unread(), *self._misplaced(), *self._ignored_options(options), *more]
+    def notes(self, kind: str, options: Options, more: Iterator[str]) -> list[str]:
+        problems = [*self._unread(), *self._misplaced(), *self._ignored_options(options)]
+        problems += [*self._quoted_numbers(options), *more]
         return [f"the {kind} {self.value('name') or self.cls.__name__} {problem}" for problem in problems]
 
     def _unread(self) -> Iterator[str]:
@@ -166,6 +157,16 @@ class _Plugin:
                 yield f"ignores its option `{option}`, because `__init__` does not use it"
             elif option not in arguments.args and (meant := self._misspelled_option(option)) is not None:
                 yield f"never reads its option `{option}`; did you mean `{meant}`?"
+
+    def _quoted_numbers(self, options: Options) -> Iterator[str]:
+        """Finds the ids in quotes, which equal no broker's, by the annotations of `__init__`."""
+        hints = getattr(inspect.getattr_static(self.cls, "__init__"), "__annotations__", {})
+        for option, value in sorted(options.items()):
+            types = re.findall(r"\w+", str(hints.get(option, "")))
+            items = value if isinstance(value, list | tuple) else [value]
+            quoted = [item for item in items if isinstance(item, str) and item.isdecimal()]
+            if quoted and "int" in types and "str" not in types:
+                yield f"gets {quoted[0]!r} as a string in its option `{option}`, which takes integers; remove the quotes"
 
     def _misspelled_option(self, option: str) -> str | None:
         """Returns the option that a key of `**kwargs` resembles, unless the plugin's code mentions the key."""

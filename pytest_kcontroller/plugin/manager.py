@@ -57,6 +57,7 @@ from pytest_kcontroller.plugin.options import split_choice as split_choice
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES, load_with_timeout
+from pytest_kcontroller.runtime.own_rule import METHOD as OWN_RULE_METHOD
 from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
@@ -116,7 +117,7 @@ class Offers(Generic[T]):
         builtin = is_builtin(self.plugin_of(name))
         return PluginChosen(plugin=name, reason=reason, builtin=builtin, note="; ".join(notes))
 
-    def notes(self, choice: Choice, inspect_plugin: Callable[[object, Collection[str]], list[str]]) -> list[str]:
+    def notes(self, choice: Choice, inspect_plugin: Callable[[object, declarations.Options], list[str]]) -> list[str]:
         """Applies a function of `declarations` to an instance and its options. A built-in plugin gets no notes."""
         name, options = split_choice(choice)
         plugin = self.get(name)
@@ -240,16 +241,6 @@ class Plugins:
             notes = self.assignments.notes(assignment, declarations.strategy_notes)
             events.append(self.assignments.chosen(split_choice(assignment)[0], None, notes))
         return events
-
-    def reason_notes(self, selectors: Mapping[str, Choice]) -> list[str]:
-        """Returns a note for each declaration of a selector that needs a reason for which it is not chosen."""
-        names = {reason: selector_name(selectors, reason) for reason in ElectionReason}
-        notes: list[str] = []
-        for name in self.selectors.names:
-            reasons = [reason for reason in names if names[reason] == name]
-            if reasons and not is_builtin(self.selectors.plugin_of(name)):
-                notes += declarations.reason_notes(self.selectors.get(name), reasons)
-        return notes
 
     def declaration_notes(self, selectors: Mapping[str, Choice], assignment: Choice | None) -> list[str]:
         """Returns the distinct notes of the events that `chosen` returns."""
@@ -586,6 +577,8 @@ def _hook_problem(plugin: object, hooks: Sequence[str]) -> str:
     if hooks and _is_conftest_module(plugin):  # its fixtures and helpers may have any name
         return ""
     for name, value in sorted(vars(plugin).items() if isinstance(plugin, ModuleType) else ()):
+        if name == OWN_RULE_METHOD and callable(value):
+            return f"{name} is no hook; make it a method of the selector's or strategy's class"
         if name.startswith(f"{PROJECT}_") and callable(value) and name not in hooks:
             return _unmarked_hook(name, value) if name in HOOKS else f"{name}: {nearest(name, HOOKS)}"
     return "" if hooks else _missing_hooks(plugin)

@@ -17,13 +17,14 @@ from itertools import chain, islice
 from types import FunctionType, MemberDescriptorType, SimpleNamespace
 from typing import Any
 
+from pytest_kcontroller.model.policies import WAIVE
 from pytest_kcontroller.model.topic_names import topic_name_error
 from pytest_kcontroller.testing.names import MAX_ID, Names, Pool
 
 MAX_DEPTH = 6
 MAX_ITEMS = 500
 MAX_GROUPS = 1000
-_PROTOCOL = {"name", "reasons", "needs_config", "needs_log_ends"}
+_PROTOCOL = {"name", "reasons", "needs_config", "needs_log_ends", WAIVE}
 _BROKER_WORDS = {"broker", "id", "node", "leader"}
 _RACK_WORDS = {"rack", "zone", "az", "dc", "datacenter", "region", "site"}
 _QUANTITY_WORDS = {

@@ -23,7 +23,6 @@ def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend)
         yield from dropped_options("assignment", own.assignment, settings.strategy, campaign.file)
     if own.kafka_release is not None and campaign.program is None and not backend.releases:
         yield f"`kafka_release` has no effect on backend {backend.name}, which runs the built-in nodes"
-    yield from campaign.catalogue.plugins.reason_notes(settings.selectors)
 
     if not settings.strict_policies and not campaign.thresholds.choices_differed:
         return

@@ -43,7 +43,7 @@ def notes_on(monkeypatch):
         choice = {"name": "mine", **options}
         if reason is None:
             return plugins.declaration_notes({}, choice)
-        return [*plugins.declaration_notes({reason: choice}, None), *plugins.reason_notes({reason: choice})]
+        return plugins.declaration_notes({reason: choice}, None)
 
     return notes_on
 
@@ -65,7 +65,6 @@ def notes_on(monkeypatch):
         ("\nneeds_log_ends = True", "in its module"),
         ("defines_prefered_leader = True", "did you mean `defines_preferred_leader`?"),
         ("def __init__(self): self.defines_preferred_leader = True", "on its instance"),
-        ("defines_preferred_leader = True", "unless it is chosen for the reason `preferred`"),
         ("defines_preferred_leader = True | reasons = ('offline',)", "unless its `reasons` include `preferred`"),
         ("reason = 'offline'", "did you mean `reasons`?"),
         ("def __init__(self): self.reasons = ('preferred',)", "`reasons` that nothing reads"),
@@ -87,7 +86,7 @@ def test_a_selector_attribute_without_effect_gets_a_note(notes_on, body, expecte
 @pytest.mark.parametrize(
     ("body", "reason", "options", "expected"),
     [
-        ("needs_log_ends = 'unclean'", "preferred", {}, "unless it is chosen for the reason `offline`"),
+        ("def __init__(self, ids: list[int]): self.ids = ids", "offline", {"ids": ["1"]}, "gets '1' as a string"),
         ("needs_log_ends = True", None, {}, "only a selector can declare"),
         ("def assignall(self, requests, draw): pass", None, {}, "did you mean `assign_all`?"),
         ("def place(self, request, draw): pass", None, {}, "did you mean `assign`?"),
@@ -108,6 +107,10 @@ def test_other_declarations_without_effect_get_a_note(notes_on, body, reason, op
         ("needs_log_ends = 'unclean' | reasons = ('offline',) | kcontroller_waive = ['unclean-election']", {}),
         ("needs_log_ends = True | def __init__(self): self.needs_log_ends = True", {}),
         ("def __init__(self): self.reasons = []", {}),
+        ("defines_preferred_leader = True | needs_config = True", {}),
+        ("def __init__(self, ids: dict[str, int]): self.ids = ids", {"ids": {"1": 2}}),
+        ("def __init__(self, ids: list[int|str]): self.ids = ids", {"ids": ["1"]}),
+        ("def __init__(self, racks): self.racks = racks", {"racks": ["1"]}),
         (f"use_log_ends = True | {SELECT}return self.use_log_ends", {}),
         (f"def check(self, a, b, c): pass | {SELECT}return self.check(1, 2, 3)", {}),
         ("def __init__(self, ids): self.rank = lambda broker: broker in ids", {"ids": [1]}),
