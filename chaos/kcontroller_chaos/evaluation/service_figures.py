@@ -15,6 +15,7 @@ from kcontroller_chaos.evaluation.figures import FIGURES, Figures
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants import OWNERSHIP_KINDS
 from pytest_kcontroller.model.history import FaultAsked
+from pytest_kcontroller.model.wording import pluralize
 
 _OWNER_OF = "owner-of:"
 
@@ -62,6 +63,11 @@ def write_notes(history: History, figures: Figures) -> Iterator[str]:
         if anomaly.found:
             count = "unknown" if anomaly.doubt else f"{anomaly.count:,}"
             yield f"{figure.label}: {count}; {anomaly.doubt or anomaly.example}"
+        if anomaly.unordered:
+            yield (
+                f"not counted as stale: {pluralize(anomaly.unordered, 'read')} without a value of an earlier line, "
+                "which may be another thread's; print `process`, or an `invoke` before each read"
+            )
 
     if figures["client_unavailable_s"] is None:
         availability = write_availability(history)

@@ -34,8 +34,9 @@ Without that field, the duplicates of a producer that is not idempotent are only
 `records` is a list of `[offset, leader_epoch, value]`. A read that ends in transaction markers has `next_offset`, and
 the last `final-read` of such a log has its `stable_offset` and its `uncommitted` offsets. The steps of a `command` have
 the `value`, `node` and `error` that it printed. Thread T of copy C is the `process` T * `processes` + C, and the steps
-of its final read have `final: true`. A write without a printed invoke has `implied: true`. A half-written last line is
-ignored.
+of its final read have `final: true`. A write without a printed invoke has `implied: true`. The `order` of a `write` or
+`read` is `follows` if it began after the earlier completions of its process, `overlaps` if the printed times contradict
+that, and otherwise `unknown`. A half-written last line is ignored.
 
 The record invariants ignore any other `f`.
 """
@@ -69,6 +70,11 @@ INVOKE = "invoke"
 OK = "ok"
 FAIL = "fail"
 INFO = "info"
+
+# The values of `order`.
+FOLLOWS = "follows"
+OVERLAPS = "overlaps"
+UNKNOWN_ORDER = "unknown"
 
 # The values of `f` that the record invariants evaluate.
 PRODUCE = "produce"

@@ -9,7 +9,7 @@ from itertools import accumulate
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from kcontroller_chaos.analysis.clients.writes import Call, WriteAnalysis, format_json, write_analysis
+from kcontroller_chaos.analysis.clients.writes import Call, Thread, WriteAnalysis, format_json, write_analysis
 from kcontroller_chaos.analysis.faults import describe_faults
 from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.analysis.ownership.owners import ownerships
@@ -24,6 +24,7 @@ MAX_GAP_S = 5.0
 _LISTED = 3
 """The number of lost writes in a message and in a witness."""
 _START = attrgetter("start_us")
+_ID = attrgetter("id")
 _END = attrgetter("end_us")
 
 
@@ -172,6 +173,9 @@ class _Writer:
     def __init__(self, writes: Sequence[Call]) -> None:
         self._by_end = sorted((write for write in writes if write.outcome == OK), key=_END)
         self._by_start = sorted(self._by_end, key=_START)
+        self._by_thread: dict[Thread, list[Call]] = {}
+        for write in sorted(self._by_end, key=_ID):
+            self._by_thread.setdefault(write.thread, []).append(write)
         self._latest_start = list(accumulate(self._by_end, _later_start))
         self._earliest_end = list(accumulate(reversed(self._by_start), _earlier_end))[::-1]
         # A write that hangs and times out counts only at its end, or it would excuse the node for its whole duration.
@@ -186,9 +190,17 @@ class _Writer:
         """Returns the closest acknowledged writes that certainly ran before and after another node's write."""
         before = bisect_right(self._by_end, write.start_us, key=_END)
         after = bisect_left(self._by_start, write.end_us, key=_START)
-        if not before or after == len(self._by_start):
+        earlier = [self._latest_start[before - 1]] if before else []
+        later = self._earliest_end[after : after + 1]
+
+        # The lines of one thread order its writes, even if their times overlap.
+        own = self._by_thread.get(write.thread, [])
+        index = bisect_left(own, write.id, key=_ID)
+        earlier += [other for other in own[max(0, index - 1) : index] if other.precedes(write)]
+        later += [other for other in own[index : index + 1] if write.precedes(other)]
+        if not earlier or not later:
             return None
-        return self._latest_start[before - 1], self._earliest_end[after]
+        return max(earlier, key=_START), min(later, key=_END)
 
     def may_have_rejected(self, from_us: int, to_us: int) -> bool:
         begun = bisect_left(self._rejections, (to_us,))

@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from kcontroller_chaos.analysis.clients.writes import Call, WriteAnalysis, calls, format_json, identity, write_analysis
+from kcontroller_chaos.analysis.clients.writes import (
+    Call,
+    Thread,
+    WriteAnalysis,
+    calls,
+    format_json,
+    identity,
+    write_analysis,
+)
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
-from kcontroller_chaos.history.operations import FAIL, OK, READ
+from kcontroller_chaos.history.operations import FAIL, FOLLOWS, OK, READ, UNKNOWN_ORDER
 from kcontroller_chaos.history.read import History
 
 DUPLICATED = "values_duplicated"
@@ -28,6 +36,8 @@ class Anomaly:
     found: set[object] = field(default_factory=set)
     example: str = ""
     doubt: str = ""
+    unordered: int = 0
+    """The number of further reads that would count if one thread had printed their lines."""
 
     @property
     def count(self) -> int | None:
@@ -41,6 +51,24 @@ class Anomaly:
             self.example = f"{which} {what}"
 
 
+class _Due:
+    """The values that reads must return, each from a position on: a time, or the id of an operation."""
+
+    def __init__(self, positions: Mapping[object, int]) -> None:
+        self.positions = positions
+        self._sorted = sorted(positions.values())
+
+    def count(self, position: int) -> int:
+        return bisect_right(self._sorted, position)
+
+    def is_missed(self, position: int, returned: Collection[object]) -> bool:
+        present = sum(self.positions.get(key, FOREVER) <= position for key in returned)
+        return present < self.count(position)
+
+    def oldest_missing(self, returned: Collection[object]) -> object:
+        return min((key for key in self.positions if key not in returned), key=self.positions.__getitem__)
+
+
 @lru_cache(maxsize=1)  # the figures, the notes and the limits all use the same history
 def read_anomalies(history: History) -> Mapping[str, Anomaly]:
     """Returns an entry for each of ANOMALIES. The reads are streamed, because each of them can hold every value."""
@@ -50,6 +78,11 @@ def read_anomalies(history: History) -> Mapping[str, Anomaly]:
     written = {identity(write.value): write for write in analysis.writes if write.outcome == FAIL}
     written |= {identity(write.value): write for write in analysis.writes if write.outcome != FAIL}
     visible_us = {key: write.end_us for key, write in written.items() if write.outcome == OK}
+    known = defaultdict[Thread, dict[object, int]](dict)
+    """The values that each thread has written or read, with the lowest id that a later operation can have."""
+    for key, write in written.items():
+        if write.outcome == OK and write.order:
+            known[write.thread][key] = write.id + 1
 
     sources: dict[str, set[str]] = {}
     for read in _reads(history):
@@ -66,8 +99,11 @@ def read_anomalies(history: History) -> Mapping[str, Anomaly]:
             else:
                 workloads.add(write.workload)
                 visible_us[key] = min(visible_us.get(key, FOREVER), read.end_us)
+                if read.order:
+                    own = known[read.thread]
+                    own[key] = min(own.get(key, FOREVER), read.id + 1)
 
-    result[STALE] = _stale_reads(history, written, visible_us, sources)
+    result[STALE] = _stale_reads(history, written, visible_us, sources, known)
     _add_doubts(result, analysis, has_reads=bool(sources))
     return result
 
@@ -97,47 +133,56 @@ def _add_doubts(anomalies: Mapping[str, Anomaly], analysis: WriteAnalysis, *, ha
 
 def _reads(history: History) -> Iterator[Call]:
     steps = (step for step in history.operations() if step["f"] == READ)
-    return (read for read in calls(steps) if read.outcome == OK and isinstance(read.value, list))
+    reads = (read for read in calls(steps) if read.outcome == OK and isinstance(read.value, list))
+    return map(write_analysis(history).with_proven_order, reads)
 
 
 def _stale_reads(
-    history: History, written: Mapping[object, Call], visible_us: Mapping[object, int], sources: Mapping[str, set[str]]
+    history: History,
+    written: Mapping[object, Call],
+    visible_us: Mapping[object, int],
+    sources: Mapping[str, set[str]],
+    known: Mapping[Thread, Mapping[object, int]],
 ) -> Anomaly:
     """Finds the reads that lack a value that was acknowledged, or returned by another read, before they began.
 
     Workloads may use different stores. So a read must have the values of its own workload, and of those that its
-    workload is seen to read. `sources` has the latter.
+    workload is seen to read. `sources` has the latter. Within a thread, the lines give the order too.
     """
     writers = {write.workload for write in written.values()}
-    due: dict[str, dict[object, int]] = {}
+    due: dict[str, _Due] = {}
     for reader, seen in sources.items():
         workloads = (seen | {reader}) & writers
         if not workloads:
             workloads = writers
-        due[reader] = {key: t_us for key, t_us in visible_us.items() if written[key].workload in workloads}
-    times_us = {reader: sorted(values.values()) for reader, values in due.items()}
+        due[reader] = _Due({key: t_us for key, t_us in visible_us.items() if written[key].workload in workloads})
+    due_in_thread = {thread: _Due(ids) for thread, ids in known.items()}
 
     result = Anomaly()
     checks = 0
     for number, read in enumerate(_reads(history)):
         if read.final:
             continue
-        expected = bisect_right(times_us[read.workload], read.start_us)
-        if not expected:
-            continue
+        by_time = due[read.workload]
+        by_line = due_in_thread.get(read.thread) or _Due({})
+        follows = read.order == FOLLOWS
+        if by_time.count(read.start_us) or (follows and by_line.count(read.id)):
+            checks += 1
 
-        checks += 1
-        due_us = due[read.workload]
         returned = set(map(identity, read.value))
-        present = sum(due_us.get(key, FOREVER) <= read.start_us for key in returned)
-        if present == expected:
-            continue
-
         what = ""
-        if not result.example:
-            oldest = min((key for key in due_us if key not in returned), key=due_us.__getitem__)
-            what = f"lacks {format_json(written[oldest].value)}, which was stored by {seconds(due_us[oldest])}"
-        result.add(number, read, what)
+        if by_time.is_missed(read.start_us, returned):
+            if not result.example:
+                key = by_time.oldest_missing(returned)
+                what = f"lacks {format_json(written[key].value)}, which was stored by {seconds(visible_us[key])}"
+            result.add(number, read, what)
+        elif follows and by_line.is_missed(read.id, returned):
+            if not result.example:
+                key = by_line.oldest_missing(returned)
+                what = f"lacks {format_json(written[key].value)}, which its `process` had written or read before"
+            result.add(number, read, what)
+        elif read.order == UNKNOWN_ORDER and by_line.is_missed(read.id, returned):
+            result.unordered += 1
     if not checks:
         result.doubt = "no read of `command` began after a value was stored"
     return result

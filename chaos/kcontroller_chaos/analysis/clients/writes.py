@@ -8,10 +8,13 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Any
 
-from kcontroller_chaos.history.operations import FAIL, INFO, INVOKE, OK, READ, WRITE, Operation
+from kcontroller_chaos.history.operations import FAIL, FOLLOWS, INFO, INVOKE, OK, OVERLAPS, READ, WRITE, Operation
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStarted
 from pytest_kcontroller.model.text import printable
+
+Thread = tuple[str, int]
+"""A workload and one of its processes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -33,16 +36,30 @@ class Call:
     final: bool = False
     implied: bool = False
     """Whether the client printed only the completion of this write."""
+    id: int = 0
+    """Grows with the lines of a thread."""
+    order: str = ""
+    """The `order` of its steps. It is empty if they have none, or if its thread's operations ever overlap."""
+
+    @property
+    def thread(self) -> Thread:
+        return self.workload, self.process
+
+    def precedes(self, other: Call) -> bool:
+        """Whether it certainly ended before the other began, by their times or by the lines of their thread."""
+        if self.end_us <= other.start_us:
+            return True
+        return other.order == FOLLOWS and self.thread == other.thread and self.id < other.id
 
 
 class WriteAnalysis:
     """The writes of a run, compared with the final reads of their workloads."""
 
     def __init__(self, history: History) -> None:
-        steps = (
-            step for step in history.operations() if step["f"] == WRITE or (step["f"] == READ and step.get("final"))
-        )
-        ordered = sorted(calls(steps), key=lambda call: call.end_us)
+        self._shared: set[Thread] = set()
+        """The processes that several threads share, as their printed times show."""
+        paired = list(calls(self._writes_and_final_reads(history)))
+        ordered = sorted(map(self.with_proven_order, paired), key=lambda call: call.end_us)
         self.writes = tuple(call for call in ordered if call.f == WRITE)
         """All writes, by completion time."""
         self.acknowledged = tuple(write for write in self.writes if write.outcome == OK)
@@ -67,6 +84,18 @@ class WriteAnalysis:
                 self._compare(workload, own)
             else:
                 self._find_in_other_reads(workload, reads)
+
+    def _writes_and_final_reads(self, history: History) -> Iterator[Operation]:
+        """Also finds the shared processes, because the operations are too many to read twice."""
+        for step in history.operations():
+            if step.get("order") == OVERLAPS:
+                self._shared.add((step["workload"], step["process"]))
+            if step["f"] == WRITE or (step["f"] == READ and step.get("final")):
+                yield step
+
+    def with_proven_order(self, call: Call) -> Call:
+        """Removes the `order` of a call whose process several threads share."""
+        return replace(call, order="") if call.thread in self._shared else call
 
     @property
     def lost(self) -> tuple[Call, ...] | None:
@@ -104,7 +133,7 @@ class WriteAnalysis:
                 of_node = "" if read.node is None else f" of node {read.node}"
                 self.overlapping_reads = f"the final reads{of_node}"
 
-            due = [write for write in writes if write.outcome == OK and write.end_us <= read.start_us]
+            due = [write for write in writes if write.outcome == OK and write.precedes(read)]
             absent = [write for write in due if identity(write.value) not in stored]
             mismatch = _type_mismatch(absent, read) if len(absent) == len(due) else None
             if mismatch:
@@ -152,6 +181,8 @@ def _call(invoke: Operation, completion: Operation) -> Call:
         process=fields["process"],
         final=bool(fields.get("final")),
         implied=bool(fields.get("implied")),
+        id=fields["id"],
+        order=str(fields.get("order", "")),
     )
 
 

@@ -5,7 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from itertools import chain
 
-from kcontroller_chaos.history.operations import CLIENT_CONSUME, CLIENT_PRODUCE, EXPECT, INFO, INVOKE, STOPPED, WRITE
+from kcontroller_chaos.history.operations import (
+    CLIENT_CONSUME,
+    CLIENT_PRODUCE,
+    EXPECT,
+    FOLLOWS,
+    INFO,
+    INVOKE,
+    OVERLAPS,
+    READ,
+    STOPPED,
+    UNKNOWN_ORDER,
+    WRITE,
+)
 from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, quoted
 from kcontroller_chaos.workloads.process import OperationRecorder
 
@@ -97,8 +109,20 @@ class Pairing:
         fields = {name: step.fields[name] for name in (*known, *record) if name in step.fields} | self._marker
         if step.type != INVOKE and step.f in (WRITE, CLIENT_PRODUCE):
             fields["implied"] = True
+        if step.f in (WRITE, READ):
+            fields["order"] = self._order(step)
         process = step.process * self._copies + self._copy
         return _Open(self._recorder.invoke(self._workload, process, step.f, fields, t_us=start_us).id, step, start_us)
+
+    def _order(self, first: Step) -> str:
+        """Relates the operation whose first line is this step to the previous completion of its process.
+
+        A completion without `process` may come from any thread, so it does not show when its operation began.
+        """
+        begun_by_us = first.latest_us if first.type == INVOKE or first.start_us is None else first.start_us
+        if begun_by_us < self._idle_since_us.get(first.process, self._started_us):
+            return OVERLAPS
+        return FOLLOWS if first.type == INVOKE or first.names_process else UNKNOWN_ORDER
 
     def _claim_value(self, step: Step) -> None:
         if (value := step.fields.get("value")) is None:

@@ -51,6 +51,8 @@ class Step:
     type: str
     f: str
     process: int
+    names_process: bool
+    """Whether the client printed `process`."""
     fields: dict[str, Any]
     """Those of `value`, `node` and `error` that the client printed, and the fields of a record."""
     earliest_us: int
@@ -108,6 +110,7 @@ class StepParser:
             type=kind,
             f=f,
             process=process,
+            names_process="process" in printed,
             fields=self._fields(printed) | record,
             earliest_us=line.earliest_us if at_us is None else at_us,
             latest_us=line.latest_us if at_us is None else at_us + 1,
