@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any
 
 from pytest_kcontroller.broker.clients import (
+    alter_configs,
     create_partitions,
     create_topics,
     delete_topics,
@@ -38,6 +39,7 @@ HANDLERS: Mapping[ApiKey, Callable[[ClientContext, Any], Awaitable[Response]]] =
     ApiKey.CREATE_TOPICS: create_topics.handle,
     ApiKey.DELETE_TOPICS: delete_topics.handle,
     ApiKey.DESCRIBE_CONFIGS: describe_configs.handle,
+    ApiKey.ALTER_CONFIGS: alter_configs.handle,
     ApiKey.CREATE_PARTITIONS: create_partitions.handle,
     ApiKey.INCREMENTAL_ALTER_CONFIGS: incremental_alter_configs.handle,
     ApiKey.DESCRIBE_CLUSTER: describe_cluster.handle,

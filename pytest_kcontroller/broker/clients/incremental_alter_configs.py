@@ -50,9 +50,17 @@ class Operation(IntEnum):
 
 
 async def handle(context: ClientContext, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse:
-    counts = Counter((resource.resource_type, resource.resource_name) for resource in request.resources)
+    responses = await alter_all(context, request.resources, write=not request.validate_only, replace=False)
+    return IncrementalAlterConfigsResponse(throttle_time_ms=0, responses=responses)
+
+
+async def alter_all(
+    context: ClientContext, resources: Sequence[AlterConfigsResource], *, write: bool, replace: bool
+) -> list[AlterConfigsResourceResponse]:
+    """Returns the result for each resource. With `replace`, the changes apply to an empty config, for AlterConfigs."""
+    counts = Counter((resource.resource_type, resource.resource_name) for resource in resources)
     responses: list[AlterConfigsResourceResponse] = []
-    for resource in request.resources:
+    for resource in resources:
         response = AlterConfigsResourceResponse(
             error_code=int(ErrorCode.NONE),
             error_message=None,
@@ -62,15 +70,15 @@ async def handle(context: ClientContext, request: IncrementalAlterConfigsRequest
         try:
             if counts[resource.resource_type, resource.resource_name] > 1:
                 raise RejectedError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once")
-            await _alter(context, resource, write=not request.validate_only)
+            await _alter(context, resource, write=write, replace=replace)
         except RejectedError as error:
             response.error_code = int(error.error)
             response.error_message = error.message
         responses.append(response)
-    return IncrementalAlterConfigsResponse(throttle_time_ms=0, responses=responses)
+    return responses
 
 
-async def _alter(context: ClientContext, resource: AlterConfigsResource, *, write: bool) -> None:
+async def _alter(context: ClientContext, resource: AlterConfigsResource, *, write: bool, replace: bool) -> None:
     """Validates the changes to one resource, and applies them if `write`. Raises RejectedError."""
     _check_operations(resource.configs)
     kind, name = await _entity(context, resource)
@@ -80,7 +88,7 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
 
     def changed(znode: Node | None) -> bytes:
         try:
-            values = {} if znode is None else decode_config(znode.data, path)
+            values = {} if znode is None or replace else decode_config(znode.data, path)
         except CorruptZnodeError as error:
             raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
         for config in resource.configs:
@@ -99,7 +107,7 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
         return
     await change(store, path, changed)
     await notify(store, CONFIG_CHANGE_PREFIX, encode_config_change(kind, name))
-    context.record_response("IncrementalAlterConfigs", path, **expected)
+    context.record_response("AlterConfigs" if replace else "IncrementalAlterConfigs", path, **expected)
 
 
 def _new_value(key: ConfigKey, config: AlterableConfig, current: str | None) -> str:

@@ -9,6 +9,15 @@ from enum import IntEnum
 from pytest_kcontroller.wire.message import Api
 from pytest_kcontroller.wire.messages.allocate_producer_ids_request import AllocateProducerIdsRequest
 from pytest_kcontroller.wire.messages.allocate_producer_ids_response import AllocateProducerIdsResponse
+from pytest_kcontroller.wire.messages.alter_configs_request import (
+    AlterConfigsRequest,
+    LegacyAlterableConfig,
+    LegacyAlterConfigsResource,
+)
+from pytest_kcontroller.wire.messages.alter_configs_response import (
+    AlterConfigsResponse,
+    LegacyAlterConfigsResourceResponse,
+)
 from pytest_kcontroller.wire.messages.alter_partition_reassignments_request import (
     AlterPartitionReassignmentsRequest,
     ReassignablePartition,
@@ -189,8 +198,10 @@ __all__ = [
     "AbortedTransaction",
     "AllocateProducerIdsRequest",
     "AllocateProducerIdsResponse",
+    "AlterConfigsRequest",
     "AlterConfigsResource",
     "AlterConfigsResourceResponse",
+    "AlterConfigsResponse",
     "AlterPartitionBrokerState",
     "AlterPartitionPartition",
     "AlterPartitionReassignmentsRequest",
@@ -266,6 +277,9 @@ __all__ = [
     "LeaderAndIsrResponse",
     "LeaderAndIsrTopicError",
     "LeaderAndIsrTopicState",
+    "LegacyAlterConfigsResource",
+    "LegacyAlterConfigsResourceResponse",
+    "LegacyAlterableConfig",
     "ListOffsetsPartition",
     "ListOffsetsPartitionResponse",
     "ListOffsetsRequest",
@@ -339,6 +353,7 @@ class ApiKey(IntEnum):
     INIT_PRODUCER_ID = 22
     OFFSET_FOR_LEADER_EPOCH = 23
     DESCRIBE_CONFIGS = 32
+    ALTER_CONFIGS = 33
     CREATE_PARTITIONS = 37
     ELECT_LEADERS = 43
     INCREMENTAL_ALTER_CONFIGS = 44
@@ -494,6 +509,15 @@ APIS: Mapping[int, Api] = {
         min_version=0,
         max_version=4,
         flexible_from=4,
+    ),
+    33: Api(
+        key=ApiKey.ALTER_CONFIGS,
+        name="ALTER_CONFIGS",
+        request=AlterConfigsRequest,
+        response=AlterConfigsResponse,
+        min_version=0,
+        max_version=2,
+        flexible_from=2,
     ),
     37: Api(
         key=ApiKey.CREATE_PARTITIONS,

@@ -55,6 +55,9 @@ def test_tools_of_3_9_1_send_requests(kcluster_module: KCluster, kafka_release: 
     assert replicas_of(kcluster_module, "new") == {"0": [2, 1], "1": [1, 2]}
     preferred = ("--election-type", "preferred", "--topic", "new", "--partition", "0")
     assert "Valid replica already elected" in kafka.tool("kafka-leader-election", *servers, *preferred)
+    throttle = ("--entity-type", "brokers", "--entity-name", "1", "--add-config", "leader.replication.throttled.rate=9")
+    assert "Completed updating config for broker 1." in kafka.tool("kafka-configs", *servers, "--alter", *throttle)
+    assert config_of(kcluster_module, "brokers/1") == {"leader.replication.throttled.rate": "9"}
 
 
 def test_tools_of_2_8_2_write_znodes(kcluster_module: KCluster, kafka_release: Any, tmp_path: Path) -> None:

@@ -23,6 +23,7 @@ from tests.tools.waiting import wait_until_async
 CONFIG = {"auto.create.topics.enable": True, "num.partitions": 2}
 START = 1_600_000_000_000
 EARLIEST, LATEST, MAX_TIMESTAMP = -2, -1, -3
+TOPIC, BROKER = 2, 4
 
 
 class Broker:
@@ -181,6 +182,45 @@ async def optional_fields_are_honoured(broker: Broker) -> None:
     assert described.results[0].error_code == E.INVALID_TOPIC_EXCEPTION
 
 
+async def alter_configs_replaces_the_whole_config(broker: Broker) -> None:
+    def resource(kind: int, name: str, *pairs: tuple[str, str | None]) -> m.LegacyAlterConfigsResource:
+        configs = [m.LegacyAlterableConfig(name=key, value=value) for key, value in pairs]
+        return m.LegacyAlterConfigsResource(resource_type=kind, resource_name=name, configs=configs)
+
+    async def alter(wanted: m.LegacyAlterConfigsResource, validate_only: bool = False) -> int:
+        response = await broker.send(m.AlterConfigsRequest(resources=[wanted], validate_only=validate_only))
+        return response.responses[0].error_code
+
+    async def topic_config() -> dict[str, str]:
+        wanted = m.DescribeConfigsResource(resource_type=TOPIC, resource_name="altered", configuration_keys=None)
+        (result,) = (await broker.send(m.DescribeConfigsRequest(resources=[wanted]))).results
+        return {each.name: each.value for each in result.configs if each.config_source == 1}
+
+    await broker.create("altered", {"segment.ms": "70000"})
+    retention = ("retention.ms", "60000")
+    valid = resource(TOPIC, "altered", retention)
+    cases = {
+        "unknown topic": (resource(TOPIC, "missing", retention), E.UNKNOWN_TOPIC_OR_PARTITION),
+        "unknown name": (resource(TOPIC, "altered", ("no.such", "1")), E.INVALID_CONFIG),
+        "invalid value": (resource(TOPIC, "altered", ("retention.ms", "soon")), E.INVALID_CONFIG),
+        "null": (resource(TOPIC, "altered", ("retention.ms", None)), E.INVALID_REQUEST),
+        "repeated name": (resource(TOPIC, "altered", retention, retention), E.INVALID_REQUEST),
+        "other broker": (resource(BROKER, "9"), E.INVALID_REQUEST),
+        "static": (resource(BROKER, "", ("num.partitions", "3")), E.INVALID_REQUEST),
+        "invalid broker value": (resource(BROKER, "", ("log.retention.ms", "soon")), E.INVALID_REQUEST),
+        "logger": (resource(8, "0"), E.INVALID_REQUEST),
+        "all brokers": (resource(BROKER, ""), E.NONE),
+    }
+    found = {name: await alter(each) for name, (each, _) in cases.items()}
+    assert found == {name: code for name, (_, code) in cases.items()}
+    assert await alter(valid, validate_only=True) == E.NONE
+    assert await topic_config() == {"segment.ms": "70000"}
+    assert await alter(valid) == E.NONE
+    assert await topic_config() == dict([retention])
+    assert await alter(resource(TOPIC, "altered")) == E.NONE
+    assert await topic_config() == {}
+
+
 SCENARIOS = (
     topics_are_created_on_first_use,
     offsets_are_found_by_time_in_every_codec,
@@ -188,6 +228,7 @@ SCENARIOS = (
     topic_configs_apply_to_records,
     fetch_reports_divergence,
     optional_fields_are_honoured,
+    alter_configs_replaces_the_whole_config,
 )
 
 

@@ -18,6 +18,7 @@ from typing import Any
 
 import confluent_kafka
 import pytest
+from confluent_kafka.admin import AdminClient, ConfigResource
 
 from pytest_kcontroller import KCluster
 from pytest_kcontroller.infra.jvm.java import find_java
@@ -163,6 +164,16 @@ def test_librdkafka_compresses(cluster: KCluster, codec: str) -> None:
     assert errors == [None]
     assert read_with_kcat(cluster.bootstrap_servers, codec) == [(0, "x" * 50_000)]
     assert [record.value for record in cluster.consume(codec)] == [b"x" * 50_000]
+
+
+@pytest.mark.filterwarnings("ignore:alter_configs has been deprecated:DeprecationWarning")
+def test_librdkafka_replaces_a_config(cluster: KCluster) -> None:
+    cluster.create_topic("altered", config={"segment.ms": 70_000})
+    cluster.wait_until_converged()
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap_servers})
+    (future,) = admin.alter_configs([ConfigResource("topic", "altered", {"retention.ms": "60000"})]).values()
+    future.result(scaled(LIMIT_S))
+    assert json.loads(cluster.zk.get("/config/topics/altered")[0])["config"] == {"retention.ms": "60000"}
 
 
 def test_groups_and_transactions_fail_at_once(cluster: KCluster) -> None:
