@@ -15,6 +15,8 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.integration.kafka.test_kafka_backend import PROGRAM, run_on_kafka
 
 FEATURES = """
+import asyncio
+
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
@@ -58,7 +60,16 @@ def test_features(kcluster):
     assert next_order() == b"first"
     assert_behind("biling", "the group has no offsets at all")
     with pytest.raises(UsageError, match="odrers"):
-        kcluster.wait_for_group("billing", "odrers")
+        kcluster.wait_for_group("billing", ["orders", "odrers"], timeout_s=0)
+
+    async def create_during_the_wait():
+        waiting = asyncio.ensure_future(kcluster.aio.wait_for_group("billing", ["orders", "retries"], timeout_s=60))
+        await kcluster.aio.wait_until_converged()
+        assert not waiting.done()
+        await kcluster.aio.create_topic("retries", replication_factor=3)
+        await waiting
+
+    asyncio.run(create_during_the_wait())
     kcluster.wait_until_converged()
     kcluster.kill(coordinator_of(kcluster, "billing"))
     kcluster.wait_for_group("billing", ["orders", "prices"], timeout_s=60)  # the coordinator moves; "prices" is empty
