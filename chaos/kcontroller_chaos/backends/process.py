@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from pathlib import Path
 from typing import Any, Self
 
@@ -17,6 +17,7 @@ from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
+from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.cluster.hosts.base import Host
 from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
 from pytest_kcontroller.cluster.hosts.local import LocalHost
@@ -139,18 +140,18 @@ class ProcessRun(RealRun):
         )
         if not self.cluster.has(REPORTS):
             self._following.append(asyncio.create_task(self._follow_sessions(), name="follow sessions"))
-        if self.settings.peer_proxies:
+        if self.settings.peer_proxies or self.settings.program is not None:
             self._following.append(asyncio.create_task(self._follow_moves(), name="follow the sessions' servers"))
 
     async def _follow_moves(self) -> None:
-        """Records the server of each session, which decides whom a fault on one server affects."""
-        servers: dict[int, int | None] = {}
+        """Records the connections of each session, which show whom a fault affects, and for how long."""
+        known: dict[int, NodeSession] = {}
         while True:
             for node in self.cluster.nodes:
                 for session in self.cluster.sessions(node):
-                    server = session.server if session.connected else None
-                    if server != servers.get(session.session_id):
-                        servers[session.session_id] = server
+                    before = known.get(session.session_id)
+                    known[session.session_id] = session
+                    for server in _moves(before, session):
                         self.record(SessionMoved(node=node, session=hex(session.session_id), server=server))
             await asyncio.tasks.sleep(SESSION_POLL_S)
 
@@ -234,3 +235,15 @@ async def _run_with_limit(limit_s: float, work: Coroutine[Any, Any, None]) -> No
         _ = task.cancelled() or task.exception()  # report the timeout, not an error from the cancellation
     if status:
         raise run_timeout_error(limit_s, status)
+
+
+def _moves(before: NodeSession | None, now: NodeSession) -> Iterator[int | None]:
+    """Yields the servers that a session has had between two polls, with None for a lost connection."""
+    if before is None or before.connection != now.connection:
+        if before is not None and before.connected:
+            yield None
+        yield now.server
+        if not now.connected:
+            yield None
+    elif before.connected and not now.connected:
+        yield None

@@ -53,10 +53,11 @@ at_s = 2
     async def observe(self, on: Injection) -> Evidence:
         """Checks in ZooKeeper's log that a broker's new session was created before the old one expired."""
         ended = await wait_exit(on, SIGKILLED)
+        if not on.cluster.has(BROKERS):
+            expiry = await wait_session_end(on, by_client=False) if affects_session(on) else {}
+            return exit_evidence(ended) | expiry | {"restarted": True}
         if not affects_session(on):
             return exit_evidence(ended)
-        if not on.cluster.has(BROKERS):
-            return exit_evidence(ended) | await wait_session_end(on, by_client=False)
         created = await wait_next_session(on)
         closed = await on.feed.wait(
             lambda e: on.is_close(e, by_client=True) or on.is_close(e, by_client=False), since=on.since

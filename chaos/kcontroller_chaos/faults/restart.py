@@ -56,9 +56,12 @@ at_s = 2
         ended = await wait_clean_exit(on)
         while on.kept and not on.cluster.has(BROKERS) and not on.kept[-1].done():  # healing would cancel the start
             await on.clock.sleep_us(POLL_US)
+        evidence = exit_evidence(ended)
+        if not on.cluster.has(BROKERS):
+            evidence |= {"restarted": True}
         if not affects_session(on):
-            return exit_evidence(ended)
-        evidence = exit_evidence(ended) | await wait_session_end(on, by_client=True)
+            return evidence
+        evidence |= await wait_session_end(on, by_client=True)
         if on.cluster.has(BROKERS):
             evidence["new_session"] = (await wait_next_session(on))["session"]
         return evidence

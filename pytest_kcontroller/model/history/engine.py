@@ -83,7 +83,7 @@ class SessionGranted(EngineEvent):
 
 @event
 class SessionMoved(EngineEvent):
-    """A node's session connected to a ZooKeeper server, or lost its connection. Only with proxies between the servers."""
+    """A node's session connected to a ZooKeeper server, or lost its connection. Only for a service, or with peer proxies."""
 
     kind = "session.moved"
     text = "the ZooKeeper server of node {node}'s session {session} is now {server}"
