@@ -97,13 +97,19 @@ class Engine:
             await create_initial_topics(self.cluster, schedule, self.record)
             await self.converge()
 
-            self._order = Order(schedule, self.clock)
-            self._admission = Admission(self.cluster, self.feed, self.clock, schedule, self._order)
             recorder = OperationRecorder(self.operations, self.clock)
             workloads = WorkloadRunner(self.cluster, self.clock, self.record, recorder, tasks)
             workloads.start(schedule.workloads, schedule.seed)
+            await workloads.wait_until_ready()
+
+            self._order = Order(schedule, self.clock)
+            self._admission = Admission(self.cluster, self.feed, self.clock, schedule, self._order)
             self._unfinished = sum(not isinstance(action.definition, ExecutePlan) for action in schedule.actions)
             running = [tasks.start(self._run_action(action), name=f"action {action.id}") for action in schedule.actions]
+            for action, task in zip(schedule.actions, running, strict=True):
+                if isinstance(action.definition, Fault):
+                    await task
+            await workloads.mark_healed()
             for task in running:
                 await task
             if schedule.workloads:

@@ -4,21 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from kcontroller_chaos.analysis.clients.alternatives import route
 from kcontroller_chaos.analysis.clients.arrivals import consumer_report
 from kcontroller_chaos.analysis.clients.expectation import Expectation, Logs
+from kcontroller_chaos.analysis.clients.matching import Mention
 from kcontroller_chaos.analysis.clients.messages import Messages
 from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
 from kcontroller_chaos.history.operations import TOPIC_READ
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import WORKLOAD
 from kcontroller_chaos.workloads.process import OperationRecorder
-from kcontroller_chaos.workloads.topic_logs import read_topic
+from kcontroller_chaos.workloads.topic_logs import is_unwritten, read_topic
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.ports import Clock
 
 POLL_US = 500_000
+LEADER_S = 3.0
+"""The time for a leader to respond after the last fault, before KC_TIMEOUT_SCALE."""
 
 
 class ExpectedMessages:
@@ -35,6 +39,14 @@ class ExpectedMessages:
         self._topics = sorted({topic for entry in self._entries for topic in entry.topics})
         self._due_ends: dict[tuple[str, int], int] = {}
         """Where each partition ended when the wait first read it."""
+        self._empty_when_healed: set[str] = set()
+
+    async def find_empty_outputs(self) -> None:
+        """Remembers the outputs that have no record yet. Timestamps cannot show that, because a relay may copy them."""
+        for entry in self._entries:
+            for topic in entry.outputs:
+                if await is_unwritten(self._cluster, topic, scaled(LEADER_S)):
+                    self._empty_when_healed.add(topic)
 
     async def wait(self, since_us: int, is_running: Callable[[], bool]) -> None:
         """Returns once nothing is missing, the clients have exited, or `catch_up_s` has passed since `since_us`."""
@@ -53,7 +65,7 @@ class ExpectedMessages:
             operation = self._recorder.invoke(WORKLOAD, 0, TOPIC_READ, {"topic": topic})
             logs = await read_topic(self._cluster, topic)
             due_ends = [[partition, self._due_ends.get((topic, partition), 0)] for partition in logs]
-            operation.ok(logs=dump_logs(logs), due_ends=due_ends)
+            operation.ok(logs=dump_logs(logs), due_ends=due_ends, empty_when_healed=topic in self._empty_when_healed)
 
     def _keep_ends(self, logs: Logs) -> None:
         for topic, partitions in logs.items():
@@ -64,9 +76,12 @@ class ExpectedMessages:
     def _is_awaited(self, entry: Expectation, logs: Logs) -> bool:
         if any(log.doubt for topic in entry.topics for log in logs[topic].values()):
             return True
-        names = [name for name, command in self._commands.items() if entry.topic in command.consumes]
-        consumers = {name: list(map(consumer_report, self._recorder.processed[name, entry.topic])) for name in names}
         try:
-            return Messages(entry.as_topic(logs, self._recorder.expected[entry.topic], consumers)).awaited
+            topics = entry.as_topics(logs, self._recorder.expected[entry.topic], self._consumers)
+            return any(Messages(topic).awaited for topic in route(topics))
         except UsageError:  # the evaluation reports the record without an identity
             return False
+
+    def _consumers(self, topic: str) -> dict[str, list[Mention]]:
+        names = [name for name, command in self._commands.items() if topic in command.consumes]
+        return {name: list(map(consumer_report, self._recorder.processed[name, topic])) for name in names}

@@ -67,6 +67,7 @@ class WorkloadRunner:
         """A user's consumers stop last."""
         self._consumers: dict[str, Command] = {}
         self._expected: ExpectedMessages | None = None
+        self._ready: list[asyncio.Event] = []
         self._ids: list[str] = []
         """The workloads that this runner started. In a test, several runners share the recorder."""
         self._final: list[tuple[WorkloadSpec, Process]] = []
@@ -91,10 +92,23 @@ class WorkloadRunner:
 
             running = group.running.setdefault(spec.id, [])
             for number in range(spec.processes):
-                work = _call(spec, "run", spec.workload.run, self._process(spec, seed, number))
+                process = self._process(spec, seed, number)
+                if isinstance(spec.workload, Command) and spec.workload.ready:
+                    self._ready.append(process._ready)
+                work = _call(spec, "run", spec.workload.run, process)
                 running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
             if type(spec.workload).final_read is not Workload.final_read:
                 self._final.append((spec, self._process(spec, seed, 0, final=True)))
+
+    async def wait_until_ready(self) -> None:
+        """Waits for every client that has `ready`. One that does not get ready raises in its own task."""
+        for ready in self._ready:
+            await ready.wait()
+
+    async def mark_healed(self) -> None:
+        """Call it once the last fault has healed."""
+        if self._expected is not None:
+            await self._expected.find_empty_outputs()
 
     def _group(self, spec: WorkloadSpec) -> _Group:
         return self._last if isinstance(spec.workload, Command) and spec.workload.catches_up else self._first

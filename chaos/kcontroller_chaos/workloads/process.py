@@ -131,6 +131,7 @@ class Process:
     _recorder: OperationRecorder
     _stopping: asyncio.Event
     _final: bool = False
+    _ready: asyncio.Event = field(default_factory=asyncio.Event)
     _tick_us: int | None = field(default=None, init=False)
 
     @property

@@ -87,6 +87,68 @@ def test_only_a_complete_log_shows_that_an_option_is_useless(option, doubt):
     assert (f"remove `{option}`" in reason) == (not doubt)
 
 
+def emptied(topic):
+    return step("topic-read", topic, logs=dump_logs({0: Log(start=1, end=1)}), due_ends=[])
+
+
+def aborted(topic, values):
+    committed = read(topic, values)
+    (log,) = committed["logs"]
+    return committed | {"logs": [log | {"records": [], "aborted": log["records"]}]}
+
+
+@pytest.mark.parametrize(
+    ("keys", "source", "output", "dead", "result"),
+    [
+        ({}, b"abc", b"ac", read("dead", b"b"), set()),
+        ({}, b"abc", b"a", read("dead", b"b"), {"nothing-lost"}),
+        ({}, b"ab", b"a", aborted("dead", b"b"), {"nothing-lost"}),
+        ({}, b"a", b"a", read("dead", b"x"), {"nothing-unexpected"}),
+        ({}, b"ab", b"a", read("dead", b"", doubt="no leader"), "no leader"),
+        ({}, b"ab", b"a", emptied("dead"), "retention"),
+        ({}, b"ab", b"a", read("other", b""), "'dead' was not read"),
+        ({"alternative_identity": "key"}, b"ak", b"a", read("dead", b"!"), set()),
+        ({"no_duplicates": True}, b"ab", b"ab", read("dead", b"b"), {"no-duplicates"}),
+        ({"no_duplicates": True}, b"ab", b"ab", aborted("dead", b"b"), set()),
+        ({"in_order": True}, b"abc", b"bc", read("dead", b"a"), set()),
+        ({"in_order": True}, b"abc", b"a", read("dead", b"cb"), {"in-order"}),
+        ({"final_values": True}, b"abc", b"ab", read("dead", b"c"), set()),
+        ({"final_values": True}, b"ab-", b"a-", read("dead", b"b"), set()),
+        ({"final_values": True}, b"abc", b"aba", read("dead", b"c"), {"final-values"}),
+    ],
+)
+def test_a_message_may_reach_an_alternative(keys, source, output, dead, result):
+    steps = [read("in", source), read("out", output), dead]
+    found = violated_checks(evaluate(RELAY | {"alternatives": ["dead"]} | keys, steps))
+    assert result in found if isinstance(result, str) else result == found
+
+
+def test_a_note_names_the_message_that_a_check_left_out():
+    steps = [read("in", b"ab"), read("out", b"a"), read("dead", b"b")]
+    verdicts = evaluate(RELAY | {"alternatives": ["dead"], "final_values": True}, steps)
+    assert "`final_values` left out b'b': in 'dead', not in 'out'" in verdicts["notes"]
+
+
+@pytest.mark.parametrize(
+    ("keys", "key"),
+    [
+        ({"expect": (RELAY | {"alternatives": ["typo"]},)}, "expect"),
+        ({"expect": (RELAY | {"alternatives": [["dead"]]},)}, "expect"),
+        ({"expect": (RELAY | {"alternatives": ["in"]},)}, "expect"),
+        ({"expect": (RELAY | {"alternatives": ["out"]},)}, "expect"),
+        ({"expect": (RELAY | {"alternative_identity": "key"},)}, "expect"),
+        ({"ready": "port"}, "ready"),
+        ({"ready": "log:"}, "ready"),
+        ({"ready": "http://127.0.0.1:{port}/"}, "ready"),
+        ({"ready": "command:./no-such-probe"}, "ready"),
+    ],
+)
+def test_invalid_alternatives_and_readiness_checks_are_rejected(keys, key):
+    command = Command(command="true", **keys)
+    problem = command.check({"in": 1, "out": 1, "dead": 1}) or command.check_with(None)
+    assert problem[0] == key
+
+
 def test_the_summary_counts_the_expected_messages():
     printed = [step("client-expect", "out", value=value) for value in "ab"]
     summary = list(_figure_items(evaluate({"topic": "out"}, [*printed, read("out", b"a")])))

@@ -9,5 +9,6 @@ Users' clients: `writes` compares their `write` operations with the final reads.
 
 Tests: `tracked` checks a topic's `messages`. `matching` finds their records in the logs, and `losses` explains those that
 are gone. `reported_identities` gives the message of a report without a record. `arrivals` gives a campaign's `expectation`
-and `stored_logs` to `tracked`.
+and `stored_logs` to `tracked`. `alternatives` divides messages among several topics, `sinks` has the final values of
+consumers, and `late_start` notes a client that may have met no fault.
 """

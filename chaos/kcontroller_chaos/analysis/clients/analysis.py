@@ -18,6 +18,7 @@ from kcontroller_chaos.analysis.clients.entries import (
     Produced,
 )
 from kcontroller_chaos.analysis.clients.final_logs import TOPIC_DELETED, UNACKNOWLEDGED, FinalLogs
+from kcontroller_chaos.analysis.clients.late_start import late_start_notes
 from kcontroller_chaos.analysis.clients.ledger import COMPACTION, RECORD_OPERATIONS, TRANSACTIONS, Ledger
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stuck import producer_outages
@@ -64,6 +65,15 @@ def analyse(history: History) -> Analysis:
     return Analysis(history)
 
 
+def _command_notes(history: History, commands: Mapping[str, Application]) -> list[str]:
+    if not any(command.expect for command in commands.values()):
+        return list(late_start_notes(history, commands, ()))
+    from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+
+    result = arrivals(history)
+    return [*late_start_notes(history, commands, result.empty_when_healed), *result.notes]
+
+
 class Analysis:
     """A tally for each record invariant, the counts, and the clients' timeline. It keeps no records."""
 
@@ -103,6 +113,7 @@ class Analysis:
         produced = [message for partition in logs.partitions.values() for message in partition.produced.values()]
         self.counts = self._count(history, ledger, causes, logs, produced)
         self._add_command_counts(history, commands, consumers, produced)
+        self._command_notes = _command_notes(history, commands)
 
     @property
     def notes(self) -> list[str]:
@@ -113,7 +124,7 @@ class Analysis:
             notes.append(f"replicas differ after an allowed loss of data: {abridge(excused, '; ')}")
         if self._unobserved:
             notes.append(f"no producer sent a record during {abridge(list(dict.fromkeys(self._unobserved)))}")
-        return notes
+        return notes + self._command_notes
 
     def verdict(self, tally: Tally, idle: str = "") -> Verdict:
         """Returns the verdict for one of the tallies. Without an acknowledgement, only a violation is conclusive."""

@@ -27,6 +27,7 @@ class Application:
 
     consumes: tuple[str, ...]
     expect: Sequence[Mapping[str, Any]] = ()
+    has_ready: bool = False
     processed: defaultdict[tuple[str, str | None], list[int]] = field(default_factory=lambda: defaultdict(list))
     """When it processed each topic and value."""
     catch_up: list[Operation] = field(default_factory=list)
@@ -58,5 +59,7 @@ def applications(history: History) -> dict[str, Application]:
     for event in history.of(WorkloadStarted):
         if event["name"] == COMMAND:
             arguments = event["arguments"]
-            commands[event["workload"]] = Application(tuple(arguments.get("consumes", ())), arguments.get("expect", ()))
+            commands[event["workload"]] = Application(
+                tuple(arguments.get("consumes", ())), arguments.get("expect", ()), bool(arguments.get("ready"))
+            )
     return commands

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
 from functools import lru_cache
+from typing import Any
 
+from kcontroller_chaos.analysis.clients.alternatives import route
 from kcontroller_chaos.analysis.clients.applications import applications
-from kcontroller_chaos.analysis.clients.expectation import Expectation, as_bytes, identify, records_of
+from kcontroller_chaos.analysis.clients.expectation import Expectation, as_bytes, records_of
 from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
 from kcontroller_chaos.analysis.clients.messages import Messages
@@ -34,6 +36,7 @@ from kcontroller_chaos.history.operations import (
     Operation,
 )
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
 
 
@@ -60,17 +63,20 @@ class Arrivals:
         self._acknowledged = defaultdict[str, set[str]](set)
         self._processed = defaultdict[tuple[str, str], list[Mention]](list)
         self.findings: list[Finding] = []
+        self.notes: list[str] = []
+        self.empty_when_healed: set[str] = set()
         self.expected = 0
         self.checks = 0
         for step in history.operations():
             if step["type"] == OK:
                 self._add(step)
-        for application in self._applications.values():
-            for entry in application.expect:
-                try:
-                    self.findings += self._check(Expectation(**entry))
-                except UsageError as error:
-                    self.findings.append(_doubt(NOTHING_LOST, error.what))
+        entries = [Expectation(**keys) for application in self._applications.values() for keys in application.expect]
+        self._entries_by_output = Counter(name for entry in entries for name in entry.outputs)
+        for entry in entries:
+            try:
+                self.findings += self._check(entry)
+            except UsageError as error:
+                self.findings.append(_doubt(NOTHING_LOST, error.what))
 
     @property
     def lost(self) -> int | None:
@@ -83,6 +89,8 @@ class Arrivals:
         if step["f"] == TOPIC_READ:
             self._logs[step["topic"]] = load_logs(step)
             self._due_ends[step["topic"]] = dict(step["due_ends"])
+            if step.get("empty_when_healed"):
+                self.empty_when_healed.add(step["topic"])
         elif step["f"] == EXPECT:
             self._printed[step["topic"]].append(step["value"])
         elif step["f"] == CLIENT_CONSUME:
@@ -94,37 +102,48 @@ class Arrivals:
         if unread := [name for name in entry.topics if not self._logs.get(name)]:
             yield _doubt(NOTHING_LOST, f"the topic {unread[0]!r} was not read at the end of the run")
             return
-        topic = entry.as_topic(self._logs, self._printed[entry.topic], self._consumers(entry.topic))
-        self.expected += len(topic.expected or ())
-        self.checks += len(topic.expected or ()) or 1  # an empty topic is one check
+        if shared := [name for name in entry.alternatives if self._entries_by_output[name] > 1]:
+            yield _doubt(NOTHING_LOST, f"the alternative {shared[0]!r} is also in the `expect` of another workload")
+            return
+        topics = entry.as_topics(self._logs, self._printed[entry.topic], self._consumers)
+        expected = topics[0].expected or ()
+        self.expected += len(expected)
+        self.checks += len(expected) or 1  # an empty topic is one check
         if entry.source and (why := self._why_incomplete(entry.source)):
             yield _doubt(NOTHING_LOST, why)
-        if not topic.expected and entry.messages is None:
+        if not expected and entry.messages is None:
             why = f"{entry.source!r} has no message" if entry.source else "the client printed no `expect` step"
             yield _doubt(NOTHING_LOST, f"nothing was expected in {entry.topic!r}, because {why}")
             return
-        if _has_equal_values(entry, topic) and topic.consumers:
-            topic.consumers = {}
-            yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {entry.topic!r}")
-        yield from self._check_topic(entry, topic)
+        for topic in topics:
+            if _has_equal_values(topic) and topic.consumers:
+                topic.consumers = {}
+                yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {topic.name!r}")
 
-    def _check_topic(self, entry: Expectation, topic: Topic) -> Iterator[Finding]:
+        checks = []
+        for topic in route(topics):
+            check = TopicCheck(topic, self._history)
+            yield from self._check_topic(entry, topic, check)
+            checks.append(check)
+        if any(log.doubt for topic in topics for log in topic.logs.values()):
+            return  # the findings say so, and the unread records may have keys
+        if entry.in_order and not any(check.ordered_pairs for check in checks):
+            why = f"no two messages in {entry.topic!r} have the same key"
+            yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
+        if entry.final_values and not any(check.final_keys for check in checks):
+            yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
+
+    def _check_topic(self, entry: Expectation, topic: Topic, check: TopicCheck) -> Iterator[Finding]:
         optional = {NO_DUPLICATES: entry.no_duplicates, IN_ORDER: entry.in_order, FINAL_VALUES: entry.final_values}
+        requested = [NOTHING_LOST, NOTHING_UNEXPECTED, *(name for name in optional if optional[name])]
         excuses = self._excuses(entry, topic) if entry.source else {}
-        check = TopicCheck(topic, self._history)
         for finding in check.findings():
-            if optional.get(finding.check, True):
+            if finding.check in requested:
                 excuse = excuses.get(finding.check)
                 if finding.kind == DECLARED and not finding.is_doubt:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
-        if any(log.doubt for log in topic.logs.values()):
-            return  # the findings say so, and the unread records may have keys
-        if entry.in_order and not check.ordered_pairs:
-            why = f"no two messages in {entry.topic!r} have the same key"
-            yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
-        if entry.final_values and not check.final_keys:
-            yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
+        self.notes += check.omissions(requested)
 
     def _consumers(self, topic: str) -> dict[str, list[Mention]]:
         names = [name for name, application in self._applications.items() if topic in application.consumes]
@@ -135,7 +154,7 @@ class Arrivals:
         excuses = {NOTHING_UNEXPECTED: self._why_incomplete(entry.source) or self._why_truncated(entry.source)}
         excuses[IN_ORDER] = self._why_removed(entry.source)  # the first copy of a message may be gone
 
-        inputs = entry.inputs(self._logs)
+        inputs: Mapping[Any, ConsumedRecord] = entry.inputs(self._logs)
         ends = self._due_ends[entry.source]
         late = {identity for identity, record in inputs.items() if record.offset >= ends.get(record.partition, 0)}
         messages = Messages(topic)
@@ -148,7 +167,7 @@ class Arrivals:
 
         origins = defaultdict[bytes | None, set[int]](set)  # the source partitions of each output key
         for record in records_of(topic.logs):
-            identity = identify(entry.identity, record)
+            identity = messages.identity_of(record)
             if identity in inputs and (record.key is not None or entry.order_without_keys):
                 origins[record.key].add(inputs[identity].partition)
         if any(len(partitions) > 1 for partitions in origins.values()):
@@ -176,9 +195,10 @@ class Arrivals:
         return "" if is_whole else f"{source!r} has lost acknowledged records"
 
 
-def _has_equal_values(entry: Expectation, topic: Topic) -> bool:
+def _has_equal_values(topic: Topic) -> bool:
     """Whether two different messages have the same value. Raises UsageError if a record has no identity."""
-    pairs = [(record.value, identify(entry.identity, record)) for record in records_of(topic.logs)]
+    assert topic.identity is not None
+    pairs = [(record.value, topic.identity(record)) for record in records_of(topic.logs)]
     return len(dict(pairs)) < len(set(pairs))
 
 

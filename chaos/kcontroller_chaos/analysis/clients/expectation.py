@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 
 from kcontroller_chaos.analysis.clients.logs import Log
@@ -22,18 +22,24 @@ class Expectation:
     """The fields are the entry's keys. Without `source` and `messages`, the clients print the messages."""
 
     topic: str
+    alternatives: Sequence[str] = ()
     source: str = ""
     messages: Sequence[str | int] | None = None
     identity: str = "value"
     source_identity: str = ""
+    alternative_identity: str = ""
     no_duplicates: bool = False
     in_order: bool = False
     order_without_keys: bool = False
     final_values: bool = False
 
     @property
+    def outputs(self) -> list[str]:
+        return [self.topic, *self.alternatives]
+
+    @property
     def topics(self) -> list[str]:
-        return [self.source, self.topic] if self.source else [self.topic]
+        return [self.source, *self.outputs] if self.source else self.outputs
 
     def inputs(self, logs: Logs) -> dict[bytes, ConsumedRecord]:
         """Returns the first record of each message in `source`. Raises UsageError if a record has no identity."""
@@ -59,6 +65,18 @@ class Expectation:
             logs=logs[self.topic],
         )
 
+    def as_topics(
+        self, logs: Logs, printed: Iterable[object], consumers: Callable[[str], Mapping[str, Sequence[Mention]]]
+    ) -> list[Topic]:
+        """Returns the topic and its alternatives, each expecting all messages. `consumers` returns those of a topic."""
+        main = self.as_topic(logs, printed, consumers(self.topic))
+        identity = partial(identify, self.alternative_identity or self.identity)
+        template = replace(main, identity=identity, final={}, alternative_of=self.topic)
+        others = [
+            replace(template, name=name, consumers=consumers(name), logs=logs[name]) for name in self.alternatives
+        ]
+        return [main, *others]
+
     def _optional_endings(self, logs: Logs) -> dict[bytes, bytes | None]:
         """Returns the output keys whose input ends on a tombstone (None), or on the identity of an older message."""
         by_identity = {identify(self.identity, record): record.key for record in records_of(logs[self.topic])}
@@ -69,6 +87,8 @@ class Expectation:
             identity = None
             if record.value is not None:
                 identity = identify(self.source_identity or self.identity, record)
+                if self.alternatives and identity not in by_identity:
+                    continue
                 by_input_key[record.key] = by_identity.get(identity)
             key = by_input_key.get(record.key)
             if key is not None:

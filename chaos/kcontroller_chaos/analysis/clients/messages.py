@@ -141,7 +141,7 @@ class Messages:
 
     def unexpected(self) -> list[ConsumedRecord]:
         """Returns the first record of each message that is not expected. An empty topic has no record of any kind."""
-        if not self._topic.expected:
+        if self._topic.must_stay_empty:
             return [record for index, record in enumerate(self._stored) if index not in self._foreign]
         return [
             message.copies[0]

@@ -38,6 +38,16 @@ class Past:
     tests_sent: list[Sent] = field(default_factory=list)
 
 
+@dataclass(frozen=True, slots=True)
+class Routing:
+    """Where the expected messages of a topic and its alternatives are."""
+
+    alternatives: Sequence[Topic]
+    """Each expects all messages that may reach it."""
+    first_records: Mapping[Hashable, Mapping[str, ConsumedRecord]]
+    """By identity and topic."""
+
+
 @dataclass(slots=True, kw_only=True)
 class Topic:
     """What a test declared and reported about one topic, and its logs by partition."""
@@ -53,11 +63,21 @@ class Topic:
     """The messages of each consumer that does not process all of them."""
     final: Mapping[bytes, Hashable] = field(default_factory=dict)
     """The value or identity on which each of these keys must end."""
+    sinks: Sequence[str] = ()
+    """The consumers that must end on each key's final value."""
+    alternative_of: str = ""
+    """The topic whose `expect` lets messages arrive here instead."""
+    routing: Routing | None = None
+    """Set by `alternatives.route`, which also narrows `expected`."""
     baseline: Baseline = field(default_factory=Baseline)
     past: Past = field(default_factory=Past)
     began_us: int = -FOREVER
     """When the test got a cluster that earlier tests had used."""
     logs: Mapping[int, Log] = field(default_factory=dict)
+
+    @property
+    def must_stay_empty(self) -> bool:
+        return self.expected is not None and not self.expected and self.routing is None
 
     def logs_of(self, report: Mention) -> dict[TopicPartition, Log]:
         """Returns the partitions that may have the record."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import cached_property
 from itertools import pairwise
 from typing import NamedTuple
@@ -13,6 +14,7 @@ from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention, match
 from kcontroller_chaos.analysis.clients.messages import Message, Messages, Processing
 from kcontroller_chaos.analysis.clients.progress import Progress
 from kcontroller_chaos.analysis.clients.removals import ANYWHERE, Removals
+from kcontroller_chaos.analysis.clients.sinks import Sink
 from kcontroller_chaos.analysis.clients.terms import (
     UNEXPLAINED,
 )
@@ -22,6 +24,7 @@ from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.wording import abridge
 
 NOTHING_LOST = "nothing-lost"
 NO_DUPLICATES = "no-duplicates"
@@ -30,6 +33,8 @@ NOTHING_UNEXPECTED = "nothing-unexpected"
 FINAL_VALUES = "final-values"
 DECLARED = "declared"
 """The kind of the findings on the keys of `Topic.final`."""
+DECLARED_SINK = "declared sink"
+"""The kind of the findings on `Topic.sinks`."""
 MAX_IDENTITY_CHARS = 200
 MAX_VALUE_CHARS = 40
 
@@ -88,6 +93,8 @@ class TopicCheck:
         )
         self._aborted = self._messages.aborted
         self._processed = {name: self._messages.processed(name) for name in topic.consumers}
+        self._sinks = {name: Sink(topic, self._messages, name) for name in topic.sinks}
+        self._first_records = {} if topic.routing is None else topic.routing.first_records
         self._lost_without_value = 0
         self.ordered_pairs = 0
         """How many pairs of messages `findings` has compared for their order."""
@@ -104,9 +111,12 @@ class TopicCheck:
     def _check_messages(self) -> Iterator[Finding]:
         yield from self._check_idle()
         yield from self._check_final()
+        for name, sink in self._sinks.items():
+            yield from (finding._replace(kind=DECLARED_SINK) for finding in self._check_sink(name, sink))
         yield from self._check_absent()
         if not self._topic.allow_duplicates:
             yield from self._check_copies()
+            yield from self._check_copies_across_topics()
         if self._topic.expected is not None:
             yield from self._check_expected()
         for consumer, processed in self._processed.items():
@@ -143,13 +153,15 @@ class TopicCheck:
         name = repr(topic.name)
         stored = [message for message in self._messages.all if message.copies]
         if self._is_unused:
-            yield f"the topic {name} does not exist, which meets `expect([])`; check its name, or create it"
+            meaning = "meets `expect([])`" if topic.must_stay_empty else "counts as empty"
+            yield f"the topic {name} does not exist, which {meaning}; check its name, or create it"
+        yield from self.omissions(checks)
         if NOTHING_LOST in checks and self._lost_without_value:
             yield (
                 f"{name} lost a record that was reported without its value, so `nothing_lost` covers only `expect`; "
                 "report values too, to find a lost tombstone"
             )
-        if IN_ORDER in checks and len(stored) > 1 and not self.ordered_pairs:
+        if IN_ORDER in checks and len(stored) > 1 and not self.ordered_pairs and not topic.alternative_of:
             if topic.expected is None and not topic.consumers:
                 why = "it has neither an `expect` nor a consumer"
             else:
@@ -160,8 +172,54 @@ class TopicCheck:
                 yield f"`no_duplicates` compared nothing in {name}: it has no consumer, and its log may repeat a value"
             elif removal := self._removals.describe(ANYWHERE):
                 yield f"`no_duplicates` did not see every record of {name}: {removal}"
-        if FINAL_VALUES in checks and topic.expected and not self.final_keys:
+        if FINAL_VALUES in checks and topic.expected and not self.final_keys and not topic.alternative_of:
             yield f"`final_values` compared nothing in {name}: no expected message has a key"
+
+    def omissions(self, checks: Collection[str]) -> Iterator[str]:
+        """Names the expected messages that `checks` left out without a finding. Call it after `findings`."""
+        for what, messages, why in self._left_out(checks):
+            if messages:
+                yield f"{what} left out {abridge([_name(message) for message in messages], limit=3)}: {why}"
+
+    def _left_out(self, checks: Collection[str]) -> Iterator[tuple[str, list[Message], str]]:
+        topic = self._topic
+        expected = [message for message in self._messages.all if message.expected]
+        keyless = [message for message in expected if message.copies and message.copies[0].key is None]
+        absent = [message for message in expected if not message.copies]
+        if NOTHING_LOST in checks:  # it reports the others
+            absent = [message for message in absent if message.sends and message in self._delivered]
+        no_key = f"no key in {topic.name!r}"
+        no_record = f"no record in {topic.name!r}"
+
+        if IN_ORDER in checks:
+            yield "`in_order`", absent, no_record
+            if not topic.order_without_keys and (self.ordered_pairs or topic.routing):
+                yield "`in_order`", keyless, f"{no_key}; to compare such records, set `order_without_keys`"
+            if NOTHING_LOST not in checks:
+                for name in topic.consumers:
+                    missing = [message for message in self._messages.missing(name) if message.copies]
+                    declared = [message for message in missing if message.expected or name in topic.expected_by]
+                    yield "`in_order`", declared, f"not processed by consumer {name!r}"
+        if FINAL_VALUES in checks:
+            if topic.alternative_of:
+                yield "`final_values`", self._diverted(expected), f"in {topic.name!r}, not in {topic.alternative_of!r}"
+            elif self.final_keys:
+                yield "`final_values`", keyless, no_key
+            if topic.final:  # otherwise `_check_last_expected` has a finding
+                yield "`final_values`", absent, f"{no_record}, so the key is unknown; list it in `expect_final`"
+        for name, sink in self._sinks.items():
+            yield f"`final_values` of consumer {name!r}", sink.keyless, f"{no_key}, or no record"
+
+    def _diverted(self, messages: Iterable[Message]) -> list[Message]:
+        """Returns the messages of an alternative that did not reach the main topic too."""
+        main = self._topic.alternative_of
+        return [message for message in messages if main not in self._first_records[message.identity]]
+
+    @cached_property
+    def _delivered(self) -> set[Message | None]:
+        """The messages that every consumer has processed. Empty without consumers."""
+        by_consumer = [{processing.message for processing in processed} for processed in self._processed.values()]
+        return set.intersection(*by_consumer) if by_consumer else set()
 
     @property
     def can_find_duplicates(self) -> bool:
@@ -171,10 +229,10 @@ class TopicCheck:
 
     @property
     def _is_unused(self) -> bool:
-        """Whether the topic must stay empty, and has not existed during the test."""
+        """Whether the topic may stay empty, and has not existed during the test."""
         topic = self._topic
-        must_be_empty = topic.expected is not None and not topic.expected
-        return must_be_empty and not topic.logs and self._deleted_us <= topic.past.baseline.t_us
+        may_be_empty = topic.must_stay_empty or topic.routing is not None
+        return may_be_empty and not topic.logs and self._deleted_us <= topic.past.baseline.t_us
 
     def _check_baseline(self) -> Iterator[Finding]:
         for tp, log in self._topic.logs_of(ANYWHERE).items():
@@ -193,7 +251,28 @@ class TopicCheck:
         self.final_keys = len(topic.final)
         for key, record in self._messages.wrong_final_values():
             yield self._wrong_final(key, topic.final[key], record)._replace(kind=DECLARED)
-        yield from self._check_last_expected()
+        if not topic.alternative_of:
+            yield from self._check_last_expected()
+
+    def _check_sink(self, name: str, sink: Sink) -> Iterator[Finding]:
+        self.final_keys += len(sink.endings)
+        if unread := list(self._unread(FINAL_VALUES)):
+            yield from unread
+        elif sink.unplaced:
+            text = f"consumer {name!r} reported {format_data(sink.unplaced[0].value)}, whose key is unknown"
+            yield Finding(FINAL_VALUES, "unplaced", f"{text}; pass `key=` to `processed`", is_doubt=True)
+        elif not sink.endings:
+            text = f"consumer {name!r} has `final_values`, but none of its messages in {self._topic.name!r} has a key"
+            yield Finding(FINAL_VALUES, "idle", text, is_doubt=True)
+        else:
+            for key, ending, row in sink.wrong():
+                wanted = _describe(ending.value, ending.identity)
+                what = f"consumer {name!r} was expected to end the key {format_data(key)} on {wanted}, but"
+                if row is None:
+                    yield Finding(FINAL_VALUES, "absent", f"{what} it processed no record with that key")
+                else:
+                    last = f"{_describe(row.source.value, row.identity)} {self._place(row.source)}"
+                    yield Finding(FINAL_VALUES, "stale", f"{what} it last processed {last}")
 
     def _check_last_expected(self) -> Iterator[Finding]:
         """A key that is not in `expect_final` ends on its last expected message."""
@@ -233,12 +312,9 @@ class TopicCheck:
 
     def _check_absent(self) -> Iterator[Finding]:
         absent = [message for message in self._messages.all if message.must_arrive and not message.copies]
-        delivered = set(absent) if self._processed else set[Message]()
-        for processed in self._processed.values():
-            delivered &= {processing.message for processing in processed}
         for message in absent:
             for sent in message.sends:
-                findings = self._check_acknowledged(sent, message.identity, is_delivered=message in delivered)
+                findings = self._check_acknowledged(sent, message.identity, is_delivered=message in self._delivered)
                 yield from self._with_identity_error(findings, [sent])
             if not message.sends:
                 yield self._not_arrived(message)
@@ -284,16 +360,36 @@ class TopicCheck:
         return any(message.copies and message.identity is not None for message in self._messages.all)
 
     def _not_arrived(self, message: Message) -> Finding:
-        what = f"{_name(message)} was expected in {self._topic.name!r}, but"
-        if doubt := self._losses.doubt(ANYWHERE) or self._removals.describe(ANYWHERE):
-            return Finding(NOTHING_LOST, "unread", f"{what} {doubt}", is_doubt=True)
-        if message.identity in self._aborted_identities:
+        places = [self, *(check for check, allowed in self._alternatives if message.identity in allowed)]
+        names = " or ".join(repr(place._topic.name) for place in places)
+        what = f"{_name(message)} was expected in {names}, but"
+        for place in places:
+            if place._why_incomplete:
+                return Finding(NOTHING_LOST, "unread", f"{what} {place._why_incomplete}", is_doubt=True)
+        if any(message.identity in place._aborted_identities for place in places):
             return Finding(NOTHING_LOST, "transaction-aborted", f"{what} its transaction was aborted")
         if message.identity in self._messages.earlier_identities:
             hint = "if a wider fixture wrote it, call `expect` there"
             text = f"{what} the log has it only from before this test, {self._during(0, FOREVER)}; {hint}"
             return Finding(NOTHING_LOST, "expected", text)
-        return Finding(NOTHING_LOST, "expected", f"{what} the log does not have it, {self._during(0, FOREVER)}")
+        lack = "the log does not have it" if len(places) == 1 else "none of their logs has it"
+        return Finding(NOTHING_LOST, "expected", f"{what} {lack}, {self._during(0, FOREVER)}")
+
+    @cached_property
+    def _alternatives(self) -> list[tuple[TopicCheck, set[Hashable]]]:
+        """Each alternative, with the identities that may reach it."""
+        routing = self._topic.routing
+        if routing is None:
+            return []
+        return [
+            (TopicCheck(replace(topic, routing=routing), self._history), set(topic.expected or ()))
+            for topic in routing.alternatives
+        ]
+
+    @cached_property
+    def _why_incomplete(self) -> str:
+        """Why the logs cannot prove that a message never arrived."""
+        return "" if self._is_unused else self._losses.doubt(ANYWHERE) or self._removals.describe(ANYWHERE)
 
     @cached_property
     def _aborted_values(self) -> set[bytes | None]:
@@ -324,9 +420,18 @@ class TopicCheck:
                     faults = self._during(0, FOREVER)
                 yield Finding(NO_DUPLICATES, "resent", f"{text}, {faults}")
 
+    def _check_copies_across_topics(self) -> Iterator[Finding]:
+        if self._topic.alternative_of:  # the main topic reports for all
+            return
+        for identity, by_topic in self._first_records.items():
+            if len(by_topic) > 1:
+                places = " and also ".join(map(self._place, by_topic.values()))
+                text = f"{format_data(identity, MAX_IDENTITY_CHARS)} is {places}, {self._during(0, FOREVER)}"
+                yield Finding(NO_DUPLICATES, "several topics", text)
+
     def _check_expected(self) -> Iterator[Finding]:
         yield from self._unread(NOTHING_UNEXPECTED)
-        if not self._topic.expected and (removal := self._removals.describe(ANYWHERE)):
+        if self._topic.must_stay_empty and (removal := self._removals.describe(ANYWHERE)):
             yield Finding(NOTHING_UNEXPECTED, "removed", f"the topic must stay empty, but {removal}", is_doubt=True)
         for record in self._messages.unexpected():
             text = f"the log has {self._show(record)}, which is not in `expect`"
@@ -340,7 +445,10 @@ class TopicCheck:
             if first_record.partition != second_record.partition or second_record.offset < first_record.offset:
                 text = f"{_name(first)} was expected before {_name(second)}, {_why_ordered(second_record)}, but is "
                 text += f"{self._place(first_record)}, and that one {self._place(second_record)}"
-                yield self._out_of_order("written", text, first_record, second_record)
+                if len(self._first_records.get(first.identity, ())) > 1:
+                    yield Finding(IN_ORDER, "written", f"{text}; its first copy may be in another topic", is_doubt=True)
+                else:
+                    yield self._out_of_order("written", text, first_record, second_record)
 
     def _out_of_order(self, kind: str, text: str, late: ConsumedRecord, early: ConsumedRecord) -> Finding:
         """If a record before `early` was removed, that may have been the first copy of `late`."""
@@ -445,5 +553,6 @@ class TopicCheck:
     def _place(self, record: Mention | ConsumedRecord) -> str:
         if record.partition is None:
             return f"in {self._topic.name!r}"
-        tp = TopicPartition(self._topic.name, record.partition)
+        topic = record.topic if isinstance(record, ConsumedRecord) else self._topic.name
+        tp = TopicPartition(topic, record.partition)
         return f"in {tp}" if record.offset is None else f"at {tp} offset {record.offset}"

@@ -11,10 +11,12 @@ from pytest_kcontroller.model.suggestions import nearest
 _IDENTITY = re.compile(r"value|key|(header|json):.+")
 _TYPES: Mapping[str, type] = {
     "topic": str,
+    "alternatives": list,
     "source": str,
     "messages": list,
     "identity": str,
     "source_identity": str,
+    "alternative_identity": str,
     "no_duplicates": bool,
     "in_order": bool,
     "order_without_keys": bool,
@@ -33,6 +35,9 @@ def expect_problem(entries: Sequence[Any], topics: Collection[str]) -> tuple[str
             return problem
     if len({entry["topic"] for entry in entries}) < len(entries):
         return "a topic has two entries", "to merge several sources, print `expect` steps"
+    outputs = [name for entry in entries for name in (entry["topic"], *entry.get("alternatives", ()))]
+    if repeated := [name for name in outputs if outputs.count(name) > 1]:
+        return f"the alternative {repeated[0]!r} is named twice", "give each entry dedicated alternatives"
     return None
 
 
@@ -41,10 +46,16 @@ def _key_problems(entry: Mapping[str, Any], topics: Collection[str]) -> Iterator
         if key not in _TYPES:
             yield f"an entry has no key `{key}`", nearest(key, _TYPES)
         elif not isinstance(value, _TYPES[key]):
-            yield f"`{key}` has the wrong type", f"use {_TYPE_NAMES[_TYPES[key]]}"
+            is_topic_list = key == "topic" and isinstance(value, list)
+            hint = "list further topics in `alternatives`" if is_topic_list else f"use {_TYPE_NAMES[_TYPES[key]]}"
+            yield f"`{key}` has the wrong type", hint
+        elif key == "alternatives":
+            for name in entry[key]:
+                if not isinstance(name, str) or name not in topics:
+                    yield f"{name!r} is not one of [[topics]]", nearest(str(name), topics)
         elif key in ("topic", "source") and value not in topics:
             yield f"{value!r} is not one of [[topics]]", nearest(str(value), topics)
-        elif key in ("identity", "source_identity") and not _IDENTITY.fullmatch(str(value)):
+        elif key in ("identity", "source_identity", "alternative_identity") and not _IDENTITY.fullmatch(str(value)):
             yield f"{value!r} is not an identity", 'use "value", "key", "header:NAME" or "json:FIELD"'
 
 
@@ -54,6 +65,10 @@ def _conflicts(entry: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         yield "an entry has both `source` and `messages`", "remove one of them"
     if entry.get("source") == entry["topic"]:
         yield "`source` is the entry's own topic", _EXAMPLE
+    if entry.get("source") in entry.get("alternatives", ()):
+        yield "`source` is one of the entry's `alternatives`", "list only output topics"
+    if "alternative_identity" in entry and not entry.get("alternatives"):
+        yield "`alternative_identity` needs `alternatives`", 'add alternatives = ["dead-letters"]'
     if "source_identity" in entry and "source" not in entry:
         yield "`source_identity` needs `source`", _EXAMPLE
     if entry.get("order_without_keys") and not entry.get("in_order"):

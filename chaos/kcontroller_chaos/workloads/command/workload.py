@@ -7,7 +7,7 @@ import sys
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import COMMAND, OK
@@ -15,12 +15,14 @@ from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.command.client import Launch, running
 from kcontroller_chaos.workloads.command.expect import expect_problem
 from kcontroller_chaos.workloads.command.pairing import Pairing
+from kcontroller_chaos.workloads.command.readiness import ClientReadiness, parse_client_ready
 from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, StepParser
 from kcontroller_chaos.workloads.process import Process
 from kcontroller_chaos.workloads.workload import KEY, STOP_S, Workload
 from pytest_kcontroller.cluster.capabilities import BROKERS, CLIENTS
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program
 from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
+from pytest_kcontroller.cluster.program.definition import READY_S
 from pytest_kcontroller.cluster.program.placeholders import Placeholders, substitute
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -53,6 +55,8 @@ class Command(Workload):
     )
     directory: str = parameter("", "working directory; empty means that of `[system]`, or else the current one")
     copies: int = field(default=1, metadata={KEY: "processes", "help": "copies of `command`", "least": 1, "most": 100})
+    ready: str = parameter("", "a `log:`, `http:` or `command:` check for which the schedule waits")
+    ready_s: float = parameter(READY_S, "time for each copy to meet `ready`", unit="s", least=0.1, most=3600)
     grace_s: float = field(
         default=STOP_S,
         metadata={KEY: "stop_s", "help": "time from SIGTERM to SIGKILL", "unit": "s", "least": 0, "most": 600},
@@ -86,7 +90,8 @@ class Command(Workload):
 
     def partitions(self, topics: Mapping[str, int]) -> Sequence[TopicPartition]:
         expected = [entry[key] for entry in self.expect for key in ("source", "topic") if key in entry]
-        names = dict.fromkeys((*self.consumes, *expected))
+        alternatives = [name for entry in self.expect for name in entry.get("alternatives", ())]
+        names = dict.fromkeys((*self.consumes, *expected, *alternatives))
         return [TopicPartition(topic, number) for topic in names for number in range(topics[topic])]
 
     def check_with(self, program: Program | None) -> KeyProblem | None:
@@ -106,6 +111,11 @@ class Command(Workload):
         commands = {"command": self.command} | ({"final_command": self.final_command} if self.final_command else {})
         env = parse_environment(self.env)
         cwd = self._cwd(program)
+        if self.ready:
+            ready = parse_client_ready(self.ready)
+            known.check("ready", self.ready)
+            if ready.kind == "command":
+                commands["ready"] = ready.argument
         for key, text in (*commands.items(), *(("env", value) for value in env.values())):
             known.check(key, text)
             if program is not None and not program.listens and (used := known.used(text) & {"nodes", "bootstrap"}):
@@ -136,6 +146,7 @@ class Command(Workload):
             printed = [entry["topic"] for entry in self.expect if "source" not in entry and "messages" not in entry]
             parser = replace(parser, declares=printed)
         pairing = self._pairing(on, parser, final=False)
+        readiness = self._readiness(on, launch)
         status = 0
         async with running(launch, on.clock, parser) as client, Nursery() as tasks:
 
@@ -146,12 +157,24 @@ class Command(Workload):
                 raise launch.failure("prints faster than its output can be read", "print less on stdout")
 
             tasks.start(stop(), name=f"stop {on.workload}/{on.number}")
+            if readiness is not None:
+                tasks.start(readiness.wait(), name=f"ready {on.workload}/{on.number}")
             status = await client.follow(pairing.add)
         pairing.close()
         if status and not client.stopped:
             raise launch.failure(f"exited with status {status}", "a client must survive the errors that faults cause")
+        if readiness is not None and not client.stopped:
+            await readiness.check_after_exit()
         if not client.steps and not self.consumes and not self.expect:  # a member of a group may get no partition
             raise launch.failure("printed no operation", NO_OPERATION_HINT)
+
+    def _readiness(self, on: Process, launch: Launch) -> ClientReadiness | None:
+        if not self.ready:
+            return None
+        ready = parse_client_ready(self.ready)
+        words = split_command(ready.argument, key="ready") if ready.kind == "command" else [ready.argument]
+        arguments = [substitute(word, _values(on, launch.work)) for word in words]
+        return ClientReadiness(launch, ready.kind, arguments, self.ready_s, on._ready)
 
     async def final_read(self, on: Process) -> None:
         """Retries `final_command` until it succeeds. Records only that attempt, since a partial read looks like a loss."""
@@ -211,7 +234,7 @@ class Command(Workload):
         cluster = on.cluster
         assert isinstance(cluster, RealCluster)  # only real clusters have CLIENTS
         work = cluster.host.work / on.workload
-        values = {**_cluster_values(cluster), "python": sys.executable, "process": on.number, "dir": work}
+        values = _values(on, work)
         return Launch(
             name=name,
             command=[substitute(word, values) for word in split_command(command, key="command")],
@@ -225,6 +248,11 @@ class Command(Workload):
 def _parser(on: Process, consumes: Collection[str] | None = None) -> StepParser:
     assert isinstance(on.clock, RealClock)
     return StepParser(lambda: on.cluster.nodes, on.clock.run_time_us, on.clock.now_us(), consumes)
+
+
+def _values(on: Process, work: Path) -> dict[str, object]:
+    cluster = cast("RealCluster", on.cluster)
+    return {**_cluster_values(cluster), "python": sys.executable, "process": on.number, "dir": work}
 
 
 def _cluster_values(cluster: RealCluster) -> dict[str, object]:

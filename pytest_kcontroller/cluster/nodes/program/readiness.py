@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
+from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.nodes.base import NodeContext
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.owners import ephemeral_owner
@@ -94,6 +95,11 @@ class Readiness:
 async def _check_command(process: ProgramNode, command: str, log: Path, timeout_s: float) -> str | None:
     log.unlink(missing_ok=True)
     child = await process.run_beside(split_command(command), log)
+    return await check_exit(child, process.substitute(command), log, timeout_s)
+
+
+async def check_exit(child: Child, command: str, log: Path, timeout_s: float) -> str | None:
+    """Returns None if the child, which runs `command` and writes to `log`, exits with status 0 in time."""
     try:
         async with within(timeout_s):
             if (status := await child.wait()) == 0:
@@ -103,7 +109,7 @@ async def _check_command(process: ProgramNode, command: str, log: Path, timeout_
         result = f"did not exit within {timeout_s:g} s"
     finally:
         await child.kill()
-    return f"`{process.substitute(command)}` {result}{_quoted(_tail(log))}"
+    return f"`{command}` {result}{_quoted(_tail(log))}"
 
 
 def _tail(log: Path) -> bytes:

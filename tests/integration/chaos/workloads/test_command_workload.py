@@ -127,3 +127,38 @@ def test_a_final_command_that_keeps_failing_is_an_environment_error(tmp_path: Pa
     assert "exited with status 3" in result.error and "no leader" in result.error
     bootstrap, nodes = list(read_history(result.path / "history").operations())[-1]["value"].split()
     assert bootstrap.startswith("127.") and nodes == f"0={bootstrap}"
+
+
+STARTING = """
+topics = [{name = "invoices", replicas = [[0]]}, {name = "mails", replicas = [[0]]}]
+campaign = {name = "starting", duration_s = 0.5}
+cluster = {nodes = 1}
+faults = [{kind = "pause", target = "node:0", at_s = 0, duration_s = 0.1}]
+
+[[workload]]
+kind = "command"
+command = "sh -c 'sleep 1; touch {dir}/up; exec sleep 600'"
+ready = "command:test -e {dir}/up"
+expect = [{topic = "invoices", messages = ["a"]}]
+catch_up_s = 0
+
+[[workload]]
+kind = "command"
+command = "sleep 600"
+expect = [{topic = "mails", messages = ["a"]}]
+catch_up_s = 0
+"""
+
+
+def test_the_schedule_waits_for_a_client_with_ready_and_notes_one_without(tmp_path: Path) -> None:
+    result = run(STARTING, tmp_path)
+    history = read_history(result.path / "history")
+    assert history.of("fault.asked")[0]["t_us"] > history.of("workload.started")[0]["t_us"] + 1_000_000
+    (note,) = [note for note in result.details["notes"] if "may have met no fault" in note]
+    assert note.startswith("'mails' did not grow before the last fault had healed, so the workload command-1")
+
+
+def test_a_client_that_is_never_ready_is_an_environment_error(tmp_path: Path) -> None:
+    result = run(STARTING.replace('"command:test -e {dir}/up"', '"log:up"\nready_s = 0.1'), tmp_path)
+    assert result.verdict == "environment"
+    assert "it has not printed a line containing 'up'" in result.error

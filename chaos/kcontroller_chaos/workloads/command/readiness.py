@@ -1,0 +1,77 @@
+"""Waits until a client meets its `ready`, with the checks of a service's nodes (docs/services.md, Readiness)."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+from collections.abc import Sequence
+
+from kcontroller_chaos.workloads.command.client import Launch
+from pytest_kcontroller.cluster.nodes.program.output import Search
+from pytest_kcontroller.cluster.program import InvalidProgramError
+from pytest_kcontroller.cluster.program.ready import Ready, parse_ready
+from pytest_kcontroller.infra.supervision.processes import Supervised
+from pytest_kcontroller.infra.timing import scaled
+
+_KINDS = ("log", "http", "command")
+"""A client has neither a known ZooKeeper session nor an assigned port."""
+POLL_S = 0.25
+
+
+def parse_client_ready(text: str) -> Ready:
+    """Raises InvalidProgramError."""
+    hint = 'write "log:TEXT", "http://127.0.0.1:PORT/PATH" or "command:COMMAND"'
+    if text.partition(":")[0] not in _KINDS:
+        raise InvalidProgramError("ready", f"{text!r} is not a readiness check of a client", hint)
+    try:
+        return parse_ready(text, ())
+    except InvalidProgramError as error:
+        raise InvalidProgramError("ready", error.what, hint) from None
+
+
+class ClientReadiness:
+    """Sets `ready` for one copy of a client. `arguments` are the words of a command, or else the check's one argument."""
+
+    def __init__(
+        self, launch: Launch, kind: str, arguments: Sequence[str], ready_s: float, ready: asyncio.Event
+    ) -> None:
+        self._launch = launch
+        self._kind = kind
+        self._arguments = arguments
+        self._ready_s = ready_s
+        self._ready = ready
+        self._searches = [Search(path, arguments[0].encode()) for path in (launch.stdout, launch.log)]
+
+    async def wait(self) -> None:
+        """Raises EnvironmentFailure after `ready_s`."""
+        now = asyncio.get_running_loop().time
+        timeout_s = scaled(self._ready_s)
+        deadline = now() + timeout_s
+        while reason := await self._not_ready_reason():
+            if now() >= deadline:
+                what = f"was not ready within {timeout_s:g} s: {reason}"
+                raise self._launch.failure(what, "if it needs longer to start, increase `ready_s`")
+            await asyncio.tasks.sleep(POLL_S)
+        self._ready.set()
+
+    async def check_after_exit(self) -> None:
+        """A client may exit between two polls. Raises EnvironmentFailure if it was never ready."""
+        if not self._ready.is_set() and (reason := await self._not_ready_reason()):
+            raise self._launch.failure(f"exited before it was ready: {reason}", "check the key `ready`")
+        self._ready.set()
+
+    async def _not_ready_reason(self) -> str | None:
+        # Every campaign loads this module, and a simulated one needs nothing of real clusters.
+        from pytest_kcontroller.cluster.nodes.program.readiness import PROBE_S, check_exit, check_url
+
+        launch = self._launch
+        timeout_s = scaled(min(PROBE_S, self._ready_s / 2))
+        if self._kind == "log":
+            has_printed = any(search.finds() for search in self._searches)
+            return None if has_printed else f"it has not printed a line containing {self._arguments[0]!r}"
+        if self._kind == "http":
+            return await check_url(f"http:{self._arguments[0]}", timeout_s)
+        log = launch.log.with_suffix(".ready.log")
+        log.unlink(missing_ok=True)
+        child = await Supervised.start("`ready`", self._arguments, log=log, cwd=launch.cwd, env=launch.env)
+        return await check_exit(child, shlex.join(self._arguments), log, timeout_s)
