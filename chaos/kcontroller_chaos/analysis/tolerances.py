@@ -53,6 +53,8 @@ FAILOVER_REACTIONS = 2
 """The former owner of a znode reacts, and then its successor."""
 TAKEOVER_FACTOR = 2
 """A new owner may take this many times as long to claim a lock as the slowest owner of the run."""
+STARTUP_FACTOR = 2
+"""A restarted node may take this many times as long from its first session to being ready as at the start of the run."""
 BACKOFF_FACTOR = 2
 """A client that backs off exponentially may wait this many times as long as it was without ZooKeeper."""
 SHUTDOWN_US = 2_000_000

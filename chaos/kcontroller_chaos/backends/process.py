@@ -151,8 +151,8 @@ class ProcessRun(RealRun):
                 for session in self.cluster.sessions(node):
                     before = known.get(session.session_id)
                     known[session.session_id] = session
-                    for server in _moves(before, session):
-                        self.record(SessionMoved(node=node, session=hex(session.session_id), server=server))
+                    for number in _moves(before, session):
+                        self.record(SessionMoved(node=node, session=hex(session.session_id), server=number))
             await asyncio.tasks.sleep(SESSION_POLL_S)
 
     async def _follow_sessions(self) -> None:

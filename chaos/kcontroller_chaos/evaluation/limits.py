@@ -241,7 +241,19 @@ def _check_failovers(limit: Limit, maximum: float, measured: Measurements) -> Ve
     why = "no other node could lead for as long as the limit"
     waived = [entry for entry in entries if entry["elapsed_us"] / 1000 > maximum]
     verdict = Verdict.of(len(entries) - len(waived), why)
-    return unchecked(verdict, why, [f"the failover of {entry['path']} after {_cause(entry)}" for entry in waived])
+    verdict = unchecked(verdict, why, [f"the failover of {entry['path']} after {_cause(entry)}" for entry in waived])
+    late_claims = [
+        entry for entry in entries if entry["elapsed_us"] <= maximum * 1000 < entry.get("claimed_after_us", 0)
+    ]
+    return verdict.except_for(map(_describe_late_claim, late_claims))
+
+
+def _describe_late_claim(entry: Failover) -> str:
+    return (
+        f"the time until node {entry['successor']} claimed {entry['path']}, {seconds(entry['claimed_after_us'])} after "
+        f"{_cause(entry)} (the limit holds only because it ends with the ownership, after {seconds(entry['elapsed_us'])}; "
+        "`failover_within` includes the claim)"
+    )
 
 
 def _unstalled_ms(history: History, start_us: int, length_us: int) -> float:

@@ -26,6 +26,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
     unknown_layout,
 )
 from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH, UNUSED_DIRECTORY, stands_for_a_leader
+from pytest_kcontroller.model.history import SessionMoved
 from pytest_kcontroller.model.wording import abridge
 
 
@@ -147,12 +148,16 @@ class ExistsAfterHealing(ZnodeInvariant):
         if self.max_count and len(existing) > self.max_count:
             return self._too_many(history, existing)
 
-        exited = abandoned_sessions(history)
-        doubtful = [znode for znode in existing if znode.ephemeral and znode.session in exited]
-        doubt = abandoned(history, doubtful)
-        if doubt and len(existing) - len(doubtful) < self.count:
-            return doubt
-        return Verdict.of(len(existing))
+        expiring = set(abandoned_sessions(history))
+        if history.of(SessionMoved):  # otherwise the run does not show that a session was resumed
+            expiring |= expiring_sessions(history, possibly=False)
+        doubtful = [znode for znode in existing if znode.ephemeral and znode.session in expiring]
+        if len(existing) - len(doubtful) >= self.count:
+            return Verdict.of(len(existing))
+        return abandoned(history, doubtful) or Verdict.unknown(
+            f"{_describe(history, doubtful[0])} exists, but that session has lost its connection; "
+            f"the run must last until it is resumed or expires: {RUN_LONGER}"
+        )
 
     def _too_few(self, history: History, matching: Sequence[Lifetime]) -> Verdict:
         paths = sorted(znode.path for znode in matching if znode.to_us is None)

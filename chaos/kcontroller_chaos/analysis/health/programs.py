@@ -8,10 +8,11 @@ from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.impairments import Impairment, Part
 from kcontroller_chaos.analysis.health.latency import is_slight_latency
 from kcontroller_chaos.analysis.health.model import Health
-from kcontroller_chaos.analysis.health.servers import exposure
+from kcontroller_chaos.analysis.health.recoveries import connection_attempts, hindered
+from kcontroller_chaos.analysis.health.servers import exposure, is_ensemble
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Span, Stretches, end_us
-from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, PROGRAM_WORK
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, PROGRAM_WORK, SHUTDOWN_US
 from kcontroller_chaos.checking import node_of, nodes_of_sessions
 from kcontroller_chaos.effects import (
     CLIENT,
@@ -24,8 +25,8 @@ from kcontroller_chaos.effects import (
     ZooKeeperIsolation,
     ZooKeeperLag,
 )
-from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import NodeStarted, ProcessExited, SessionGranted, ZkState
+from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.model.history import NodeStarted, ProcessExited, SessionGranted, SessionMoved, ZkState
 
 _NEEDED = (Part.PROCESS, Part.LIFE, Part.ZOOKEEPER, Part.CONTROL, Part.DATA)
 
@@ -62,8 +63,8 @@ def without_zookeeper(history: History, node: int) -> list[Span]:
 def disconnected_since_us(history: History, node: int, session: str, *, possibly: bool = False) -> int | None:
     """Returns when a session lost its connection, if it has not been seen since and may be about to expire.
 
-    A client gives up a silent connection after two thirds of its timeout. With `possibly`, any fault that hinders the
-    node counts as such a loss, and so does a newer session, although a node may also use both.
+    A recorded loss counts, and so does a silence of two thirds of the timeout, after which a client gives up. With
+    `possibly`, so do any fault that hinders the node and a newer session, although a node may also use both.
     """
     timeout_us = session_timeout_us(history, node)
     last_us = end_us(history)
@@ -78,17 +79,28 @@ def disconnected_since_us(history: History, node: int, session: str, *, possibly
         losses += [(t_us, t_us) for t_us in first_us.values()]
         losses += [fault.possible for fault in fault_periods(history) if _concerns(history, fault, node)]
 
-    events = (*grants, *history.of(ZkState), *history.txns)
+    events = (*grants, *_connections(history, node), *history.of(ZkState), *history.txns)
     signs_us = (event["t_us"] for event in events if event.get("session") == session)
     seen_us = max((t_us for t_us in signs_us if t_us <= last_us), default=0)
     recent = (start for start, end in losses if seen_us < start and last_us - end < AFTERMATH_TIMEOUTS * timeout_us)
-    return min(recent, default=None)
+    since_us = min(recent, default=None)
+    moves = [move for move in history.of(SessionMoved) if move["session"] == session and move["t_us"] <= last_us]
+    if since_us is None and moves and moves[-1]["server"] is None:
+        return _unexpired_since_us(history, moves[-1]["t_us"], timeout_us)
+    return since_us
+
+
+def _unexpired_since_us(history: History, lost_us: int, timeout_us: int) -> int | None:
+    """Returns `lost_us`, unless a session without a client would have expired since. An outage restarts its timeout."""
+    outages_us = [fault.to_us for fault in fault_periods(history) if fault.has(ZooKeeperDown)]
+    due_us = max([lost_us, *outages_us]) + AFTERMATH_TIMEOUTS * timeout_us
+    return lost_us if end_us(history) < due_us else None
 
 
 def able(history: History, node: int) -> Stretches:
     """Returns when the node was running, and no fault on it or on ZooKeeper can have stopped it.
 
-    A program does not record when a fault takes effect or wears off, so each counts for its whole period.
+    A fault counts for its whole period, unless the node's connections show when it wore off.
     """
     parts = list(_NEEDED)
     if history.of(NodeStarted):  # only built-in nodes have tasks
@@ -106,13 +118,20 @@ def able(history: History, node: int) -> Stretches:
 
         from_us, to_us = fault.possible
         on_zookeeper_itself = impairment.part is Part.ZOOKEEPER and impairment.node is None
+        shown = hindered(history, fault, node)
+        timeout_us = session_timeout_us(history, node) or to_us - from_us
+        if on_zookeeper_itself:
+            slowdowns += connection_attempts(history, fault, node, timeout_us)
+
         if fault.has(ZooKeeperIsolation, ZooKeeperLag):
             if impairment.node in (None, node):
                 blocking.append(impairment._replace(end_us=min(impairment.end_us, to_us)))
         elif fault.declared and on_zookeeper_itself and _spares_the_quorum(history, fault):
             # The node may wait for this follower until it tries another server.
-            wait_us = session_timeout_us(history, node) or to_us - from_us
-            slowdowns.append(Slowdown(from_us, to_us, wait_us, impairment.cause))
+            for start, end in [fault.possible] if shown is None else shown:
+                slowdowns.append(Slowdown(start, end, timeout_us, impairment.cause))
+        elif shown is not None:
+            blocking += [impairment._replace(start_us=start, end_us=end) for start, end in shown]
         elif fault.has(LinkReset) and impairment.end_us == fault.applied_us:
             blocking.append(impairment)  # a reset is over once it is applied
         elif impairment.node not in (None, node) and _only_ends_other_sessions(fault, node):
@@ -132,9 +151,21 @@ def unprovoked_exits_us(history: History, node: int) -> set[int]:
     faults = [fault for fault in faults if not is_slight_latency(fault, CLIENT)]
     result = set()
     for event in history.of(ProcessExited):
-        if event["node"] == node and not any(fault.reaches(event["t_us"], timeout_us) for fault in faults):
+        if event["node"] == node and not any(_provokes(history, fault, event, timeout_us) for fault in faults):
             result.add(event["t_us"])
     return result
+
+
+def _provokes(history: History, fault: FaultPeriod, exited: Event, timeout_us: int) -> bool:
+    exited_us = exited["t_us"]
+    shown = hindered(history, fault, exited["node"])
+    if shown is None:
+        return fault.reaches(exited_us, timeout_us)
+    for start, end in shown:
+        follows_from_exit = start > max(fault.asked_us, exited_us - SHUTDOWN_US)  # an exit closes the connections too
+        if not follows_from_exit and start <= exited_us <= end + AFTERMATH_TIMEOUTS * timeout_us:
+            return True
+    return False
 
 
 def _concerns(history: History, fault: FaultPeriod, node: int) -> bool:
@@ -161,7 +192,7 @@ def _lingering(history: History, fault: FaultPeriod) -> Iterator[Span]:
 
 
 def _spares_the_quorum(history: History, fault: FaultPeriod) -> bool:
-    return _is_ensemble(history) and all(down.servers == "follower" for down in fault.effects_of(ZooKeeperDown))
+    return is_ensemble(history) and all(down.servers == "follower" for down in fault.effects_of(ZooKeeperDown))
 
 
 def _downtimes(history: History, node: int) -> Iterator[Block]:
@@ -180,18 +211,21 @@ def _downtimes(history: History, node: int) -> Iterator[Block]:
 
 
 def _stops_all_servers(history: History, fault: FaultPeriod) -> bool:
-    return any(down.servers == "all" or not _is_ensemble(history) for down in fault.effects_of(ZooKeeperDown))
-
-
-def _is_ensemble(history: History) -> bool:
-    """Only an ensemble has elections, whose epoch is in a zxid from bit 32. The history counts wipes from bit 48."""
-    return any(int(txn["zxid"]) >> 32 & 0xFFFF for txn in history.txns)
+    return any(down.servers == "all" or not is_ensemble(history) for down in fault.effects_of(ZooKeeperDown))
 
 
 def _contacts_us(history: History, node: int) -> list[int]:
     """Returns the times at which the node opened or resumed a session, or wrote to ZooKeeper."""
     nodes = nodes_of_sessions(history)
     events = [grant for grant in history.of(SessionGranted) if grant["node"] == node]
+    events += _connections(history, node)
     events += [event for event in history.of(ZkState) if node_of(event) == node and event["state"] == "connected"]
     events += [txn for txn in history.txns if nodes.get(str(txn["session"])) == node and txn["type"] != "close-session"]
     return [int(event["t_us"]) for event in events]
+
+
+def _connections(history: History, node: int) -> list[Event]:
+    """Returns the moves of the node's sessions to a server. During a one-way cut, the node does not get the response."""
+    cuts = [fault.certain for fault in fault_periods(history) if fault.cuts_off(node)]
+    moves = [move for move in history.of(SessionMoved) if move["node"] == node and move["server"] is not None]
+    return [move for move in moves if not any(start <= move["t_us"] < end for start, end in cuts)]

@@ -32,6 +32,8 @@ class Failover(TypedDict):
     """Until the next leader became the owner. If `unfinished`, until the end of the run; if `kept`, until the healing."""
     excused_us: NotRequired[int]
     """The part of `elapsed_us` that no limit applies to. A failover after a fault on a znode's owner has none."""
+    claimed_after_us: NotRequired[int]
+    """From `start_us` until the next leader claimed the lock. Only if the program prints claims."""
 
 
 def failovers(history: History, *patterns: Pattern) -> list[Failover]:
@@ -65,6 +67,8 @@ def _failover(term: Term, left: Departure) -> Failover:
     else:
         entry["successor"] = term.successor.node
         entry["outcome"] = "regained" if term.successor.node == term.node else "replaced"
+        if term.timeline.reporters:
+            entry["claimed_after_us"] = max(0, term.successor.leads_us - left.start_us)
     if not _began_with_fault_on_owner(term, left):
         stepped_down = left.start_us == term.stepped_down_us and left.start_us != term.exited_us
         chance = Vacancy(term, left.start_us, until_us, stepped_down=stepped_down).best_chance

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.programs import unprovoked_exits_us
+from kcontroller_chaos.analysis.health.recoveries import expiry_waits
 from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Stretches, end_us
 from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on, isolates
 from kcontroller_chaos.analysis.ownership.owners import Ownership
@@ -60,7 +61,7 @@ class Vacancy:
 
     def _obstacles(self) -> Stretches:
         """While a node that holds the lock is hindered, no other node can take over. Its own crash is no excuse."""
-        blocks = list(self._further_failures())
+        blocks = [*self._further_failures(), *self._expiry_waits()]
         slowdowns = []
         for node, since_us, until_us in self._holders():
             if node is None:
@@ -94,6 +95,16 @@ class Vacancy:
         owners = self.term.timeline.owners
         later = owners[owners.index(self.term.owned) + 1 :]
         return [owned for owned in later if owned.from_us < self.to_us]
+
+    def _expiry_waits(self) -> Iterator[Block]:
+        """A holder may give up its session in an outage of ZooKeeper. Without a znode, any session may hold the lock."""
+        history = self.term.timeline.history
+        if self.term.owned is None:
+            awaited = list(nodes_of_sessions(history))
+        else:
+            awaited = [owned.session for owned in (self.term.owned, *self._later_owners())]
+        for session in awaited:
+            yield from expiry_waits(history, session)
 
     def _further_failures(self) -> Iterator[Block]:
         """The time restarts if a fault ends the next in line too, because its session has to expire as well."""
