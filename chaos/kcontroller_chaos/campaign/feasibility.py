@@ -24,6 +24,7 @@ from kcontroller_chaos.campaign.tables import InvalidEntryError
 from kcontroller_chaos.catalogue.needs import Need
 from kcontroller_chaos.catalogue.placement import check_placement
 from kcontroller_chaos.compat.plain_names import plain_name
+from kcontroller_chaos.faults.lagging_follower import LaggingFollower
 from kcontroller_chaos.injection import KeyProblem, Placement
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.workloads import Workload
@@ -88,7 +89,7 @@ class Feasibility:
                 yield InvalidEntryError("thresholds", 0, *problem)
 
     def ineffective_entries(self, campaign: Campaign, document: Mapping[str, Any]) -> Iterator[InvalidEntryError]:
-        """Yields a variant's other entries that can never take effect. `document` is its parsed TOML."""
+        """Yields a variant's other entries that cannot have the intended effect. `document` is its parsed TOML."""
         for section, index, problem in self._problems(campaign, document):
             if problem is not None:
                 yield InvalidEntryError(section, index, *problem)
@@ -106,6 +107,8 @@ class Feasibility:
             yield "workload", index, self._action_problem(spec.admin_action, position)
         for index, fault in enumerate(campaign.faults):
             yield "faults", index, self._fault_problem(fault) if tolerates_placement(fault) else None
+            if isinstance(fault.fault, LaggingFollower):
+                yield "faults", index, fault.fault.expiry_problem(placement_of(campaign.cluster, added=0))
         if campaign.generator is not None:
             for problem in self._generator_problems(campaign.generator):
                 yield "generator", 0, problem

@@ -12,6 +12,7 @@ from typing import Any, Literal, NotRequired, TypedDict, cast
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts
 from kcontroller_chaos.analysis.clients.availability import ClientSpan
 from kcontroller_chaos.analysis.ownership.failovers import Failover
+from kcontroller_chaos.analysis.server_faults import ServerReach
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.history.rundir import read_document
 
@@ -183,6 +184,7 @@ class Verdicts(Findings):
     did_not_come: list[str]
     records: NotRequired[RecordCounts]
     respawns: NotRequired[list[Respawn]]
+    server_faults: NotRequired[list[ServerReach]]
 
 
 class Span(TypedDict):

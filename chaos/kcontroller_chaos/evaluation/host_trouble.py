@@ -10,6 +10,7 @@ from kcontroller_chaos.analysis.health.exits import exit_cause
 from kcontroller_chaos.analysis.health.programs import session_timeout_us
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import FOREVER, end_us, seconds
+from kcontroller_chaos.analysis.server_faults import lag_may_expire
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, FINAL_WAIT_US, HARMFUL_STALL_SHARE
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
@@ -108,8 +109,8 @@ def _caused(history: History, node: int, loss: Event, timeout_us: int) -> bool:
     if loss["kind"] == ProcessExited.kind:
         return bool(exit_cause(history, loss))
 
-    faults = (fault for fault in fault_periods(history) if fault.stops(node) or not fault.nodes)
-    if any(fault.reaches(loss["t_us"], timeout_us) for fault in faults):
+    recent = [fault for fault in fault_periods(history) if fault.reaches(loss["t_us"], timeout_us)]
+    if any(fault.stops(node) or not fault.nodes or lag_may_expire(history, fault, node) for fault in recent):
         return True
 
     exits_us = (event["t_us"] for event in history.of(ProcessExited) if event["node"] == node)

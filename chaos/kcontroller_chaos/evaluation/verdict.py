@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import analyse
+from kcontroller_chaos.analysis.server_faults import server_faults
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.catalogue.limits import LIMITS
@@ -39,6 +40,7 @@ from kcontroller_chaos.evaluation.recovery import elections, fault_records
 from kcontroller_chaos.evaluation.refusals import refusal_notes
 from kcontroller_chaos.evaluation.respawns import respawn_notes
 from kcontroller_chaos.evaluation.run_kinds import MeasuredRun, measure_cluster, measure_program
+from kcontroller_chaos.evaluation.server_lines import server_notes
 from kcontroller_chaos.evaluation.service_figures import write_notes
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.windows import violation_start_us
@@ -202,6 +204,9 @@ def evaluate_history(
         did_not_come=[],
     )
     measured.add_optional_keys(verdicts)
+    if on_servers := server_faults(history):
+        verdicts["server_faults"] = on_servers
+        verdicts["notes"] += server_notes(on_servers)
 
     # Combine the parts: first with all violations, then without the known failures.
     verdicts["overall"] = overall_verdict(verdicts)

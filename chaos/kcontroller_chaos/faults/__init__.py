@@ -83,6 +83,8 @@ class Fault(ABC):
     """
     may_miss: ClassVar[bool] = False
     """Whether the fault is armed for an event that may not occur. A generated fault that misses its event is skipped."""
+    observation_hint: ClassVar[str] = ""
+    """Advice that is added to the error message if `observe` times out."""
     needs_workload: ClassVar[bool] = False
     """Whether the effect only shows when the cluster has work to do. Later admin actions then wait until it is applied."""
     needs: ClassVar[tuple[Capability[object], ...]] = ()

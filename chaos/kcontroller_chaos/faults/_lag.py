@@ -94,6 +94,7 @@ class EnsembleLag:
             "behind": behind,
             "zxid": on.feed.zxid,
             "t_us": on.clock.now_us(),
+            "server": follower.server,
             "servers": sorted(links.lags_ms()),
             "moved": follower.moved,
         }

@@ -16,7 +16,7 @@ from kcontroller_chaos.faults._hold_points import WORKLOAD
 from kcontroller_chaos.faults._lag import EnsembleLag, SimulatedLag
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import SIMULATOR_FAULTS, ZOOKEEPER_LAG
-from pytest_kcontroller.infra.zookeeper.ports import SYNC_LIMIT_MS
+from pytest_kcontroller.infra.zookeeper.ports import SYNC_LIMIT_MS, lag_expiry_warning, lag_risks_expiry
 
 MAX_ENSEMBLE_LAG_MS = SYNC_LIMIT_MS * 3 // 4
 """Leaves a margin for a busy machine."""
@@ -37,6 +37,7 @@ duration_s = 2
     ends_session = True
     claims = (PROCESS, SESSION)
     may_miss = True
+    observation_hint = "the lag may be too short to observe, so try a longer `lag_ms`"
     needs_workload = True
     needs = (ZOOKEEPER_LAG,)
 
@@ -50,6 +51,13 @@ duration_s = 2
             what = f"the leader of a real ensemble may drop a follower that lags by {self.lag_ms} ms"
             return "lag_ms", what, f"use at most {MAX_ENSEMBLE_LAG_MS}, or the fault zookeeper_isolate_server"
         return Fault.check_placement(self, at)
+
+    def expiry_problem(self, at: Placement) -> KeyProblem | None:
+        """Returns a warning if the lag may expire sessions. That is allowed, so it is no placement problem."""
+        if at.zookeeper_servers > 1 and lag_risks_expiry(self.lag_ms, at.session_timeout_ms):
+            what = lag_expiry_warning(self.lag_ms, at.session_timeout_ms)
+            return "lag_ms", what, "to keep them, lower `lag_ms` or raise `session_timeout_ms`"
+        return None
 
     async def inject(self, on: Injection) -> None:
         await self._steps(on).inject(on)

@@ -98,6 +98,7 @@ class FaultRunner:
         self._effects, self._invalid = _recorded_effects(fault)
         self._if_possible = if_possible
         self._may_miss = fault.may_miss and not noop
+        self._observation_hint = fault.observation_hint
         self.nodes = tuple(member.node for member in members if member.node != NO_NODE)
         self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
         restarts = fault.on_zookeeper or self.exit_statuses is not None
@@ -165,7 +166,10 @@ class FaultRunner:
         try:
             evidence = await _run_step("observe", self._within_s(), self._evidence)
         except _StepFailedError as error:
-            self._fail(FaultNotObserved, error.why, skip=(error.timed_out or error.reported) and self._may_miss)
+            why = error.why
+            if error.timed_out and self._observation_hint:
+                why = f"{why}; {self._observation_hint}"
+            self._fail(FaultNotObserved, why, skip=(error.timed_out or error.reported) and self._may_miss)
             return False
         if self._links.bypass is not None:
             self._record(FaultNotObserved, why=self._links.bypass)

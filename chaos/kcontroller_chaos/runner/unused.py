@@ -23,6 +23,11 @@ def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend)
         yield from dropped_options("assignment", own.assignment, settings.strategy, campaign.file)
     if own.kafka_release is not None and campaign.program is None and not backend.releases:
         yield f"`kafka_release` has no effect on backend {backend.name}, which runs the built-in nodes"
+    if settings.peer_proxies:
+        from pytest_kcontroller.infra.jvm.java import peer_proxy_warning  # a simulated run needs no Java
+
+        if warning := peer_proxy_warning():
+            yield warning
 
     if not settings.strict_policies and not campaign.thresholds.choices_differed:
         return

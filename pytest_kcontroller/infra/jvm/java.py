@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, UsageError, install_hint
+from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, MissingExtraError, UsageError, install_hint
 from pytest_kcontroller.infra.jvm.downloads import Download, download_cache
 from pytest_kcontroller.infra.jvm.environment import OPTION_VARIABLES, OPTIONS_NOTICE, has_agent, jvm_environment
 from pytest_kcontroller.model.text import printable
@@ -27,6 +27,8 @@ LAST_LINES = 5
 DEBIAN = Path("/usr/share/java")
 OLDEST_ZOOKEEPER = (3, 6)
 """The first release with multi-read requests, which clusters use to read many znodes at once."""
+OLDEST_WITH_PEER_PROXIES = (3, 6, 2)
+"""The first release whose servers may know each other by different addresses (ZOOKEEPER-3829)."""
 ZOOKEEPER_RELEASE = "3.9.5"
 """The release that is downloaded."""
 _ZOOKEEPER_ARTIFACTS = (
@@ -245,6 +247,21 @@ def check_zookeeper_version(version: str) -> None:
             f"ZooKeeper {version} is too old: a cluster needs {oldest} or newer, for multi-read requests",
             hint=f"use a newer image, set {ZOOKEEPER_HOME} to newer jars, or unset it and {install_hint('embedded')}",
         )
+
+
+def peer_proxy_warning() -> str | None:
+    """Returns a warning if the embedded ZooKeeper is too old for proxies between its servers."""
+    try:
+        version = zookeeper_version()
+    except KControllerError:  # starting a server reports it
+        return None
+    if not _older(version, OLDEST_WITH_PEER_PROXIES):
+        return None
+    oldest = ".".join(map(str, OLDEST_WITH_PEER_PROXIES))
+    return (
+        f"peer proxies need ZooKeeper {oldest} or newer: with {version}, the ensemble stalls after a change of its "
+        f"leader (ZOOKEEPER-3829); set {ZOOKEEPER_HOME} to newer jars"
+    )
 
 
 def classpath_jars(classpath: str) -> Iterator[Path]:

@@ -14,6 +14,7 @@ from typing import Any, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.cleanup import stop_all
+from pytest_kcontroller.infra.jvm.java import peer_proxy_warning
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
 from pytest_kcontroller.infra.zookeeper.four_letter_words import ServerStatus
@@ -165,8 +166,13 @@ class Ensemble:
         return self._links.lags_ms.get(number, 0)
 
     async def isolate(self, number: int) -> None:
-        """Cuts a server off from its peers. It serves its clients until syncLimit has passed. Raises UsageError."""
+        """Cuts a server off from its peers. It serves its clients until syncLimit has passed. Raises UsageError.
+
+        Raises EnvironmentFailure for the leader of a release that would stall under its successor.
+        """
         self._check_has_proxies(number)
+        if (warning := peer_proxy_warning()) and (await self.modes())[number] == "leader":
+            raise EnvironmentFailure(warning)
         self._disrupted = self.ever_faulted = True
         await self._links.isolate(number)
 

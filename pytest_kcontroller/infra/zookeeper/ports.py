@@ -22,6 +22,19 @@ LAST_PORT = 65535
 ATTEMPTS = 20
 
 
+def lag_risks_expiry(lag_ms: float, session_timeout_ms: float) -> bool:
+    """Whether a follower's lag can expire the sessions of its clients.
+
+    A follower reports its live sessions only in response to the leader's ping (ZooKeeper's Learner.ping), which the lag
+    delays. The last report may be older by a client's ping interval, a third of the timeout, and by a tick.
+    """
+    return lag_ms + TICK_MS > session_timeout_ms * 2 / 3
+
+
+def lag_expiry_warning(lag_ms: int, session_timeout_ms: int) -> str:
+    return f"a lag of {lag_ms} ms can expire the sessions on that ZooKeeper server, whose timeout is {session_timeout_ms} ms"
+
+
 class ReservedPort:
     """Reserves a port on all loopback addresses, since the proxies of the links to one node listen on several.
 

@@ -4,8 +4,9 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.runner.run import Options, check, cluster_settings
+from kcontroller_chaos.runner.run import Options, check, cluster_settings, setting_notes
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
+from pytest_kcontroller.infra.jvm.java import ZOOKEEPER_HOME
 
 LAG = '[[faults]]\nkind = "lagging_follower"\ntarget = "node:0"\nat_s = 1\n'
 ISOLATION = '[[faults]]\nkind = "zookeeper_isolate_server"\nat_s = 1\n'
@@ -66,3 +67,20 @@ def test_an_impossible_fault_is_rejected(load, servers, text, message):
 def test_an_unsuitable_backend_is_rejected(load, tmp_path, servers, text, options, message):
     with pytest.raises(NotOnThisBackend, match=message):
         check(load(servers, text), Options(out=tmp_path, **options))
+
+
+@pytest.mark.parametrize(("servers", "lag_ms", "noted"), [(3, 600, False), (3, 601, True), (1, 1500, False)])
+def test_a_real_lag_near_the_session_timeout_gets_a_note(load, servers, lag_ms, noted):
+    campaign = load(servers, f"session_timeout_ms = 1200\n{LAG}lag_ms = {lag_ms}")
+    assert ["can expire the sessions" in note for note in campaign.notes] == [True] * noted
+
+
+@pytest.mark.parametrize(
+    ("version", "text", "noted"), [("3.6.1", LAG, True), ("3.6.2", LAG, False), ("3.6.1", "", False)]
+)
+def test_peer_proxies_on_an_old_zookeeper_get_a_note(load, tmp_path, monkeypatch, version, text, noted):
+    (tmp_path / "lib").mkdir()
+    (tmp_path / "lib" / f"zookeeper-{version}.jar").touch()
+    monkeypatch.setenv(ZOOKEEPER_HOME, str(tmp_path))
+    notes = setting_notes(load(3, text), Options(out=tmp_path))
+    assert ["peer proxies need ZooKeeper 3.6.2" in note for note in notes] == [True] * noted

@@ -80,9 +80,9 @@ def read_anomalies(history: History) -> Mapping[str, Anomaly]:
     visible_us = {key: write.end_us for key, write in written.items() if write.outcome == OK}
     known = defaultdict[Thread, dict[object, int]](dict)
     """The values that each thread has written or read, with the lowest id that a later operation can have."""
-    for key, write in written.items():
-        if write.outcome == OK and write.order:
-            known[write.thread][key] = write.id + 1
+    for stored in analysis.acknowledged:
+        if stored.order:
+            known[stored.thread][identity(stored.value)] = stored.id + 1
 
     sources: dict[str, set[str]] = {}
     for read in _reads(history):

@@ -72,8 +72,9 @@ def test_a_fault_without_effect_is_not_observed(kcluster_module, chaos, monkeypa
     monkeypatch.setattr(kcluster_module._cluster.zookeeper, method, leave_the_links_alone)
     monkeypatch.setattr(fault, "within_s", lambda *_: 1.5)
     injected = chaos.inject(fault.kind, **parameters)
-    with pytest.raises(EnvironmentFailure, match="was not observed: no evidence within"):
+    with pytest.raises(EnvironmentFailure, match="was not observed: no evidence within") as raised:
         injected.heal()
+    assert ("try a longer `lag_ms`" in str(raised.value)) == (fault is LaggingFollower)
     chaos._faults.clear()  # otherwise teardown raises the same failure again
 
 
