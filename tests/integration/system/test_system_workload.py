@@ -60,6 +60,12 @@ def test_clients_that_misbehave(kc_system: KSystems, tmp_path: Path) -> None:
     assert_fails(system, "head -c 17000000 /dev/zero; sleep 600", "longer than 16 MiB")
     assert_fails(system, "truncate -s 600M /dev/stderr; sleep 600", "more than 512 MiB")
     assert_fails(system, "echo hello", "printed no operation")
+    with pytest.raises(EnvironmentFailure, match="exited before it was ready"), system.workload("true", ready="log:up"):
+        pytest.fail("the block began")
+    flag = tmp_path / "up"
+    starting = shell(f"sleep 0.5; touch {flag}; {echo(type='ok', f='ping')}; echo up >&2")
+    with system.workload(starting, ready="log:up"):
+        assert flag.exists()
 
     # This one ignores SIGTERM with an open invoke, has a child, and ends with a long read without a newline.
     pid = tmp_path / "pid"
