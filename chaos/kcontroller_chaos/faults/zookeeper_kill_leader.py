@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._zookeeper import LEADER, ServerFault, all_exited, modes, servers_with_role
 from kcontroller_chaos.injection import Evidence, Injection
-from pytest_kcontroller.errors import EnvironmentFailure
 
 
 class KillLeader(ServerFault):
@@ -29,13 +28,6 @@ duration_s = 3
         return (effects.ZooKeeperDown(servers="leader"),)
 
     async def select_servers(self, on: Injection) -> Sequence[int]:
-        # Every campaign loads this module, and a simulated one needs nothing of real clusters.
-        from pytest_kcontroller.cluster.real.cluster import RealCluster
-        from pytest_kcontroller.infra.jvm.java import peer_proxy_warning
-
-        has_proxies = isinstance(on.cluster, RealCluster) and on.cluster.settings.peer_proxies
-        if has_proxies and (warning := peer_proxy_warning()):
-            raise EnvironmentFailure(warning)
         return (await servers_with_role(on, LEADER))[:1]
 
     async def probe(self, on: Injection) -> Evidence | None:

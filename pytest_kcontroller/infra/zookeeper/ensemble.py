@@ -15,6 +15,7 @@ from typing import Any, Self
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.jvm.java import peer_proxy_warning
+from pytest_kcontroller.infra.progress import report_progress
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
 from pytest_kcontroller.infra.zookeeper.four_letter_words import ServerStatus
@@ -74,6 +75,8 @@ class Ensemble:
         """
         if peer_proxies:
             check_peer_proxies(count, embedded=image is None, config=config)
+            if warning := peer_proxy_warning():
+                report_progress(warning)  # the run's note comes only after a stall has timed out
         members: Sequence[EnsembleMember] = ()
         if count > 1:
             members = (
@@ -166,13 +169,8 @@ class Ensemble:
         return self._links.lags_ms.get(number, 0)
 
     async def isolate(self, number: int) -> None:
-        """Cuts a server off from its peers. It serves its clients until syncLimit has passed. Raises UsageError.
-
-        Raises EnvironmentFailure for the leader of a release that would stall under its successor.
-        """
+        """Cuts a server off from its peers. It serves its clients until syncLimit has passed. Raises UsageError."""
         self._check_has_proxies(number)
-        if (warning := peer_proxy_warning()) and (await self.modes())[number] == "leader":
-            raise EnvironmentFailure(warning)
         self._disrupted = self.ever_faulted = True
         await self._links.isolate(number)
 
