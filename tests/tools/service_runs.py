@@ -38,6 +38,13 @@ class Service:
         self._events.append((at_s, ended(0, f"0x{node}", LEADER)))
         return self
 
+    def claims(self, at_s: float, node: int) -> Self:
+        t_us = round(at_s * 1e6)
+        self._events.append(
+            (at_s, engine("program.said", node=node, said={"leads": LEADER}, since_us=t_us, at_us=t_us))
+        )
+        return self
+
     def fault(
         self, at_s: int, kind: str, node: int, *, until_s: float, takes_s: float = 0, target: str = f"owner-of:{LEADER}"
     ) -> Self:

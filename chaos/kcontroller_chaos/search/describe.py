@@ -18,6 +18,7 @@ from kcontroller_chaos.evaluation.documents import Part, PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.explain import by_importance
 from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
+from kcontroller_chaos.evaluation.server_lines import server_line
 from kcontroller_chaos.invariants import kcontroller_invariants
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from pytest_kcontroller.model.plugin_wording import describe_effect, never_occurred, occurred
@@ -52,6 +53,7 @@ def summary_line(run: RunSummary, verdict: str | None = None) -> str:
     return ", ".join(items) + (f"  {run.directory}" if run.directory else "")
 
 
+_SHOWN_EXCUSE_US = 100_000
 _ANOMALIES = {
     "records_duplicated": "duplicated in the log",
     "records_skipped": "skipped",
@@ -72,6 +74,11 @@ def _figure_items(details: Verdicts) -> Iterator[str]:
         worst = max(failovers, key=lambda failover: (failover["outcome"] == "unfinished", failover["elapsed_us"]))
         took = f"{'unfinished after' if worst['outcome'] == 'unfinished' else 'in'} {worst['elapsed_us'] / 1e6:.1f} s"
         yield f"failover {took}" + (f" (worst of {len(failovers)})" if len(failovers) > 1 else "")
+        if (excused_us := worst.get("excused_us", 0)) >= _SHOWN_EXCUSE_US:
+            yield f"{excused_us / 1e6:.1f} s of it excused"
+        claims_us = [failover["claimed_after_us"] for failover in failovers if "claimed_after_us" in failover]
+        if claims_us and worst["outcome"] != "unfinished":
+            yield f"successor leads after {max(claims_us) / 1e6:.1f} s"
     figures = details.get("figures", {})
     records: Mapping[str, Any] = details.get("records") or {}
     for noun in ("records", "writes"):
@@ -115,6 +122,8 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
                 operation for operation in operations if verbose or not operation["id"].startswith(GENERATED_ID_PREFIX)
             ]
             lines += [f"operations: {text}" for text in describe_unsuccessful(listed)]
+        if verbose or only_run or run.verdict != Outcome.HELD:
+            lines += map(server_line, details.get("server_faults", ()))
         lines += [f"[[expected]] entry has expired: {reason}" for reason in details.get("lapsed", ())]
         if verbose:
             lines += _coverage_lines(run, details)
@@ -236,7 +245,12 @@ def _failover_line(entry: Failover) -> str:
         "kept": f"{node} kept {path}",
         "unfinished": f"no node had taken {path} over from {node} {after}",
     }
-    return f"{plain_name(entry['fault'] or 'no fault')} ({entry['kind']}): {outcomes[entry['outcome']]}"
+    line = f"{plain_name(entry['fault'] or 'no fault')} ({entry['kind']}): {outcomes[entry['outcome']]}"
+    if entry.get("excused_us"):
+        line += f", of which {entry['excused_us'] / 1e6:.3f} s are excused"
+    if "claimed_after_us" in entry:
+        line += f"; the claim came after {entry['claimed_after_us'] / 1e6:.3f} s"
+    return line
 
 
 def never_exercised_notes(run: RunSummary) -> list[str]:

@@ -201,3 +201,36 @@ def test_a_comparison_reports_failovers_that_finish_in_neither_variant():
         "failover_ms": -2000, "respawns": 0, "unexplained_respawns": 0,
     }  # fmt: skip
     assert sum("A failover never finished in 1 of the runs" in note for note in result.notes) == 2
+
+
+def slow_successor(**thresholds):
+    service = Service().claims(0.1, 0).fault(2, "kill", 0, until_s=15).loses(4, 0).owns(4.5, 1).claims(12, 1)
+    return service.verdicts(**thresholds)
+
+
+def test_the_output_shows_when_the_successor_leads():
+    verdicts = slow_successor()
+    assert verdicts["figures"]["failover_ms"] == 2500
+    assert describe.summary_line(summary(verdicts)).endswith(", failover in 2.5 s, successor leads after 10.0 s")
+    line = "kill-2 (kill): /leader passed from node 0 to node 1 after 2.500 s; the claim came after 10.000 s"
+    assert line in describe.detail_lines(summary(verdicts), verbose=True)
+
+
+@pytest.mark.parametrize(
+    ("limit_ms", "overall", "noted"),
+    [(2499, "violated", False), (2500, "held", True), (9999, "held", True), (10_000, "held", False)],
+)
+def test_a_limit_that_only_the_claim_exceeds_has_a_note(limit_ms, overall, noted):
+    verdicts = slow_successor(max_failover_ms=limit_ms)
+    note = "not checked by max_failover_ms: the time until node 1 claimed /leader, 10.000 s after kill-2 (kill)"
+    assert verdicts["overall"] == overall
+    assert any(text.startswith(note) for text in verdicts["notes"]) is noted
+
+
+def test_the_output_shows_the_excused_time():
+    service = Service().exits(4, 0, 1).loses(5, 0).owns(7, 1)
+    service.fault(2, "pause", 1, until_s=6).fault(3, "pause", 2, until_s=6)
+    verdicts = service.verdicts([{"kind": "one_owner", "path": "/leader"}])
+    assert describe.summary_line(summary(verdicts)).endswith(", failover in 3.0 s, 2.0 s of it excused")
+    lines = describe.detail_lines(summary(verdicts), verbose=True)
+    assert any(line.endswith("after 3.000 s, of which 2.000 s are excused") for line in lines)
