@@ -57,7 +57,8 @@ class ClientReadiness:
     async def check_after_exit(self) -> None:
         """A client may exit between two polls. Raises EnvironmentFailure if it was never ready."""
         if not self._ready.is_set() and (reason := await self._not_ready_reason()):
-            raise self._launch.failure(f"exited before it was ready: {reason}", "check the key `ready`")
+            hint = "its output may say why it exited; if it had done its work, check the key `ready`"
+            raise self._launch.failure(f"exited before it was ready: {reason}", hint)
         self._ready.set()
 
     async def _not_ready_reason(self) -> str | None:
