@@ -16,11 +16,11 @@ def route(topics: Sequence[Topic]) -> list[Topic]:
 
     A message that reached no topic stays with the one that declared it. Raises UsageError if an identity fails.
     """
-    routed = {topic.name: topic for topic in topics}
+    divided: dict[str, Topic] = {}
     for topic in topics:
         if alternatives := [other for other in topics if other.alternative_of == topic.name]:
-            routed.update((member.name, member) for member in _divide(topic, alternatives))
-    return list(routed.values())
+            divided.update((member.name, member) for member in _divide(topic, alternatives))
+    return [divided.get(topic.name, topic) for topic in topics]
 
 
 def _divide(main: Topic, alternatives: Sequence[Topic]) -> list[Topic]:
