@@ -75,7 +75,7 @@ def test_selectors(tmp_path):
     assert "TestSwings::test_rule[settled-preference] FAILED" in output
     assert "unclean-election: waived" in output and "unclean-election: noted" in output
     (note,) = [line for line in output.splitlines() if line.startswith("kcontroller: ")]
-    assert "TestNoted.test_rule[unclean-election]: unclean-election: no leader is elected" in note
+    assert "TestNoted::test_rule[unclean-election]: unclean-election: no leader is elected" in note
 
 
 def test_strategies(tmp_path):
