@@ -27,6 +27,7 @@ __all__ = [
     "Address",
     "Assignment",
     "Broker",
+    "Endpoint",
     "LeaderAndIsr",
     "TopicPartition",
     "TopicState",
@@ -84,6 +85,15 @@ class Address:
         return cls(match["ipv6"] or match["name"], int(match["port"]))
 
 
+@dataclass(frozen=True, slots=True)
+class Endpoint:
+    """A listener that a broker has registered. `protocol` is its security protocol, such as PLAINTEXT or SASL_SSL."""
+
+    listener: str
+    address: Address
+    protocol: str = "PLAINTEXT"
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Broker:
     """A broker registration in `/brokers/ids/<id>`. `epoch` is the czxid of that znode (Kafka 2.2+, KAFKA-7235)."""
@@ -92,6 +102,12 @@ class Broker:
     address: Address
     epoch: int = UNKNOWN_EPOCH
     rack: str | None = None
+    endpoints: tuple[Endpoint, ...] = field(default=(), compare=False, repr=False)
+    """Every registered listener. Empty means one listener, named PLAINTEXT, at `address`."""
+
+    def address_of(self, listener: str) -> Address | None:
+        """Returns the address of the listener with this name, or None if it is not among `endpoints`."""
+        return next((endpoint.address for endpoint in self.endpoints if endpoint.listener == listener), None)
 
 
 @dataclass(frozen=True, slots=True)

@@ -98,6 +98,14 @@ class NodeSettings:
     """The result of RunStart.encode(), or None if the run starts now."""
     record_metadata: Annotated[bool, ANY] = False
     """Whether to record each metadata update, which the timed invariants need."""
+    controllers: tuple[int, ...] = ()
+    """The ids of the controller-only nodes, which lead Apache Kafka's brokers and hold no replicas."""
+    listeners: Annotated[Mapping[str, str], mapping_of(_ADDRESS)] = field(default_factory=dict)
+    """Listener name -> the HOST:PORT to register, in place of `advertise`. The first is the inter-broker listener."""
+    client_listen: _Address | None = None
+    """The address at which a controller-only node serves clients, and relays to a broker's CLIENT listener."""
+    zookeeper_user: str | None = None
+    """USER:PASSWORD for ZooKeeper's `digest` scheme."""
 
     def __post_init__(self) -> None:
         """Validates the settings. Raises a UsageError that names the invalid key."""
@@ -105,6 +113,10 @@ class NodeSettings:
             raise UsageError(problem.what, where=f"setting `{problem.path.removeprefix('.')}`", hint=problem.hint)
         if (wrong := find_invalid(self.config)) is not None:
             raise UsageError(wrong.what, where=f"setting `config`, {wrong.name}", hint=wrong.hint)
+
+    @property
+    def controller_only(self) -> bool:
+        return self.node_id in self.controllers
 
     def link(self, target: str, plane: str) -> Address | None:
         """Returns the proxy's address for `target` and one kind of traffic (`plane`), or None to connect directly."""
