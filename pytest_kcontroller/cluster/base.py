@@ -9,10 +9,12 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import Any, NoReturn, Protocol, TypeVar
 
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
+from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.admin.topics import (
     added_partitions_request,
     check_added,
@@ -24,7 +26,8 @@ from pytest_kcontroller.cluster.admin.topics import (
     write_topic,
 )
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS, Capability
-from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, REQUEST_S, Cluster
+from pytest_kcontroller.cluster.controllers import check_replicas
 from pytest_kcontroller.cluster.owners import describe_children, ephemeral_owner, read_owner
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.cluster.reports import pending_work
@@ -35,6 +38,7 @@ from pytest_kcontroller.cluster.tree import (
     read_tree,
     report_mismatch,
     unfinished,
+    unknown_leader,
     unsettled,
 )
 from pytest_kcontroller.cluster.usage_errors import unknown_node
@@ -46,9 +50,9 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.config_input import UNDECLARED, config_input
 from pytest_kcontroller.model.history import PluginChosen, Record, StrategyBadAnswer
 from pytest_kcontroller.model.history.codes import Reason, Unfinished
-from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
+from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.model.topology import MAX_NODE_ID
-from pytest_kcontroller.model.toxics import Direction, cut_toxics, slow_toxics
+from pytest_kcontroller.model.toxics import LATENCY, Direction, cut_toxics, slow_toxics
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
 from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS, assigner_for
@@ -122,6 +126,8 @@ class ClusterSettings:
     """A release of Apache Kafka, `jars:DIR`, `image:NAME` or `command:CMD`. None: the environment's, or the default."""
     peer_proxies: bool = False
     """Whether the servers of the ZooKeeper ensemble reach each other through proxies."""
+    controllers: int = 0
+    """The number of additional built-in nodes that only control Kafka's brokers. See `controllers.check_controllers`."""
 
     def __post_init__(self) -> None:
         if self.ids == tuple(range(len(self.ids))):  # default ids follow `nodes`, also in dataclasses.replace()
@@ -134,6 +140,20 @@ class ClusterSettings:
         """The ids of the initial nodes, followed by those that added nodes get."""
         first_added = max(self.ids, default=-1) + 1
         return (*self.ids, *range(first_added, first_added + MAX_ADDED_NODES))
+
+    @property
+    def controller_ids(self) -> tuple[int, ...]:
+        """The controllers' ids: from 101, or from 201, 301 and so on if a broker may have one of those."""
+        if not self.controllers:
+            return ()
+        brokers = frozenset(self.possible_ids)
+        candidates = (range(first, first + self.controllers) for first in count(101, 100))
+        return tuple(next(ids for ids in candidates if brokers.isdisjoint(ids)))
+
+    @property
+    def all_ids(self) -> tuple[int, ...]:
+        """The ids of the initial nodes, followed by those of the controllers."""
+        return (*self.ids, *self.controller_ids)
 
     @property
     def rack_aware_default(self) -> bool:
@@ -155,13 +175,18 @@ class ClusterSettings:
         """Returns the node's rack. An added node joins the rack with the fewest nodes, the first by name on a tie."""
         if node in self.ids or not self.racks:
             return self.racks.get(node)
+        if node in self.controller_ids:  # Kafka creates no topic if only some registered nodes have a rack
+            return min(self.racks.values())
         sizes = Counter(sorted(self.racks.values()))
         for _ in range(self.position(node) - self.nodes):
             sizes[min(sizes, key=sizes.__getitem__)] += 1
         return min(sizes, key=sizes.__getitem__)
 
     def for_node(self, node: int, *, zookeeper: str, listen: str) -> NodeSettings:
-        """Returns the settings of one built-in node."""
+        """Returns the settings of one built-in node. A controller gets only the Kafka settings that it knows."""
+        config = self.config
+        if self.controllers:
+            config = {setting.name: config[setting.name] for setting in KAFKA_CONFIG if setting.name in config}
         return NodeSettings(
             node_id=node,
             zookeeper=zookeeper,
@@ -171,7 +196,7 @@ class ClusterSettings:
             log_dirs=self.log_dirs,
             selectors=self.selectors,
             assignment=None if self.rack_aware_default else self.strategy,
-            config=self.config,
+            config=config,
             plugins=self.plugins,
             plugin_limit_s=scale_timeout(self.plugin_limit_s),
             seed=self.seed,
@@ -219,6 +244,7 @@ class BaseCluster(Cluster):
     def __init__(self, settings: ClusterSettings, directory: Path, plugins: Plugins | None = None) -> None:
         self.settings = settings
         self.directory = directory
+        self._controller_ids = settings.controller_ids
         self._randrange = NamedRng(settings.seed).stream("cluster/topics").randrange
         self._plugins = plugins or load_plugins(settings.plugins)
         limit_s = scale_timeout(settings.plugin_limit_s)
@@ -251,11 +277,14 @@ class BaseCluster(Cluster):
     async def renew_admin(self) -> None:
         """Replaces `admin` after its session has expired."""
 
-    def has(self, wanted: Capability[object]) -> bool:
-        return wanted in self.capabilities
+    def has(self, wanted: Capability[object], node: int | None = None) -> bool:
+        return wanted in (support.CONTROLLERS if node in self.controllers else self.capabilities)
 
-    def capability(self, wanted: Capability[T]) -> T:
-        if not self.has(wanted):
+    def capability(self, wanted: Capability[T], node: int | None = None) -> T:
+        if not self.has(wanted, node):
+            if node is not None and self.controllers:
+                role = "only controls" if node in self.controllers else "is a Kafka broker"
+                raise NotOnThisBackend(f"node {node} {role}, so it does not support {wanted}")
             raise NotOnThisBackend(f"this backend does not support {wanted}")
         provider: T = next(provider for provider in self._providers if wanted.protocol in type(provider).__mro__)
         return provider
@@ -264,7 +293,19 @@ class BaseCluster(Cluster):
 
     @property
     def nodes(self) -> tuple[int, ...]:
-        return tuple(sorted(self._nodes))
+        return tuple(sorted(self._nodes.keys() - self.controllers))
+
+    @property
+    def all_nodes(self) -> tuple[int, ...]:
+        return (*self.nodes, *self.controllers)
+
+    @property
+    def all_running(self) -> tuple[int, ...]:
+        return tuple(node for node in self.all_nodes if self._nodes[node].alive)
+
+    @property
+    def controllers(self) -> tuple[int, ...]:
+        return self._controller_ids
 
     @property
     def racks(self) -> Mapping[int, str]:
@@ -314,7 +355,7 @@ class BaseCluster(Cluster):
 
     def _next_node_id(self) -> int:
         """Returns the id for a new node. Raises UsageError if no node can join now."""
-        if paused := [node for node in self.running if self.process_state(node) == "T"]:
+        if paused := [node for node in self.all_running if self.process_state(node) == "T"]:
             raise UsageError(
                 f"node {paused[0]} is paused, so it cannot receive a new node's address", hint="resume it first"
             )
@@ -354,10 +395,11 @@ class BaseCluster(Cluster):
         topic_id: bool = True,
         config: Mapping[str, object] | None = None,
     ) -> StrategyBadAnswer | None:
+        check_replicas(name, assignment, self.controllers)
         check_topic(name, partitions, replication_factor, assignment, self.nodes, config)
         bad_answer = None
         if assignment is None:
-            brokers, topics = cluster_load(await self.tree())
+            brokers, topics = cluster_load(await self.tree(), self.controllers)
             request = AssignmentRequest(
                 brokers=brokers,
                 partitions=partitions,
@@ -377,7 +419,8 @@ class BaseCluster(Cluster):
         self, name: str, *, partitions: int = 1, assignment: Mapping[int, Sequence[int]] | None = None
     ) -> StrategyBadAnswer | None:
         bad_answer = None
-        brokers, topics = cluster_load(await self.tree())
+        check_replicas(name, assignment, self.controllers)
+        brokers, topics = cluster_load(await self.tree(), self.controllers)
         topic, version = await self.write("a topic was read", partial(read_topic, name=name))
         if assignment is None:
             request = replace(added_partitions_request(topic, brokers, partitions), topics=topics)
@@ -423,6 +466,28 @@ class BaseCluster(Cluster):
 
     async def tree(self) -> Tree:
         return await self.read(read_tree)
+
+    async def broker_metadata(self, node: int) -> Mapping[str, Any] | None:
+        return None
+
+    async def unannounced(self, tree: Tree, topic: str | None) -> str | None:
+        if not self.controllers:
+            return None
+        for node in self.running:
+            if await self._is_reachable(node, tree) and (
+                reason := unknown_leader(tree, topic, node, await self.broker_metadata(node))
+            ):
+                return reason
+        return None
+
+    async def _is_reachable(self, broker: int, tree: Tree) -> bool:
+        """Whether the broker can receive metadata from the controller now."""
+        if tree.controller not in self.controllers or broker not in tree.brokers:
+            return False
+        if any(self.process_state(node) != "S" for node in (tree.controller, broker)):
+            return False
+        link = await self.link_state(str(tree.controller), str(broker), CONTROL_PLANE)
+        return all(toxic.type == LATENCY for toxic in link.toxics)
 
     async def leader(self, partition: TopicPartition) -> int | None:
         return await self.read(lambda session: read_leader(session, partition))
@@ -528,7 +593,7 @@ class BaseCluster(Cluster):
             for leader, tp in {state.leader: tp for tp, state in states.items() if state is not None}.items():
                 if (reason := await self._why_not_serving(leader)) is not None:
                     return f"{tp} is led by node {leader}, {reason}"
-            return None
+            return await self.unannounced(tree, topic)
 
         await self.wait_until(f"the partitions{f' of {topic}' if topic else ''} are online", check, timeout_s=timeout_s)
 
@@ -544,9 +609,9 @@ class BaseCluster(Cluster):
 
         Nothing is known about external brokers, or about a znode that a test wrote in a node's name.
         """
-        if broker not in self.nodes:
+        if broker not in self.all_nodes:
             return None
-        if broker not in self.running:
+        if broker not in self.all_running:
             return "which is not running"
         current = self.session(broker)
         former = [
@@ -567,8 +632,10 @@ class BaseCluster(Cluster):
         async def check() -> str | None:
             if (controller := await self.controller()) is None:
                 return "there is no controller"
-            if controller in self.nodes and controller not in self.running:
+            if controller in self.all_nodes and controller not in self.all_running:
                 return f"the controller, node {controller}, is not running"
+            if self.controllers:
+                return await self._check_introduced(controller)
             if not self.has(REPORTS):
                 return None
             counts = await self.capability(REPORTS).metrics(controller) or {}
@@ -579,6 +646,15 @@ class BaseCluster(Cluster):
             return None if known >= due else f"the controller, node {controller}, knows {known} of {due} nodes"
 
         await self.wait_until("the controller knows all nodes", check, timeout_s=timeout_s)
+
+    async def _check_introduced(self, controller: int) -> str | None:
+        """Checks that the controller has told each Kafka broker about itself and all other brokers."""
+        due = {str(node) for node in self.running}
+        for node in self.running:
+            metadata = await self.broker_metadata(node)
+            if metadata is None or metadata["controller"] != controller or not due <= metadata["brokers"].keys():
+                return f"node {node} has not received all brokers from the controller, node {controller}"
+        return None
 
     async def wait_until_converged(self, *, timeout_s: float) -> None:
         if self.has(BROKERS):
@@ -599,8 +675,8 @@ class BaseCluster(Cluster):
     async def _check_converged(self) -> str | None:
         tree = await self.tree()
         sessions = self._connected_sessions()
-        reason = self._check_connected(sessions) or unsettled(tree, sessions, self.nodes)
-        if reason is not None or not self.has(REPORTS):
+        reason = self._check_connected(sessions) or unsettled(tree, sessions, self.all_nodes)
+        if reason is not None or not self._has_reports:
             return reason
         return await self._check_reports(tree, sessions)
 
@@ -611,31 +687,39 @@ class BaseCluster(Cluster):
             return {WHOLE_CLUSTER: reason}
         if tree.corrupt:  # the controller skips such a znode, so the tree does not show what is due
             return {}
-        reasons = unfinished(tree, sessions, self.nodes)
-        if WHOLE_CLUSTER not in reasons and self.has(REPORTS) and (reason := await self._check_reports(tree, sessions)):
+        reasons = unfinished(tree, sessions, self.all_nodes)
+        if WHOLE_CLUSTER not in reasons and self._has_reports and (reason := await self._check_reports(tree, sessions)):
             reasons[WHOLE_CLUSTER] = reason
         return reasons
 
+    @property
+    def _has_reports(self) -> bool:
+        return self.has(REPORTS) or bool(self.controllers)
+
     def _connected_sessions(self) -> dict[int, int]:
-        found = {node: self.session(node) for node in self.running}
+        found = {node: self.session(node) for node in self.all_running}
         return {node: session.session_id for node, session in found.items() if session and session.connected}
 
     def _check_connected(self, sessions: Mapping[int, int]) -> str | None:
-        if paused := [node for node in self.running if self.process_state(node) == "T"]:
+        if paused := [node for node in self.all_running if self.process_state(node) == "T"]:
             return f"nodes that are paused: {paused}"
         # A disconnected node's session may be about to expire, which the znodes do not show yet.
-        if disconnected := [node for node in self.running if node not in sessions]:
+        if disconnected := [node for node in self.all_running if node not in sessions]:
             return Reason(Unfinished.NODES, f"nodes that are not connected to ZooKeeper: {disconnected}")
         return None
 
     async def _check_reports(self, tree: Tree, sessions: Mapping[int, int]) -> str | None:
-        reports = self.capability(REPORTS)
-        statuses = dict(zip(sessions, await gather_all([reports.status(node) for node in sessions]), strict=True))
+        """Compares the built-in nodes' status and the brokers' metadata with ZooKeeper."""
+        reports = self.capability(REPORTS, *self.controllers[:1])
+        builtin = [node for node in sessions if self.has(REPORTS, node)]
+        statuses = dict(zip(builtin, await gather_all([reports.status(node) for node in builtin]), strict=True))
         if unresponsive := [node for node, status in statuses.items() if status is None]:
             return Reason(Unfinished.NODES, f"nodes that do not respond: {unresponsive}")
         if stale := [node for node, status in statuses.items() if status.session != sessions[node]]:
             return Reason(Unfinished.NODES, f"nodes that do not report their latest session yet: {stale}")
-        metadata = dict(zip(sessions, await gather_all([reports.metadata(node) for node in sessions]), strict=True))
+        brokers = [node for node in sessions if node not in self.controllers]
+        read = self.broker_metadata if self.controllers else reports.metadata
+        metadata = dict(zip(brokers, await gather_all([read(node) for node in brokers]), strict=True))
         active = {node: status.active for node, status in statuses.items()}
         if reason := report_mismatch(tree, active, metadata) or pending_work(statuses.values()):
             return reason
@@ -649,7 +733,7 @@ class BaseCluster(Cluster):
         session = self.session(node)
         if session is None:
             return "it has no ZooKeeper session yet"
-        if self.has(REPORTS) and await self.capability(REPORTS).status(node) is None:
+        if self.has(REPORTS, node) and await self.capability(REPORTS, node).status(node) is None:
             return "its control socket does not respond yet"
         if not owner:
             return "it is not registered in /brokers/ids yet"

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS, Capability
 from pytest_kcontroller.cluster.tree import Tree
@@ -64,7 +64,10 @@ R = TypeVar("R", bound=Response)
 
 @with_former_names
 class Nodes(Protocol):
-    """Lists, starts and stops the nodes."""
+    """Lists, starts and stops the nodes.
+
+    `nodes`, `racks` and `running` leave out the `controllers`. Every method that takes a node also takes a controller.
+    """
 
     @property
     def nodes(self) -> tuple[int, ...]:
@@ -79,6 +82,21 @@ class Nodes(Protocol):
     @property
     def running(self) -> tuple[int, ...]:
         """The ids of the nodes that have a process, including paused ones."""
+        ...
+
+    @property
+    def controllers(self) -> tuple[int, ...]:
+        """The ids of the built-in nodes that only control Kafka's brokers. Empty without the setting `controllers`."""
+        ...
+
+    @property
+    def all_nodes(self) -> tuple[int, ...]:
+        """`nodes`, followed by `controllers`."""
+        ...
+
+    @property
+    def all_running(self) -> tuple[int, ...]:
+        """`running`, followed by the controllers that have a process."""
         ...
 
     async def add_node(self) -> int:
@@ -341,6 +359,21 @@ class Coordination(Protocol):
         """Returns a snapshot of the controller, broker and partition znodes."""
         ...
 
+    async def broker_metadata(self, node: int) -> Mapping[str, Any] | None:
+        """Returns a Kafka broker's own Metadata, or None if it does not respond or the cluster has no `controllers`.
+
+        The result is like that of `Reports.metadata`, but a partition has only `leader`, `leader_epoch`, `isr` and
+        `replicas`. `tree.metadata_pairs` takes both. Link faults do not affect the request.
+        """
+        ...
+
+    async def unannounced(self, tree: Tree, topic: str | None) -> str | None:
+        """Describes a leader of `topic`, or of any topic, that is in `tree` but not yet in a Kafka broker's Metadata.
+
+        Skips the brokers that the controller cannot reach. Returns None if the cluster has no `controllers`.
+        """
+        ...
+
     async def leader(self, partition: TopicPartition) -> int | None:
         """Returns the leader in the partition's state znode, or None if it has no leader."""
         ...
@@ -400,15 +433,18 @@ class Coordination(Protocol):
 class Cluster(Nodes, Processes, Links, Sessions, Coordination, Protocol):
     """The interface of `on.cluster` in a fault."""
 
-    def capability(self, wanted: Capability[T]) -> T:
-        """Returns the object that implements an optional feature. Raises NotOnThisBackend if the backend lacks it.
+    def capability(self, wanted: Capability[T], node: int | None = None) -> T:
+        """Returns the object that implements an optional feature. Raises NotOnThisBackend unless `has` is true.
 
         A campaign's faults are checked against the backend before anything starts.
         """
         ...
 
-    def has(self, wanted: Capability[object]) -> bool:
-        """Returns True if the cluster supports the capability."""
+    def has(self, wanted: Capability[object], node: int | None = None) -> bool:
+        """Returns True if `node` supports the capability, or by default if those in `nodes` do.
+
+        Only `controllers` differ from the other nodes: see `support.CONTROLLERS`.
+        """
         ...
 
     async def stop(self) -> None:

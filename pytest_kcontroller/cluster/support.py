@@ -23,6 +23,8 @@ BUILTIN_LOCAL: Capabilities = (*_BUILTIN_NODES, *c.PROGRAM_CAPABILITIES, *c.ENSE
 BUILTIN_IN_DOCKER: Capabilities = (*_BUILTIN_NODES, *c.PROGRAM_CAPABILITIES, c.SIZED_DISKS, c.CONTAINERS)
 KAFKA_LOCAL: Capabilities = (*_BROKERS, *c.PROGRAM_CAPABILITIES, c.DATA_LINKS)
 """The capabilities with a recent release of Kafka. See `of_kafka_release`."""
+CONTROLLERS: Capabilities = (*_BUILTIN_NODES, c.CLIENTS, c.ZOOKEEPERS, c.ZOOKEEPER_BYTES)
+"""The capabilities of a built-in node that only controls Kafka's brokers. It keeps no replica on a disk."""
 
 
 def of_kafka_release(release: str) -> Capabilities:

@@ -442,6 +442,20 @@ def _check_metadata(tree: Tree, metadata: Mapping[int, object]) -> str | None:
 
 _STATE = {"leader": "leader", "leader_epoch": "leader_epoch", "isr": "isr", "partition_epoch": "version"}
 """Maps field names in `MetadataCache.to_json` to those in `Tree.event`."""
+_CLIENT_STATE = {name: name for name in ("leader", "leader_epoch", "isr", "replicas")}
+"""The same for a Kafka broker's Metadata response, which has no partition epoch."""
+
+
+def unknown_leader(tree: Tree, topic: str | None, node: int, metadata: Mapping[str, Any] | None) -> str | None:
+    """Describes a partition of `topic`, or of any topic, for which the node's metadata lacks the tree's leader."""
+    if metadata is None:
+        return f"node {node} does not report its metadata"
+    for tp, info in sorted(tree.partitions.items()):
+        if topic in (None, tp.topic) and info.state is not None and tp.topic not in tree.deleting:
+            known = metadata["partitions"].get(str(tp))
+            if known is None or known["leader_epoch"] < info.state.leader_epoch:
+                return f"node {node} does not know yet that node {info.state.leader} leads {tp}"
+    return None
 
 
 def metadata_pairs(tree: Mapping[str, Any], metadata: Any) -> list[tuple[str, Any, Any]]:
@@ -462,6 +476,7 @@ def metadata_pairs(tree: Mapping[str, Any], metadata: Any) -> list[tuple[str, An
     for name in sorted(in_zookeeper | metadata["partitions"]):
         info = in_zookeeper.get(name)
         known = metadata["partitions"].get(name)
-        expected = info and {cache_key: info[tree_key] for cache_key, tree_key in _STATE.items()}
-        pairs.append((name, expected, known and {cache_key: known[cache_key] for cache_key in _STATE}))
+        keys = _CLIENT_STATE if known and "partition_epoch" not in known else _STATE
+        expected = info and {cache_key: info[tree_key] for cache_key, tree_key in keys.items()}
+        pairs.append((name, expected, known and {cache_key: known[cache_key] for cache_key in keys}))
     return pairs

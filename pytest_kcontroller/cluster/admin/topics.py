@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
 from pytest_kcontroller.cluster.tree import Tree
@@ -143,14 +143,18 @@ async def read_topic_config(session: ZkSession, name: str) -> Config:
     return config_input(decode_config(node.data, path))
 
 
-def cluster_load(tree: Tree) -> tuple[tuple[AssignableBroker, ...], Topics]:
-    """Returns the registered brokers, sorted by id, with their replica and leader counts, and all topics."""
+def cluster_load(tree: Tree, controllers: Collection[int] = ()) -> tuple[tuple[AssignableBroker, ...], Topics]:
+    """Returns the registered brokers, sorted by id, with their replica and leader counts, and all topics.
+
+    `controllers` are registered too, but are no brokers.
+    """
     load = Load()
     load.add_rows(
         (tp.topic, tp.partition, info.assignment.replicas, None if info.state is None else info.state.leader)
         for tp, info in tree.partitions.items()
     )
-    return tuple(load.broker(broker.id, broker.rack) for _, broker in sorted(tree.brokers.items())), load.topics()
+    brokers = [broker for node, broker in sorted(tree.brokers.items()) if node not in controllers]
+    return tuple(load.broker(broker.id, broker.rack) for broker in brokers), load.topics()
 
 
 def added_partitions_request(

@@ -153,8 +153,9 @@ class LocalHost(Host):
         )
         nodes = settings.possible_ids
         nodes += tuple(nodes[-1] + 1 + spare for spare in range(MIN_RELAYED_NODES - settings.nodes))
+        nodes = tuple(dict.fromkeys((*nodes, *settings.controller_ids)))
         self._relays = relays = await SessionRelays.start(nodes, zookeeper.connect_string, directory=work, logs=logs)
-        ends = {node: relays.addresses[node] for node in settings.ids}
+        ends = {node: relays.addresses[node] for node in settings.all_ids}
         self._links = links = await Links.start(
             ends,
             log=logs / "toxiproxy.log",

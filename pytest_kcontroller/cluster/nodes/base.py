@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import ClassVar, Generic, TypeVar
+from typing import Any, ClassVar, Generic, TypeVar
 
 from pytest_kcontroller.cluster.base import BaseCluster, NodeTable, NodeTraits
 from pytest_kcontroller.cluster.hosts.base import Host
@@ -71,7 +71,7 @@ class NodeKind(ABC, Generic[N]):
         return ()
 
     def _ids_with(self, node: int) -> list[int]:
-        return sorted({*self._settings.ids, *self.nodes, node})
+        return sorted({*self._settings.all_ids, *self.nodes, node})
 
     async def prepare(self) -> None:
         """Prepares what the nodes need, before the host starts."""
@@ -80,9 +80,10 @@ class NodeKind(ABC, Generic[N]):
         """Starts helper processes, after the host has started and before any node is created."""
 
     async def start_all(self) -> None:
-        """Starts all nodes concurrently. Raises the first StartError, since later ones may be its consequence."""
+        """Starts the nodes concurrently. Raises the first StartError, since later ones may be its consequence."""
+        down = [node for node, process in self.nodes.items() if not process.alive]
         async with Nursery() as tasks:
-            for task in [tasks.start(self.restart(node), name=f"start {node}") for node in self.nodes]:
+            for task in [tasks.start(self.restart(node), name=f"start {node}") for node in down]:
                 await task
 
     async def launch(self, node: int) -> None:
@@ -101,6 +102,10 @@ class NodeKind(ABC, Generic[N]):
 
     async def not_ready_reason(self, node: int) -> str | None:
         """Checks readiness conditions other than the broker registration."""
+        return None
+
+    async def broker_metadata(self, node: int) -> Mapping[str, Any] | None:
+        """See `Coordination.broker_metadata`."""
         return None
 
     def check_link(self, source: str, target: str) -> None:

@@ -102,36 +102,48 @@ class BuiltinNodes(NodeKind[BuiltinNode]):
         return (NodeControl(self.nodes),)
 
     def create(self, node: int) -> BuiltinNode:
-        links = self._host.links
-        settings = replace(
-            self._settings.for_node(node, zookeeper=links.connect_string(node), listen=links.listen(node)),
-            links=links.map_for(node),
-            mutant=self._settings.mutant,
-            kafka_compat=tuple(self._settings.kafka_compat),
-            run_start=self._context.run_start.encode(),
-        )
+        settings = node_settings(self._context, node)
         machine = self._host.machine(node)
         return BuiltinNode(settings, machine, self._directory, self._context.on_exit, self._host.python)
 
     async def introduce(self, node: int) -> None:
-        for other in self.nodes.values():
-            other.settings = replace(other.settings, links=self._host.links.map_for(other.node))
-        await gather_all([self._send_links(self.nodes[other], node) for other in self._cluster.running])
+        await introduce_to(self._context, list(self.nodes.values()), node)
 
-    async def _send_links(self, recipient: BuiltinNode, node: int) -> None:
-        """Sends link addresses to a running node. Retries, because the recipient may still be starting."""
 
-        async def send(plane: str, address: str) -> str | None:
-            if (
-                recipient.alive
-                and await recipient.send_command("link", node=str(node), plane=plane, address=address) is None
-            ):
-                return "its control socket does not respond"
-            return None
+def node_settings(context: NodeContext, node: int) -> NodeSettings:
+    """Returns the settings of a built-in node that reaches everything through its links."""
+    links = context.host.links
+    settings = context.cluster.settings
+    return replace(
+        settings.for_node(node, zookeeper=links.connect_string(node), listen=links.listen(node)),
+        links=links.map_for(node),
+        mutant=settings.mutant,
+        kafka_compat=tuple(settings.kafka_compat),
+        run_start=context.run_start.encode(),
+    )
 
-        goal = f"node {recipient.node} has the address of node {node}"
-        for plane, address in self._host.links.towards(recipient.node, node).items():
-            await self._cluster.wait_until(goal, partial(send, plane, str(address)), timeout_s=scaled(INTRODUCE_S))
+
+async def introduce_to(context: NodeContext, others: Sequence[BuiltinNode], node: int) -> None:
+    """Gives built-in nodes their links to a node that is about to join."""
+    for other in others:
+        other.settings = replace(other.settings, links=context.host.links.map_for(other.node))
+    await gather_all([_send_links(context, other, node) for other in others if other.alive])
+
+
+async def _send_links(context: NodeContext, recipient: BuiltinNode, node: int) -> None:
+    """Sends link addresses to a running node. Retries, because the recipient may still be starting."""
+
+    async def send(plane: str, address: str) -> str | None:
+        if (
+            recipient.alive
+            and await recipient.send_command("link", node=str(node), plane=plane, address=address) is None
+        ):
+            return "its control socket does not respond"
+        return None
+
+    goal = f"node {recipient.node} has the address of node {node}"
+    for plane, address in context.host.links.towards(recipient.node, node).items():
+        await context.cluster.wait_until(goal, partial(send, plane, str(address)), timeout_s=scaled(INTRODUCE_S))
 
 
 class NodeControl(Holds, Reports, Clocks, SessionClose):

@@ -26,6 +26,7 @@ from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.kafka_internal_topics import create_on_demand
 from pytest_kcontroller.cluster.nodes.kafka_processes import CommandNode, ImageNode, JarsNode, KafkaNode
 from pytest_kcontroller.cluster.nodes.kafka_routes import ListenerRelays, named_address, write_hosts
+from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
 from pytest_kcontroller.infra.jvm.java import find_java
 from pytest_kcontroller.infra.kafka.broker import (
@@ -64,7 +65,7 @@ CONTROL = "CONTROL"
 CLIENT = "CLIENT"
 
 
-class KafkaNodes(NodeKind[KafkaNode]):
+class KafkaNodes(NodeKind[SupervisedNode]):
     """Brokers of the selected source. `ClusterSettings.config` goes into their properties files."""
 
     traits = NodeTraits(stop_s=STOP_S, stop_statuses=(TERMINATED,), conflict_statuses=(STARTUP_FAILED,))
@@ -81,10 +82,12 @@ class KafkaNodes(NodeKind[KafkaNode]):
             raise NotOnThisBackend("Apache Kafka brokers cannot run in Docker containers", hint=hint)
         # A shrunk campaign names the default selectors, which are Kafka's.
         selectors = {key: choice for key, choice in self._settings.selectors.items() if choice != key.replace("_", "-")}
-        for feature, value in (("leader selectors", selectors), ("mutants", self._settings.mutant)):
-            if value:
-                hint = "remove the setting, or use another backend"
-                raise NotOnThisBackend(f"Apache Kafka brokers do not support {feature}: {value}", hint=hint)
+        if selectors and not self._settings.controllers:
+            hint = "set `controllers = 2`, so that built-in nodes control the brokers, or use another backend"
+            raise NotOnThisBackend(f"Apache Kafka brokers do not support leader selectors: {selectors}", hint=hint)
+        if mutant := self._settings.mutant:
+            hint = "remove the setting, or use another backend"
+            raise NotOnThisBackend(f"Apache Kafka brokers do not support mutants: {mutant}", hint=hint)
         self._source = source = selected_source(self._settings.kafka_release)
         check_log_dirs(source, self._settings.log_dirs)
         self.capabilities = support.of_kafka_release(str(source))
@@ -143,7 +146,7 @@ class KafkaNodes(NodeKind[KafkaNode]):
         if self._relays is not None:
             await self._relays.stop()
 
-    def create(self, node: int) -> KafkaNode:
+    def create(self, node: int) -> SupervisedNode:
         machine = self._host.machine(node)
         links = self._host.links
         run = self._directory
@@ -227,7 +230,9 @@ class KafkaNodes(NodeKind[KafkaNode]):
         if registered not in self._advertised(node).values():
             what = f"node {node} registered {registered}, so its peers would bypass the link faults"
             raise EnvironmentFailure(what, where=str(self._source), hint="register `advertised.listeners`")
-        if not self.nodes[node].listeners(self._listeners(node)[CLIENT].port):
+        process = self.nodes[node]
+        assert isinstance(process, KafkaNode)
+        if not process.listeners(self._listeners(node)[CLIENT].port):
             what = f"the broker of node {node} does not descend from its command, so it cannot be killed or paused"
             hint = "start the broker directly, not through a service manager; for a container, use image:NAME"
             raise EnvironmentFailure(what, where=str(self._source), hint=hint)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any, Self, TypeVar
@@ -11,6 +11,7 @@ from typing import Any, Self, TypeVar
 from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings, gather_all
 from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, SIZED_DISKS, Clients, ZooKeeperBytes
 from pytest_kcontroller.cluster.contract import CLIENT, CONTROL_PLANE, LinkState, NodeSession
+from pytest_kcontroller.cluster.controllers import check_controllers
 from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, started
 from pytest_kcontroller.cluster.hosts.local import LocalHost
 from pytest_kcontroller.cluster.monitor import FailureMonitor
@@ -86,6 +87,7 @@ class RealCluster(BaseCluster):
         """Starts the infrastructure, then all nodes, and returns when every node is ready.
 
         `host` defaults to this machine. `kind` defaults to `settings.program` if it is set, and otherwise to built-in nodes.
+        With `settings.controllers`, it must be Kafka's brokers, to which the controllers are added.
         `directory` receives `history/` and `logs/`. ZooKeeper writes its transaction log to `zookeeper_log`, so that the log
         survives if the run is killed. For the callbacks, see `NodeContext`.
 
@@ -93,6 +95,12 @@ class RealCluster(BaseCluster):
         a cancellation.
         """
         kind = kind or (BuiltinNodes if settings.program is None else ProgramNodes)
+        if settings.controllers:
+            from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
+            from pytest_kcontroller.cluster.nodes.kafka_controlled import ControlledKafkaNodes
+
+            check_controllers(settings, on_kafka=issubclass(kind, KafkaNodes))
+            kind = ControlledKafkaNodes
         cluster = cls(settings, directory, host or LocalHost(), kind, run_start or RunStart.now(), on_exit, on_respawn)
         try:
             await cluster._start(zookeeper_log)
@@ -132,7 +140,7 @@ class RealCluster(BaseCluster):
             *host.providers(),
         )
         await self.unless_failed(self._servers.open_admin())
-        for node in self.settings.ids:
+        for node in self.settings.all_ids:
             kind.nodes[node] = kind.create(node)
         await self.unless_failed(kind.start_all())
         self.capabilities = kind.capabilities  # running nodes may show that they lack one
@@ -243,6 +251,9 @@ class RealCluster(BaseCluster):
     async def not_ready_reason(self, node: int) -> str | None:
         reason = await super().not_ready_reason(node) if self.has(BROKERS) else None
         return reason or await self._kind.not_ready_reason(node)
+
+    async def broker_metadata(self, node: int) -> Mapping[str, Any] | None:
+        return await self._kind.broker_metadata(node)
 
     @property
     def crashed(self) -> tuple[int, ...]:
