@@ -8,7 +8,14 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from functools import lru_cache
 
-from pytest_kcontroller.model.cluster import LEADER_DURING_DELETE, UNKNOWN_EPOCH, Address, Broker, TopicPartition
+from pytest_kcontroller.model.cluster import (
+    LEADER_DURING_DELETE,
+    UNKNOWN_EPOCH,
+    Address,
+    Broker,
+    Endpoint,
+    TopicPartition,
+)
 from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.messages import (
     UpdateMetadataBroker,
@@ -170,12 +177,12 @@ def _live_brokers(entries: list[UpdateMetadataBroker]) -> dict[int, Broker]:
 
 
 def _live_broker(broker: UpdateMetadataBroker) -> Broker | None:
-    for endpoint in broker.endpoints:
-        if endpoint.security_protocol == PLAINTEXT:
-            return _broker(broker.id, endpoint.host, endpoint.port, broker.rack)
-    return None
+    """Keeps only the PLAINTEXT endpoints, since a node can connect to no other."""
+    plain = tuple((e.listener, e.host, e.port) for e in broker.endpoints if e.security_protocol == PLAINTEXT)
+    return _broker(broker.id, plain, broker.rack) if plain else None
 
 
 @lru_cache(maxsize=_BROKER_CACHE_SIZE)
-def _broker(number: int, host: str, port: int, rack: str | None) -> Broker:
-    return Broker(id=number, address=Address(host, port), rack=rack)
+def _broker(number: int, listeners: tuple[tuple[str, str, int], ...], rack: str | None) -> Broker:
+    endpoints = tuple(Endpoint(name, Address(host, port)) for name, host, port in listeners)
+    return Broker(id=number, address=endpoints[0].address, rack=rack, endpoints=endpoints)

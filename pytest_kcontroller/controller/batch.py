@@ -15,7 +15,16 @@ from itertools import chain, groupby, islice
 from operator import itemgetter
 
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.model.cluster import EPOCH_DURING_DELETE, UNKNOWN_EPOCH, Broker, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster import (
+    EPOCH_DURING_DELETE,
+    SECURITY_PROTOCOLS,
+    UNKNOWN_EPOCH,
+    Address,
+    Broker,
+    Endpoint,
+    LeaderAndIsr,
+    TopicPartition,
+)
 from pytest_kcontroller.model.turns import CHUNK_SIZE, MAX_REQUEST_PARTITIONS, Yielder
 from pytest_kcontroller.model.values import fast_constructor
 from pytest_kcontroller.seams import seam
@@ -36,7 +45,6 @@ from pytest_kcontroller.wire.messages import (
 )
 from pytest_kcontroller.wire.topic_ids import topic_uuid
 
-PLAINTEXT = 0
 BrokerRequest = LeaderAndIsrRequest | UpdateMetadataRequest | StopReplicaRequest
 
 _make_leader_and_isr = fast_constructor(LeaderAndIsrPartitionState)
@@ -160,6 +168,8 @@ class Batch:
         """Yields (broker, request) in sending order: LeaderAndIsr, UpdateMetadata, StopReplica."""
         registered = self._context.brokers
         for broker in reachable(self._leader_and_isr, registered):
+            if broker in self._context.controllers:
+                continue
             for tps in _chunks(sorted(self._leader_and_isr[broker])):
                 yield broker, self._build_leader_and_isr(broker, tps)
         yield from self._build_update_metadata()
@@ -230,7 +240,7 @@ class Batch:
         by_topic = self._metadata
         if not (recipients := sorted(brokers) if self._metadata_to_all else reachable(self._metadata_to, brokers)):
             return
-        live = [_live_broker(brokers[broker]) for broker in sorted(brokers)]
+        live = self._live_brokers()
         chunks = _chunks(tp for topic in sorted(by_topic) for tp in sorted(by_topic[topic]) if tp in leadership)
         for tps in chain([next(chunks, [])], chunks):
             topics = self._metadata_topics(tps)
@@ -245,6 +255,19 @@ class Batch:
                         live_brokers=live,
                     ),
                 )
+
+    def _live_brokers(self) -> list[UpdateMetadataBroker]:
+        """Includes controller-only nodes, because a Kafka broker finds its controller only among the live brokers.
+
+        They get a broker's rack: Kafka cannot create a topic while only some of the live brokers have one.
+        """
+        controllers = self._context.controllers
+        registered = [broker for _, broker in sorted(self._context.brokers.items())]
+        rack = next((broker.rack for broker in registered if broker.id not in controllers), None)
+        return [
+            _live_broker(broker.id, broker.address, broker.endpoints, rack if broker.id in controllers else broker.rack)
+            for broker in registered
+        ]
 
     def _metadata_topics(self, tps: Sequence[TopicPartition]) -> list[UpdateMetadataTopicState]:
         leadership = self._context.leadership
@@ -314,9 +337,17 @@ def _chunks(tps: Iterable[TopicPartition]) -> Iterator[list[TopicPartition]]:
 
 
 @lru_cache(maxsize=1024)
-def _live_broker(broker: Broker) -> UpdateMetadataBroker:
+def _live_broker(
+    broker: int, address: Address, endpoints: tuple[Endpoint, ...], rack: str | None
+) -> UpdateMetadataBroker:
     """Returns the broker's UpdateMetadata entry, which is cached across batches."""
-    endpoint = UpdateMetadataEndpoint(
-        port=broker.address.port, host=broker.address.host, listener="PLAINTEXT", security_protocol=PLAINTEXT
-    )
-    return encode_once(UpdateMetadataBroker(id=broker.id, endpoints=[endpoint], rack=broker.rack))
+    entries = [
+        UpdateMetadataEndpoint(
+            port=endpoint.address.port,
+            host=endpoint.address.host,
+            listener=endpoint.listener,
+            security_protocol=SECURITY_PROTOCOLS.index(endpoint.protocol),
+        )
+        for endpoint in endpoints or [Endpoint("PLAINTEXT", address)]
+    ]
+    return encode_once(UpdateMetadataBroker(id=broker, endpoints=entries, rack=rack))

@@ -68,8 +68,12 @@ class _Placement(Mapping[int, tuple[int, ...]]):
 class Context:
     """The active controller's cluster state. `epoch_version`, the version of /controller_epoch, fences every write."""
 
-    def __init__(self, epoch: int, epoch_version: int, node: int = UNKNOWN_CONTROLLER) -> None:
+    def __init__(
+        self, epoch: int, epoch_version: int, node: int = UNKNOWN_CONTROLLER, controllers: Collection[int] = ()
+    ) -> None:
         self.node = node
+        self.controllers = controllers
+        """The controller-only nodes. They register and receive UpdateMetadata, but are never live for a replica."""
         self.epoch = epoch
         self.epoch_version = epoch_version
         self.failed_over = False
@@ -107,14 +111,18 @@ class Context:
 
     @property
     def brokers(self) -> Mapping[int, Broker]:
-        """The registered brokers, including those in controlled shutdown."""
+        """The registered brokers, including those in controlled shutdown, and controller-only nodes."""
         return self._brokers
 
     def register(self, broker: Broker) -> None:
         """Adds or replaces a broker's registration."""
         self._brokers[broker.id] = broker
-        self.racks[broker.id] = broker.rack
+        self.remember_rack(broker)
         self._offline.clear()
+
+    def remember_rack(self, broker: Broker) -> None:
+        if broker.id not in self.controllers:
+            self.racks[broker.id] = broker.rack
 
     def unregister(self, broker: int) -> None:
         self._brokers.pop(broker, None)
@@ -129,7 +137,7 @@ class Context:
 
     def live(self, broker: int) -> bool:
         """Whether the broker is registered and not shutting down (Kafka: online)."""
-        return broker in self._brokers and broker not in self._shutting_down
+        return broker in self._brokers and broker not in self._shutting_down and broker not in self.controllers
 
     def failed_on(self, broker: int) -> Collection[TopicPartition]:
         """Returns the partitions whose replica on `broker` is in a failed log directory (KIP-112)."""
@@ -176,6 +184,7 @@ class Context:
         views = {
             broker.id: BrokerView(id=broker.id, shutting_down=broker.id in self._shutting_down, rack=broker.rack)
             for broker in self._brokers.values()
+            if broker.id not in self.controllers
         }
         return BrokerTable(MappingProxyType(views), MappingProxyType(counts), MappingProxyType(self.racks))
 

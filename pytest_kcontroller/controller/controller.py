@@ -7,7 +7,7 @@ kcontroller_chaos/conformance/deliberate.py lists the deliberate differences fro
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from functools import partial
 from typing import Any, Literal
 
@@ -68,11 +68,13 @@ class Controller:
         plugin_limit_s: float = LIMIT_S,
         judges: Judges = NO_JUDGES,
         seen_brokers: Callable[[], Iterable[Broker]] = tuple,
+        controllers: Collection[int] = (),
     ) -> None:
         """`config` uses Kafka's setting names. `link(broker)` returns the broker's proxy address, if it has one.
 
         `channels` creates the channels to the brokers; by default they use the runtime's transport. `seen_brokers()`
         returns the brokers that this node has ever seen, from which a new term learns the racks of dead brokers.
+        `controllers` lists the controller-only nodes.
         """
         self._runtime = runtime
         self._node = node
@@ -81,6 +83,7 @@ class Controller:
         self._timeout_us = CONTROLLER_SOCKET_TIMEOUT_MS.of(config) * 1000
         self._config = config
         self._seen_brokers = seen_brokers
+        self._controllers = controllers
         self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s, judges=judges)
         self._metrics = Metrics()
         self._events = EventQueue(runtime.clock, self._metrics.waited)
@@ -250,9 +253,19 @@ class Controller:
         channels = self._make_channels(self._on_response)
         log_ends = LogEndReader(self._runtime.transport, self._address_of)
         self._term = Term(
-            self._runtime, self._node, elected, store, self._elections, channels, self.put, self._config, log_ends
+            self._runtime,
+            self._node,
+            elected,
+            store,
+            self._elections,
+            channels,
+            self.put,
+            self._config,
+            log_ends,
+            self._controllers,
         )
-        self._term.context.racks.update((broker.id, broker.rack) for broker in self._seen_brokers())
+        for broker in self._seen_brokers():
+            self._term.context.remember_rack(broker)
         try:
             await fail_over(self._term)
         except Exception as error:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pytest_kcontroller.controller.fences import fence_of_topics
+from pytest_kcontroller.controller.placement import move_off_controllers
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Broker, TopicState
 from pytest_kcontroller.model.turns import Yielder
@@ -75,6 +76,7 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
     """Reads and watches the readable topics among `names`, and assigns missing topic ids (KIP-516). Raises FencedError.
 
     A known topic gets its id back if a tool older than Kafka 2.8 dropped it while adding partitions (KAFKA-14190).
+    New replicas on controller-only nodes are moved to brokers.
     """
     topics: list[TopicState] = []
     without_id: list[TopicState] = []
@@ -88,6 +90,10 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
         except CorruptZnodeError as error:
             term.skipped.unreadable(error, node)
             continue
+        if term.context.controllers:
+            if (moved := await move_off_controllers(term, topic, node.stat.version)) is None:
+                continue  # changed meanwhile; a PartitionModifications will follow
+            topic = moved
         if topic.topic_id is None:
             topic = replace(topic, topic_id=term.context.topic_id(name) or _new_id(name, node.stat.czxid))
             without_id.append(topic)

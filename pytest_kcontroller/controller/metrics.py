@@ -65,7 +65,7 @@ def _gauges(context: Context | None) -> dict[str, int]:
     deleted = [known.replica_state(tp, broker) for broker, hosted in to_delete.items() for tp in hosted]
     return {
         "ActiveControllerCount": int(context is not None),
-        "ActiveBrokerCount": len(known.brokers),
+        "ActiveBrokerCount": sum(broker not in known.controllers for broker in known.brokers),
         "FencedBrokerCount": 0,  # KRaft only
         "GlobalTopicCount": len(known.topics()),
         "GlobalPartitionCount": len(known.leadership),

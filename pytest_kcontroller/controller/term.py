@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.controller.batch import Requests
@@ -41,6 +41,7 @@ class Term:
         put: Callable[[Event], None],
         config: Mapping[str, Any],
         log_ends: LogEndReader,
+        controllers: Collection[int] = (),
     ) -> None:
         """`put` appends an event to the controller's queue. `config` uses Kafka's setting names."""
         self.runtime = runtime
@@ -51,7 +52,7 @@ class Term:
         self.selector_defines_preferred = elections.defines_preferred_leader
         """Whether the `preferred` selector's choice takes the place of the first replica."""
         self._timer: asyncio.TimerHandle | None = None
-        self.context = context = Context(elected.epoch, elected.epoch_version, node)
+        self.context = context = Context(elected.epoch, elected.epoch_version, node, controllers)
         self.requests = Requests(node, context, channels.send)
         self.skipped = skipped = Skipped(runtime.record)
         self.states = StateZnodes(context, store, runtime.holds, runtime.record, skipped)

@@ -7,6 +7,7 @@ deleted. The leader epoch in a StopReplica for such a topic is -2. Epochs start 
 from __future__ import annotations
 
 import re
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -23,6 +24,7 @@ __all__ = [
     "MAX_PORT",
     "MAX_SESSION_MS",
     "NO_LEADER",
+    "SECURITY_PROTOCOLS",
     "UNKNOWN_EPOCH",
     "Address",
     "Assignment",
@@ -35,6 +37,7 @@ __all__ = [
     "as_tuple",
     "make_state",
     "next_epoch",
+    "why_not_brokers",
     "why_unavailable",
 ]
 
@@ -47,6 +50,9 @@ INITIAL_LEADER_EPOCH = 0
 INITIAL_PARTITION_EPOCH = 0
 UNKNOWN_EPOCH = -1
 MAX_EPOCH = 2**31 - 1
+
+SECURITY_PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+"""Kafka's security protocols. The index of each is its id on the wire."""
 
 MAX_PORT = 65_535
 _ADDRESS = re.compile(r"(?:\[(?P<ipv6>[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)\]|(?P<name>[\w.-]+)):(?P<port>[0-9]{1,5})")
@@ -151,6 +157,12 @@ class Assignment:
         """Returns the assignment with `replica` removed (ReplicaAssignment.removeReplica)."""
         kept = ([r for r in replicas if r != replica] for replicas in (self.replicas, self.adding, self.removing))
         return Assignment(*map(tuple, kept))
+
+
+def why_not_brokers(replicas: Iterable[int], controllers: Collection[int]) -> str | None:
+    """Explains why `replicas` cannot be assigned if one is a controller-only node. Otherwise returns None."""
+    named = next((replica for replica in replicas if replica in controllers), None)
+    return None if named is None else f"node {named} is a controller-only node, which cannot hold a replica"
 
 
 def why_unavailable(replicas: tuple[int, ...]) -> str:

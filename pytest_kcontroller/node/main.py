@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from pytest_kcontroller.broker.broker import BrokerHalf
@@ -27,7 +28,7 @@ from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.controller.decide.judge import ChoiceJudge
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
-from pytest_kcontroller.model.cluster import Address, Broker
+from pytest_kcontroller.model.cluster import Address, Broker, Endpoint
 from pytest_kcontroller.model.history import (
     BrokerControlledShutdown,
     NodeRefusedRequest,
@@ -44,6 +45,7 @@ from pytest_kcontroller.model.kafka_config import (
 )
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.node.control import NodeReport
+from pytest_kcontroller.node.relay import Relay, with_propagation
 from pytest_kcontroller.node.requests import with_faults
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.default_strategy import assigner_for
@@ -114,9 +116,11 @@ class Node:
             plugin_limit_s=settings.plugin_limit_s,
             judges=judges,
             seen_brokers=self._broker.state.metadata.seen_brokers.values,
+            controllers=settings.controllers,
         )
         self._clients = self._broker.clients = self._client_context(plugins)
-        self._limits = ShutdownLimits.of(settings.config)
+        self._limits = None if settings.controller_only else ShutdownLimits.of(settings.config)
+        """None if the node stops without a controlled shutdown. A controller-only node has no leaders to move."""
         self._stopping = self._halted = False
         self._shutdown_timeout: Timeout | None = None
         """The timeout of the controlled shutdown in progress, if any."""
@@ -135,7 +139,7 @@ class Node:
         record = self._runtime.record
         draw = rng.stream("assignment").randrange
         limit_s = settings.plugin_limit_s
-        racks = settings.rack is not None
+        racks = settings.rack is not None or settings.controller_only
         where = "setting `assignment`"
         assigner = assigner_for(plugins, settings.assignment, draw, racks=racks, limit_s=limit_s, where=where)
         assigner.record = record
@@ -153,6 +157,7 @@ class Node:
             active=lambda: self._controller.active,
             assign=assign,
             strategy_needs_config=assigner.needs_config,
+            controllers=settings.controllers,
             draw=rng.stream("topic-ids").randrange,
         )
 
@@ -331,7 +336,7 @@ class Node:
         self._runtime.record(ZkState(state=state.value, session=hex(session.session_id)))
 
     async def _listen(self) -> list[ServerSocket]:
-        """Listens for broker and controller requests, which every address serves.
+        """Listens for broker and controller requests, which every address serves except `client_listen`.
 
         As in Kafka (kafka.server.KafkaServer.startup), requests wait until the broker has registered, so that those for
         an earlier broker epoch can be recognised.
@@ -343,7 +348,7 @@ class Node:
             on_unsupported=self._broker.state.refusals.add_unsupported,
         )
 
-        async def serve_one(stream: Stream) -> None:
+        async def serve_one(service: Service, stream: Stream) -> None:
             await self._registered.wait()
             try:
                 with contextlib.suppress(LogDirFailedError):  # until_all_failed raises it too
@@ -352,23 +357,44 @@ class Node:
                 record_if_bug(self._runtime.record, "a request handler", error, code=Activity.REQUEST_HANDLER.value)
                 raise
 
+        settings = self._settings
+        listeners = [("listen", self._listen_at, service)]
+        listeners += [("also_listen", Address.parse(text), service) for text in settings.also_listen]
+        if settings.client_listen is not None:
+            listeners.append(("client_listen", Address.parse(settings.client_listen), self._with_relay(service)))
         listening: list[ServerSocket] = []
-        for address in (self._listen_at, *map(Address.parse, self._settings.also_listen)):
+        for key, address, served in listeners:
             try:
-                listening.append(await self._runtime.transport.listen(address, serve_one))
+                listening.append(await self._runtime.transport.listen(address, partial(serve_one, served)))
             except OSError as error:
                 for server in listening:
                     await server.close()
                 raise EnvironmentFailure(
                     f"cannot listen on {address}: {error.strerror or error}",
-                    where="setting `also_listen`" if listening else "setting `listen`",
+                    where=f"setting `{key}`",
                     hint="stop the process that uses this port, or choose another port (0 picks a free one)",
                 ) from None
         self._address = self._advertised or listening[0].address
+        if settings.controller_only:  # only the brokers may be able to resolve its registered host names
+            self._links.setdefault(f"{settings.node_id}/{CONTROL_PLANE}", str(listening[0].address))
         return listening
 
+    def _with_relay(self, service: Service) -> Service:
+        relay = Relay(
+            self._settings.node_id,
+            self._settings.controllers,
+            self._broker.state.metadata,
+            self._runtime.transport,
+            lambda broker: self._link(broker, CLIENT_PLANE),
+        )
+        handlers = with_propagation(service.handlers, lambda: self._controller.pending)
+        return replace(service, handlers=handlers, intercept=relay.intercept)
+
     async def _register(self, store: Store, previous: int) -> int:
-        broker = Broker(id=self._settings.node_id, address=self._address, rack=self._settings.rack)
+        settings = self._settings
+        endpoints = tuple(Endpoint(name, Address.parse(text)) for name, text in settings.listeners.items())
+        address = endpoints[0].address if endpoints else self._address
+        broker = Broker(id=settings.node_id, address=address, rack=settings.rack, endpoints=endpoints)
         return await register(
             store,
             store.session,

@@ -217,4 +217,5 @@ def _connector(settings: NodeSettings) -> KazooConnector:
         timeout_ms=settings.session_timeout_ms,
         create_chroot=True,
         close_grace_s=settings.close_grace_s,
+        user=settings.zookeeper_user,
     )

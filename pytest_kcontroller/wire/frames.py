@@ -15,6 +15,10 @@ class FrameLengthError(ConnectionClosedError):
     """The peer announced a negative or oversized frame, so the connection was closed."""
 
 
+def framed(payload: bytes) -> bytes:
+    return _LENGTH.pack(len(payload)) + payload
+
+
 async def read_frame(stream: Stream) -> bytes:
     """Reads one frame. Raises ConnectionClosedError at the end of the stream, or closes it and raises on a bad length."""
     (length,) = _LENGTH.unpack(await stream.read_exactly(4))

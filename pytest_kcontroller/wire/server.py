@@ -47,7 +47,8 @@ class Service:
     `min_versions` restricts an API to newer versions than its schema has. `on_request` is called with each request and
     its version before it is handled. `on_rejected` is called with a description of a request that is not served.
     If `on_unsupported` is set, it gets the unsupported APIs instead, and also the unsupported versions. Its descriptions
-    are the same for each retry.
+    are the same for each retry. `intercept` gets the API key, version and payload of every request first. It returns the
+    framed response, or None to leave the request to `handlers`.
     """
 
     handlers: Mapping[int, Handler]
@@ -55,6 +56,7 @@ class Service:
     on_request: Callable[[Request[Response], int], None] = _ignore
     on_rejected: Callable[[str], None] = _ignore
     on_unsupported: Callable[[str], None] | None = None
+    intercept: Callable[[int, int, bytes], Awaitable[bytes | None]] | None = None
 
     def min_version_of(self, api: Api) -> int:
         return max(api.min_version, self.min_versions.get(api.key, 0))
@@ -88,6 +90,8 @@ async def _respond(payload: bytes, service: Service) -> bytes | None:
     if len(payload) < _START.size:
         raise RequestRejectedError(f"a request of {len(payload)} bytes, which is too short for a header")
     key, version, correlation_id = _START.unpack_from(payload)
+    if service.intercept is not None and (framed := await service.intercept(key, version, payload)) is not None:
+        return framed
     api = APIS.get(key)
     if api is None or version < 0 or (key not in service.handlers and key != _API_VERSIONS):
         if service.on_unsupported is None:
@@ -105,7 +109,7 @@ async def _respond(payload: bytes, service: Service) -> bytes | None:
         response = error_response(api.response, ErrorCode.UNSUPPORTED_VERSION)
         version = nearest_version(api, version)
     else:
-        request = _request(api, payload, version)
+        request = decode_request(api, payload, version)
         service.on_request(request, version)
         if (handled := await service.handlers[key](request)) is None:
             return None
@@ -117,7 +121,8 @@ def _describe(payload: bytes, key: int, version: int) -> str:
     return f"client {client_id_of(payload)[:_SHOWN_CHARACTERS]!r} sent {api_name(key)} version {version}"
 
 
-def _request(api: Api, payload: bytes, version: int) -> Request[Response]:
+def decode_request(api: Api, payload: bytes, version: int) -> Request[Response]:
+    """Decodes a request with its header. Raises RequestRejectedError."""
     client_id = version != 0 or api.key != ApiKey.CONTROLLED_SHUTDOWN
     try:
         at = request_body(payload, tagged=version >= api.flexible_from, client_id=client_id)
@@ -132,7 +137,7 @@ def _api_versions(api: Api, payload: bytes, version: int, service: Service) -> t
     """Returns the response and its version. An unsupported version gets version 0, which all clients read (KIP-511)."""
     error = ErrorCode.NONE
     if api.min_version <= version <= api.max_version:
-        request = cast(ApiVersionsRequest, _request(api, payload, version))
+        request = cast(ApiVersionsRequest, decode_request(api, payload, version))
         software = (request.client_software_name, request.client_software_version)
         if any(software) and not all(map(_SOFTWARE.fullmatch, software)):
             return ApiVersionsResponse(error_code=ErrorCode.INVALID_REQUEST, api_keys=[]), version

@@ -8,6 +8,7 @@ Sources: kafka.zk.ZkData (3.9), KIP-497 (state), KIP-455 (topic znode v2), KIP-5
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 from collections.abc import Mapping, Sequence
@@ -16,9 +17,11 @@ from typing import Any
 
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.model.cluster import (
+    SECURITY_PROTOCOLS,
     Address,
     Assignment,
     Broker,
+    Endpoint,
     LeaderAndIsr,
     TopicPartition,
     TopicState,
@@ -191,12 +194,13 @@ def decode_controller_epoch(data: bytes, path: str = CONTROLLER_EPOCH) -> int:
 
 
 def encode_broker(broker: Broker, timestamp_ms: int, listeners: Sequence[str] = ("PLAINTEXT",)) -> bytes:
-    """Encodes /brokers/ids/<id> in version 5 (IBP >= 2.7). All `listeners` have the broker's address."""
+    """Encodes /brokers/ids/<id> in version 5 (IBP >= 2.7). A broker without endpoints has `listeners` at its address."""
     host, port = broker.address.host, broker.address.port
+    endpoints = broker.endpoints or [Endpoint(name, broker.address) for name in listeners]
     value: dict[str, Any] = {
         "features": {},
-        "listener_security_protocol_map": dict.fromkeys(listeners, "PLAINTEXT"),
-        "endpoints": [f"{name}://{host}:{port}" for name in listeners],
+        "listener_security_protocol_map": {endpoint.listener: endpoint.protocol for endpoint in endpoints},
+        "endpoints": [f"{e.listener}://{e.address.host}:{e.address.port}" for e in endpoints],
     }
     if broker.rack is not None:
         value["rack"] = broker.rack
@@ -215,10 +219,12 @@ def decode_broker(broker: int, data: bytes, czxid: int) -> Broker:
     try:
         rack = None if value.get("rack") is None else _text(value["rack"], "rack")
         listeners = _listeners(value)
-        if (plain := next((address for protocol, address in listeners if protocol == "PLAINTEXT"), None)) is not None:
-            return Broker(id=broker, address=Address.parse(plain), epoch=czxid, rack=rack)
+        plain = next((address for _, protocol, address in listeners if protocol == "PLAINTEXT"), None)
+        if plain is not None:
+            endpoints = _endpoints(listeners)
+            return Broker(id=broker, address=Address.parse(plain), epoch=czxid, rack=rack, endpoints=endpoints)
         if listeners and value.get("host") is None:
-            protocols = ", ".join(dict.fromkeys(protocol for protocol, _ in listeners))
+            protocols = ", ".join(dict.fromkeys(protocol for _, protocol, _ in listeners))
             raise NoPlaintextListenerError(path, data, f"broker {broker} has no PLAINTEXT listener, only {protocols}")
         host, port = _text(value.get("host"), "host"), value.get("port")
     except ValueError as error:
@@ -228,14 +234,24 @@ def decode_broker(broker: int, data: bytes, czxid: int) -> Broker:
     return Broker(id=broker, address=Address(host, port), epoch=czxid, rack=rack)
 
 
-def _listeners(registration: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """Returns (security protocol, HOST:PORT) of each endpoint. Before version 4 the listener name is the protocol."""
+def _listeners(registration: Mapping[str, Any]) -> list[tuple[str, str, str]]:
+    """Returns (name, security protocol, HOST:PORT) of each endpoint. Before version 4 the name is the protocol."""
     endpoints = registration.get("endpoints") or []
     protocols = registration.get("listener_security_protocol_map") or {}
     if not isinstance(endpoints, list) or not isinstance(protocols, dict):
         raise ValueError("endpoints must be a list, and listener_security_protocol_map an object")
     parts = (_text(endpoint, "an endpoint").partition("://") for endpoint in endpoints)
-    return [(_text(protocols.get(name, name), "a protocol"), address) for name, sep, address in parts if sep]
+    return [(name, _text(protocols.get(name, name), "a protocol"), address) for name, sep, address in parts if sep]
+
+
+def _endpoints(listeners: Sequence[tuple[str, str, str]]) -> tuple[Endpoint, ...]:
+    """Omits a listener with an unknown protocol or an invalid address, which no request can carry."""
+    endpoints = []
+    for name, protocol, address in listeners:
+        if protocol in SECURITY_PROTOCOLS:
+            with contextlib.suppress(ValueError):
+                endpoints.append(Endpoint(name, Address.parse(address), protocol))
+    return tuple(endpoints)
 
 
 def _text(value: object, field: str) -> str:

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from pytest_kcontroller.broker.clients.errors import NoSessionError
+from pytest_kcontroller.broker.clients.errors import NoSessionError, RejectedError
 from pytest_kcontroller.broker.metadata import NO_CONTROLLER
 from pytest_kcontroller.broker.state import BrokerState
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, Load
-from pytest_kcontroller.model.cluster import Address, Broker
+from pytest_kcontroller.model.cluster import Address, Broker, why_not_brokers
 from pytest_kcontroller.model.history import BrokerAnsweredClient
 from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.zookeeper.store import Store
 
 Assign = Callable[[str, AssignmentRequest], Mapping[int, tuple[int, ...]]]
@@ -35,6 +36,8 @@ class ClientContext:
     assign: Assign
     draw: Callable[[int], int]
     strategy_needs_config: bool = False
+    controllers: Collection[int] = ()
+    """The controller-only nodes, which get no replicas."""
     store: Store | None = None
     """The store (the ZooKeeper client) of the current session, if there is one."""
     cluster_id: str = ""
@@ -79,9 +82,17 @@ class ClientContext:
 
     def assignable(self, load: Load) -> tuple[AssignableBroker, ...]:
         """Returns the live brokers, sorted by id. Drops all racks if some brokers have none (Kafka's Safe mode)."""
-        brokers = [broker for _, broker in sorted(self.state.metadata.brokers.items())]
+        brokers = [
+            broker for _, broker in sorted(self.state.metadata.brokers.items()) if broker.id not in self.controllers
+        ]
         racks = all(broker.rack is not None for broker in brokers)
         return tuple(load.broker(broker.id, broker.rack if racks else None) for broker in brokers)
+
+    def reject_controllers(self, assignment: Iterable[Iterable[int]]) -> None:
+        """Raises RejectedError if an explicit assignment names a controller-only node."""
+        for replicas in assignment:
+            if (why := why_not_brokers(replicas, self.controllers)) is not None:
+                raise RejectedError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, why)
 
     def brokers(self) -> list[Broker]:
         """Returns the live brokers, sorted by id, with the addresses for clients."""

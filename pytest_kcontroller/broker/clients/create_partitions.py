@@ -156,6 +156,7 @@ def _assign(
         return dict(context.assign(requested.name, replace(request, config=config, topics=load.topics())))
     ids = [broker.id for broker in brokers]
     chosen = [tuple(assignment.broker_ids) for assignment in requested.assignments]
+    context.reject_controllers(chosen)
     if unknown := sorted({broker for replicas in chosen for broker in replicas if broker not in ids}):
         raise RejectedError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,

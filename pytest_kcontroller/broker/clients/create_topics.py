@@ -131,6 +131,7 @@ def _assign(
                 "Both numPartitions or replicationFactor and replicasAssignments were set. Both cannot be used at the "
                 "same time.",
             )
+        context.reject_controllers(assignment.broker_ids for assignment in requested.assignments)
         return _explicit_assignment(requested)
     partitions = NUM_PARTITIONS.of(context.config) if partitions == USE_DEFAULT else partitions
     replicas = DEFAULT_REPLICATION_FACTOR.of(context.config) if replicas == USE_DEFAULT else replicas

@@ -6,7 +6,7 @@ Sources: kafka.controller.KafkaController.validateReplicas, maybeBuildReassignme
 from __future__ import annotations
 
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, TopicPartition
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, TopicPartition, why_not_brokers
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
 
@@ -24,7 +24,7 @@ def build(context: Context, tp: TopicPartition, target: tuple[int, ...] | None) 
         if not current.reassigning:
             return ApiError(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "the partition has no reassignment in progress")
         target = current.origin
-    elif (why := _malformed(target)) is not None:
+    elif (why := _malformed(target) or why_not_brokers(target, context.controllers)) is not None:
         return ApiError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, why)
     if not current.replicas or context.to_be_deleted(tp):
         return ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "the partition does not exist")

@@ -12,7 +12,7 @@ from pytest_kcontroller.controller.term import Term
 
 @dataclass(frozen=True, slots=True)
 class BrokerModifications(TermEvent):
-    """Applies a new address (KafkaController.processBrokerModification). BrokerChange handles a new broker epoch.
+    """Applies new endpoints (KafkaController.processBrokerModification). BrokerChange handles a new broker epoch.
 
     A change of rack alone is ignored. After an address change, Kafka keeps sending to the old address; this controller
     uses the new one.
@@ -29,7 +29,9 @@ class BrokerModifications(TermEvent):
         now = (await read_brokers(term, [self.broker])).get(self.broker)
         if known is None and now is not None:  # the registration was unreadable until now
             await BrokerChange().process(term)
-        if known is None or now is None or now.epoch != known.epoch or now.address == known.address:
+        if known is None or now is None or now.epoch != known.epoch:
+            return
+        if (now.address, now.endpoints) == (known.address, known.endpoints):
             return
         term.channels.move(now)
         term.context.register(now)
