@@ -109,8 +109,9 @@ class ControllerBox:
         selectors: Mapping[ElectionReason, LeaderSelector] = _DEFAULT_SELECTORS,
         chunk_ops: int = CHUNK_OPS,
         plugin_limit_s: float = LIMIT_S,
+        controllers: Sequence[int] = (),
     ) -> None:
-        """`config` uses Kafka's setting names. `chunk_ops` goes to Store and `plugin_limit_s` to Controller."""
+        """`config` uses Kafka's setting names. `chunk_ops` goes to Store and the rest to Controller."""
         self._scheduler = Scheduler()
         self._world = World(self._scheduler, seed=1)
         self._loop = self._scheduler.process(CONTROLLER_HOST)
@@ -126,6 +127,7 @@ class ControllerBox:
             lambda _: None,
             channels=self.make_channels,
             plugin_limit_s=plugin_limit_s,
+            controllers=controllers,
         )
         self.terms: list[RecordingChannels] = []
         """The channels of each term, the newest last."""
@@ -137,7 +139,7 @@ class ControllerBox:
         self._world.zookeeper.on_request = self._note_request
         self._others = self._run_outside(self._open_outside)
         self._run_outside(lambda: self._others.ensure_paths(PERSISTENT_PATHS))
-        for broker in brokers:
+        for broker in (*brokers, *controllers):
             self.register_broker(broker)
 
     def __enter__(self) -> Self:

@@ -1,0 +1,175 @@
+"""Controller-only nodes are in UpdateMetadata, but get no replicas and are hidden from selectors."""
+
+import json
+from collections import Counter
+
+import pytest
+
+from pytest_kcontroller.model.cluster import Address, Broker, Endpoint, LeaderAndIsr
+from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
+from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.wire.messages import (
+    AlterPartitionReassignmentsRequest,
+    ReassignablePartition,
+    ReassignableTopic,
+)
+from pytest_kcontroller.zookeeper.session import Create, SetData
+from pytest_kcontroller.zookeeper.znodes import (
+    REASSIGN_PARTITIONS,
+    broker_path,
+    decode_broker,
+    decode_topic,
+    encode_broker,
+    encode_reassignments,
+    topic_path,
+)
+from tests.tools.controller_box import ControllerBox, partition
+
+CONTROLLERS = (101, 102)
+DEFAULTS = load_plugins(installed=False).selectors_for({})
+
+
+@pytest.fixture
+def box():
+    with ControllerBox(controllers=CONTROLLERS) as box:
+        yield box
+
+
+def replicas(box, topic="t"):
+    return [
+        list(assignment.replicas) for assignment in decode_topic(topic, box.data(topic_path(topic))).partitions.values()
+    ]
+
+
+def live_brokers(box):
+    return {broker.id: broker for broker in box.sent("UpdateMetadata", to=2)[-1].request.live_brokers}
+
+
+def test_update_metadata_follows_every_registered_listener():
+    plain = Endpoint("INTERNAL", Address("h", 1))
+
+    def registration(*more):
+        return encode_broker(Broker(id=1, address=plain.address, endpoints=(plain, *more)), 0)
+
+    def sent():
+        return [(e.listener, e.host, e.port, e.security_protocol) for e in live_brokers(box)[1].endpoints]
+
+    with ControllerBox(brokers=(2,)) as box:
+        box.write(Create(broker_path(1), registration(Endpoint("SECURE", Address("s", 2), "SASL_SSL"))))
+        box.start()
+        assert sent() == [("INTERNAL", "h", 1, 0), ("SECURE", "s", 2, 3)]
+        box.write(SetData(broker_path(1), registration(Endpoint("CLIENT", Address("c", 3)))))
+        assert sent() == [("INTERNAL", "h", 1, 0), ("CLIENT", "c", 3, 0)]
+
+
+def test_an_unusable_listener_does_not_hide_its_broker():
+    data = json.dumps({"endpoints": ["SSL://:1", "OTHER://h:2", "PLAINTEXT://h:3"]}).encode()
+    assert decode_broker(1, data, 0).endpoints == (Endpoint("PLAINTEXT", Address("h", 3)),)
+
+
+@pytest.mark.parametrize("rack", [None, "a"])
+def test_controllers_have_a_rack_exactly_if_the_brokers_do(rack):
+    with ControllerBox(brokers=(), controllers=CONTROLLERS) as box:
+        box.move_broker(102, 9102, rack="x")
+        box.register_broker(2, rack=rack)
+        box.start()
+        assert {number: broker.rack for number, broker in live_brokers(box).items()} == {2: rack, 101: rack, 102: rack}
+
+
+def test_selectors_and_metrics_see_only_brokers():
+    seen = []
+
+    class Spy:
+        name = "spy"
+
+        def select(self, partition, reason):
+            seen.append(([broker.id for broker in partition.brokers], list(partition.brokers.racks)))
+            return DEFAULTS[reason].select(partition, reason)
+
+    with ControllerBox(controllers=CONTROLLERS, selectors={**DEFAULTS, ElectionReason.OFFLINE: Spy()}) as box:
+        box.start()
+        box.create_topic("t", [[3, 2]])
+        box.remove_broker(3)
+        assert seen == [([1, 2], [1, 2, 3])]
+        assert box.controller.metrics()["ActiveBrokerCount"] == 2
+
+
+@pytest.mark.parametrize("before_failover", [False, True])
+@pytest.mark.parametrize("topic_id", ["", None])
+def test_new_replicas_move_to_brokers_before_the_first_election(box, before_failover, topic_id):
+    if not before_failover:
+        box.start()
+    box.create_topic("t", [[1, 2], [2, 3], [3, 101], [101, 102], [102, 1], [102, 101]], topic_id=topic_id)
+    if before_failover:
+        box.start()
+    rows = replicas(box)
+    assert (rows[:2], rows[2][0], rows[4][1]) == ([[1, 2], [2, 3]], 3, 1)
+    assert all(len(set(row)) == 2 for row in rows)
+    assert Counter(row[0] for row in rows) == {1: 2, 2: 2, 3: 2}
+    assert [list(state.isr) for _, state in box.states_written()] == rows
+    assert list(box.recipients("LeaderAndIsr")) == [1, 2, 3]
+    assert box.events("controller.event-failed") == []
+
+
+def test_added_partitions_move_too(box):
+    box.start()
+    box.create_topic("t", [[1, 2]])
+    box.change_topic("t", [[1, 2], [101, 2]])
+    assert replicas(box) == [[1, 2], [3, 2]]
+    assert box.state("t-1").leader == 3
+
+
+def test_substitutes_prefer_an_unused_rack(box):
+    for broker, rack in {1: "a", 2: "a", 3: "b"}.items():
+        box.move_broker(broker, 9000 + broker, rack=rack)
+    box.start()
+    box.create_topic("t", [[1, 101], [1, 102]])
+    assert replicas(box) == [[1, 3], [1, 3]]
+
+
+@pytest.mark.parametrize(
+    ("written", "moved", "reports"),
+    [([101, 2], [3, 2], 0), ([101, 2, 3], [1, 2, 3], 0), ([101, 2, 3, 102], [1, 2, 3, 4], 1)],
+)
+def test_stopped_and_then_unknown_brokers_keep_the_replication_factor(box, written, moved, reports):
+    box.start()
+    box.remove_broker(1)
+    box.create_topic("t", [written])
+    assert replicas(box) == [moved]
+    assert box.state("t-0").leader in (2, 3)
+    assert len(box.events("controller.event-failed")) == reports
+
+
+def test_a_concurrent_change_of_the_topic_is_not_overwritten(box):
+    box.start()
+    box.hold(BEFORE_TOPIC_WRITE)
+    box.create_topic("t", [[101]])
+    box.change_topic("t", [[101], [3]])
+    box.release(BEFORE_TOPIC_WRITE)
+    assert replicas(box) == [[1], [3]]
+    assert [box.state(name).leader for name in ("t-0", "t-1")] == [1, 3]
+
+
+def test_a_partition_with_a_state_is_not_rewritten_and_no_controller_leads_it(box):
+    state = LeaderAndIsr(leader=101, leader_epoch=0, isr=(101, 2), controller_epoch=0)
+    box.create_topic("t", [[101, 2]], states={0: state})
+    box.start()
+    assert replicas(box) == [[101, 2]]
+    assert box.state("t-0").leader == 2
+    assert list(box.recipients("LeaderAndIsr")) == [2]
+
+
+def test_reassignments_to_a_controller_are_rejected(box):
+    why = "node 102 is a controller-only node, which cannot hold a replica"
+    box.start()
+    box.create_topic("t", [[1, 2]])
+    topic = ReassignableTopic(name="t", partitions=[ReassignablePartition(partition_index=0, replicas=[1, 102])])
+    result = box.ask(AlterPartitionReassignmentsRequest(timeout_ms=1000, topics=[topic])).result()
+    (rejected,) = result.responses[0].partitions
+    assert (rejected.error_code, rejected.error_message) == (ErrorCode.INVALID_REPLICA_ASSIGNMENT, why)
+    box.write(Create(REASSIGN_PARTITIONS, encode_reassignments({partition("t-0"): [1, 102]})))
+    assert [event["why"] for event in box.events("reassignment.failed")] == [why]
+    assert box.data(REASSIGN_PARTITIONS) is None
+    assert replicas(box) == [[1, 2]]
