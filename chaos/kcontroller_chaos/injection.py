@@ -67,9 +67,16 @@ class Placement:
     racks: Mapping[int, str] = field(default_factory=dict, hash=False)
     """The rack of each node that has one."""
     zookeeper_servers: int = 1
+    controllers: tuple[int, ...] = ()
+    """The ids of the nodes that only control. `nodes` and `ids` leave them out."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "ids", self.ids or tuple(range(self.nodes)))
+
+    @property
+    def all_ids(self) -> tuple[int, ...]:
+        """`ids` and `controllers`, sorted."""
+        return tuple(sorted((*self.ids, *self.controllers)))
 
 
 def format_ids(ids: Sequence[int]) -> str:
@@ -104,10 +111,10 @@ class Injection:
     granted: NodeSession | None = None
     """The state of `session` at the start of the injection."""
     others: tuple[int, ...] = field(init=False)
-    """The other nodes at the start of the injection. Nodes that join later are not affected."""
+    """The other nodes, including controllers, at the start of the injection. Nodes that join later are not affected."""
 
     def __post_init__(self) -> None:
-        self.others = tuple(node for node in self.cluster.nodes if node != self.node)
+        self.others = tuple(node for node in self.cluster.all_nodes if node != self.node)
 
     @classmethod
     def on_zookeeper(

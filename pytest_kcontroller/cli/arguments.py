@@ -36,11 +36,13 @@ def add_plugin(parser: argparse.ArgumentParser, text: str = "load this plugin mo
 
 
 def add_backend(parser: argparse.ArgumentParser, text: str, choices: Sequence[str] = backends.NAMES) -> None:
-    """Adds `--backend` and `--kafka-release`. `chosen_backend` reads them."""
+    """Adds `--backend`, `--kafka-release` and `--controllers`. `chosen_backend` reads them."""
     parser.add_argument("--backend", choices=choices, help=text)
     kafka = backends.with_releases().name
     text = f"Kafka release to run, such as 2.8.2, or jars:DIR, image:NAME or command:CMD; implies --backend {kafka}"
     parser.add_argument("--kafka-release", metavar="VERSION", help=text)
+    text = f"add N built-in nodes that only control, and lead Kafka's brokers; unless 0, implies --backend {kafka}"
+    parser.add_argument("--controllers", type=int, metavar="N", help=text)
 
 
 def chosen_backend(args: argparse.Namespace) -> str | None:
@@ -48,19 +50,26 @@ def chosen_backend(args: argparse.Namespace) -> str | None:
 
     Also makes the paths in `args.kafka_release` absolute.
     """
+    from pytest_kcontroller.cluster.controllers import MAX_CONTROLLERS
     from pytest_kcontroller.infra.kafka.sources import selected_source
 
     name: str | None = args.backend
-    if args.kafka_release is None:
+    if args.controllers is not None and not 0 <= args.controllers <= MAX_CONTROLLERS:
+        raise UsageError(f"must be 0 to {MAX_CONTROLLERS}, not {args.controllers}", where="--controllers")
+    if args.kafka_release is not None:
+        option = "--kafka-release"
+        try:
+            args.kafka_release = str(selected_source(args.kafka_release))
+        except UsageError as error:
+            raise UsageError(error.what, where=option, hint=error.hint) from None
+    elif args.controllers:
+        option = "--controllers"
+    else:
         return name
-    try:
-        args.kafka_release = str(selected_source(args.kafka_release))
-    except UsageError as error:
-        raise UsageError(error.what, where="--kafka-release", hint=error.hint) from None
     kafka = backends.with_releases().name
     if name not in (None, kafka):
         what = f"backend {name!r} runs no Apache Kafka brokers"
-        raise UsageError(what, where="--kafka-release", hint=f"remove it, or use --backend {kafka}")
+        raise UsageError(what, where=option, hint=f"remove it, or use --backend {kafka}")
     return kafka
 
 

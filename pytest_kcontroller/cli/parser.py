@@ -27,7 +27,7 @@ OVERRIDABLE = frozenset(
 """Options that are overridden without a note. They set where or how a command runs, not what it reads or tests."""
 SETTINGS = frozenset({"--option", "--set"})
 """Lists of KEY=VALUE in which overriding a key gives a note."""
-NEWER = frozenset({"--toxiproxy", "--node-base", "--node-requirements"})
+NEWER = frozenset({"--toxiproxy", "--node-base", "--node-requirements", "--controllers"})
 """Options that leave a shared abbreviation to an older option, so that `up --node 3` still means `--nodes`."""
 
 

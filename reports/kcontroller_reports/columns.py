@@ -24,12 +24,14 @@ def _format_map(column: str) -> str:
 
 #: The start of the checksum of a user's jars, or of an image's id: ` (sha256:0123456789ab)`.
 _DIGEST = "concat(' (', substring(info.versions.kafka_digest, 1, 19), ')')"
+#: Follows the Kafka release, because those brokers then do not run its controller: ` with controllers=2`.
+_CONTROLLERS = "if(info.controllers > 0, concat(' with controllers=', cast(info.controllers AS string)), '')"
 
 #: The settings that affect a run's figures and do not depend on the seed: column -> (prefix in `setup`, expression).
 SETTINGS = {
     "backend": ("", "info.backend"),
     "zookeeper": ("ZooKeeper ", "info.versions.zookeeper"),  # the version, or the name of the image
-    "kafka_release": ("Kafka ", f"concat(info.versions.kafka, coalesce({_DIGEST}, ''))"),
+    "kafka_release": ("Kafka ", f"concat(info.versions.kafka, coalesce({_DIGEST}, ''), {_CONTROLLERS})"),
     # Null if empty, to match older runs, which lack the key.
     "kafka_compat": (
         "kafka_compat ",
@@ -48,7 +50,7 @@ SETUP = f"concat_ws(' · ', {_LABELLED}, concat('commit ', substring(info.commit
 _UNTAGGED = "regexp_replace(info.system.image, '(:[^:/@]*)?(@.*)?$', '')"
 _UNVERSIONED = {name: setting for name, setting in SETTINGS.items() if name != "plugins"} | {
     "program": ("program ", f"if(info.system IS NULL, NULL, concat_ws(' ', {_UNTAGGED}, info.system.command))"),
-    "kafka_release": ("Kafka ", "info.versions.kafka"),
+    "kafka_release": ("Kafka ", f"concat(info.versions.kafka, {_CONTROLLERS})"),
 }
 #: The setup without the versions of the code under test: the commit, the plugins, a digest and a program's image tag.
 LINEAGE = (

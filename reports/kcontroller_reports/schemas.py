@@ -59,6 +59,7 @@ _FIGURE = {**_strings("label", "unit"), "lower_is_better": BooleanType()}
 RUN_JSON: Final = _struct(
     schema=_NUMBER,
     seed=_NUMBER,
+    controllers=_NUMBER,
     campaign=_struct(**_strings("name", "file", "sha256")),
     schedule=_struct(sha256=_TEXT),
     kafka_compat=ArrayType(_TEXT),

@@ -223,6 +223,7 @@ def supporting(campaign: Campaign) -> tuple[Backend, ...]:
         candidate
         for candidate in with_capabilities(campaign.needs)
         if (program is None or candidate.runs_programs(in_image=bool(program.image)))
+        and (candidate.releases or not campaign.has_controllers)
         and not candidate.unmeasurable(campaign)
         and candidate.unsupported_setting(campaign) is None
     )

@@ -29,7 +29,7 @@ from pytest_kcontroller.infra.proxy import server
 from pytest_kcontroller.infra.proxy.server_choice import configured_server
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
-from pytest_kcontroller.model.history import HistoryEvent, NodeRespawned, SessionGranted, SessionMoved
+from pytest_kcontroller.model.history import HistoryEvent, NodeRespawned, RunControllers, SessionGranted, SessionMoved
 from pytest_kcontroller.runtime.nursery import wait_done
 from pytest_kcontroller.runtime.plugin_guard import loop_watchdog
 from pytest_kcontroller.runtime.real import RealClock, Recorder, RunStart
@@ -132,6 +132,8 @@ class ProcessRun(RealRun):
         except BaseException:
             await self._stop_following()
             raise
+        if self.cluster.controllers:
+            self.record(RunControllers(nodes=list(self.cluster.controllers)))
         self.cluster.record_plugins(self.record)
         record_timing(self.settings, self.record, simulated=False)
         self._log.open(self.cluster.zookeeper.txn_log_directories, self.cluster.host.log_since)
@@ -147,7 +149,7 @@ class ProcessRun(RealRun):
         """Records the connections of each session, which show whom a fault affects, and for how long."""
         known: dict[int, NodeSession] = {}
         while True:
-            for node in self.cluster.nodes:
+            for node in self.cluster.all_nodes:
                 for session in self.cluster.sessions(node):
                     before = known.get(session.session_id)
                     known[session.session_id] = session

@@ -211,13 +211,16 @@ async def record_state(cluster: Cluster, record: Record) -> None:
 
 
 async def _reports(cluster: Cluster) -> list[HistoryEvent]:
-    if not cluster.has(REPORTS):
-        return []
-    reports = cluster.capability(REPORTS)
+    """Reads the status of each built-in node, and the metadata of each broker that is built-in or has `controllers`."""
     events: list[HistoryEvent] = []
-    for node in cluster.running:
-        if (status := await reports.status(node)) is not None:
-            events.append(status.event())
-        if (metadata := await reports.metadata(node)) is not None:
+    for node in cluster.all_running:
+        if cluster.has(REPORTS, node):
+            reports = cluster.capability(REPORTS, node)
+            if (status := await reports.status(node)) is not None:
+                events.append(status.event())
+            metadata = None if node in cluster.controllers else await reports.metadata(node)
+        else:
+            metadata = await cluster.broker_metadata(node)
+        if metadata is not None:
             events.append(NodeMetadata(node=node, metadata=metadata))
     return events

@@ -11,6 +11,7 @@ from functools import partial
 
 from kcontroller_chaos.admin.reassign import replicas_hint
 from kcontroller_chaos.campaign import keys
+from kcontroller_chaos.campaign.roles import check_role
 from kcontroller_chaos.campaign.specs import FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
 from kcontroller_chaos.campaign.targets import check_rack, check_target_syntax, check_znode_trigger, is_group
@@ -98,6 +99,7 @@ def placement_of(cluster: ClusterSettings, *, added: int) -> Placement:
         ids=ids,
         racks=cluster.racks,
         zookeeper_servers=cluster.zookeeper,
+        controllers=cluster.controller_ids,
     )
 
 
@@ -213,9 +215,9 @@ def check_fault(
     if mismatch := check_target_kind(spec.fault, spec.target) or check_target_syntax(spec.target, programs=programs):
         raise invalid("target", *mismatch)
     name, _, node = node_target(spec.target).partition(":")
-    if name == "node" and int(node) not in at.ids:
-        raise invalid("target", f"there is no node {node}", f"use {format_ids(at.ids)}")
-    if mismatch := check_rack(spec.target, at.racks):
+    if name == "node" and int(node) not in at.all_ids:
+        raise invalid("target", f"there is no node {node}", f"use {format_ids(at.all_ids)}")
+    if mismatch := check_rack(spec.target, at.racks) or check_role(spec.fault, spec.target, at.controllers):
         raise invalid("target", *mismatch)
     if spec.pause_ms and not at_point:
         raise invalid("still_ms", "`still_ms` needs a crash point", 'add one (when = "write:1"), or remove `still_ms`')

@@ -11,6 +11,7 @@ from typing import Any
 from kcontroller_chaos.admin import ACTIONS, ExecutePlan
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.plans import MOVES_NOTHING, equals_placement
+from kcontroller_chaos.campaign.roles import controller_needs
 from kcontroller_chaos.campaign.specs import (
     AdminSpec,
     Expected,
@@ -166,6 +167,11 @@ class Campaign:
         return frozenset(own).union(*(other.fault_names for other in self.alternatives))
 
     @property
+    def has_controllers(self) -> bool:
+        """Whether any seed has `controllers`."""
+        return any(variant.cluster.controllers for variant in (self, *self.alternatives))
+
+    @property
     def crash_points(self) -> bool:
         """Whether a scheduled or generated fault can use a crash point."""
         generated = self.generator is not None and self.generator.crash_points > 0
@@ -177,11 +183,10 @@ class Campaign:
         needed: list[Capability[object]] = [CRASH_POINTS] if self.crash_points else []
         needed += [ZOOKEEPERS] if self.cluster.zookeeper > 1 else []
         generated = () if self.generator is None else self.generator.admin
-        for used in (
-            *self.fault_classes,
-            *(type(spec.admin_action) for spec in self.workload),
-            *map(ACTIONS.get, generated),
-        ):
+        for fault in self.fault_classes:
+            of_controllers = controller_needs(fault) if self.cluster.controllers else ()
+            needed += [need for need in fault.needs if need not in of_controllers]
+        for used in (*(type(spec.admin_action) for spec in self.workload), *map(ACTIONS.get, generated)):
             needed += () if used is None else used.needs
         if ZOOKEEPER_LAG in needed and self.cluster.zookeeper == 1:  # a single real server has no follower
             needed.insert(needed.index(ZOOKEEPER_LAG), SIMULATOR_FAULTS)

@@ -198,7 +198,7 @@ class Feasibility:
         return check_placement(spec.fault, replace(at, pause_ms=spec.pause_ms, target=spec.target))
 
     def _generator_problems(self, spec: GeneratorSpec) -> Iterator[KeyProblem]:
-        nodes = max(at.nodes for at in self._placements)
+        nodes = max(len(at.all_ids) for at in self._placements)
         for name in spec.faults:
             if nodes < (least := self._variants[0].catalogue.named(name).min_cluster_nodes):
                 what = f"{name} needs at least {least} nodes, but the cluster has {nodes}"
@@ -246,6 +246,7 @@ def _met_needs(campaign: Campaign) -> Iterator[Need]:
         Need.FAULT: campaign.fault_classes,
         Need.TOPIC: campaign.partitions or (generator and generator.admin) or _has_plugin_fault(campaign),
         Need.BROKERS: program is None,
+        Need.CONTROLLERS: campaign.cluster.controllers,
         Need.TIMING: campaign.cluster.timed_invariants is not False,
         Need.CLAIMS: program is not None,
         Need.LEADER_ZNODE: any(target.startswith("owner-of:") for target in targets)
@@ -266,6 +267,7 @@ def _met_needs(campaign: Campaign) -> Iterator[Need]:
 def _needs_of(invariant: Invariant) -> list[Need]:
     needed = {
         Need.BROKERS: not invariant.any_program,
+        Need.CONTROLLERS: invariant.needs_controllers,
         Need.TIMING: invariant.timed,
         Need.RECORDS: invariant.needs_records,
         Need.CONSUMES: invariant.needs_consumers,

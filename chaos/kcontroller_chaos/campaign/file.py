@@ -71,19 +71,24 @@ def read_campaign(source: str | Path) -> bytes:
 
 
 def parse_campaign(
-    data: bytes, path: Path, catalogue: Catalogue | None = None, *, directory: str = "", stored: bool = False
+    data: bytes,
+    path: Path,
+    catalogue: Catalogue | None = None,
+    *,
+    directory: str = "",
+    stored: bool = False,
+    controllers: int | None = None,
 ) -> Campaign:
     """Like `load_campaign`, but takes the result of `read_campaign`. `path` is only a label and is not read.
 
     `stored` is for a run whose schedule exists already. Limits and `_check_new_input` do not apply to it, because an
-    earlier release may have accepted what this one rejects.
+    earlier release may have accepted what this one rejects. `controllers` overrides the key of that name.
     """
     text = decode(data, path)
     document = with_current_expected(parse_toml(text, path))
     sha256 = hashlib.sha256(data).hexdigest()
-    build = partial(
-        _build, catalogue or load_catalogue(), directory, file=str(path), sha256=sha256, text=text, stored=stored
-    )
+    catalogue = catalogue or load_catalogue()
+    build = partial(_build, catalogue, directory, controllers, file=str(path), sha256=sha256, text=text, stored=stored)
     try:
         variations = Variations.of(document)
         campaign = replace(build(variations.base), variations=variations)
@@ -108,6 +113,7 @@ def _is_shrunk(text: str) -> bool:
 def _build(
     catalogue: Catalogue,
     directory: str,
+    controllers: int | None,
     document: Mapping[str, Any],
     *,
     file: str,
@@ -116,6 +122,8 @@ def _build(
     stored: bool,
 ) -> Campaign:
     rows = read_tables(document, catalogue, kinds_for(document, catalogue), stored=stored)
+    if controllers is not None:
+        rows["cluster"][0]["controllers"] = controllers
     if not stored:
         checks.check_size(rows)  # before the workloads list their partitions
     campaign = _campaign(rows, catalogue, file=file, sha256=sha256, text=text)

@@ -24,6 +24,7 @@ from kcontroller_chaos.campaign.episode import STREAM, Episode
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.operation_episodes import generate_operation_episode
 from kcontroller_chaos.campaign.replication_episodes import ReplicationEpisodes
+from kcontroller_chaos.campaign.roles import with_fitting_target
 from kcontroller_chaos.campaign.specs import GeneratorSpec
 from kcontroller_chaos.catalogue.placement import default_target
 from kcontroller_chaos.faults import Fault
@@ -87,7 +88,7 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
             at_us = sorted(ends)[-spec.max_concurrent]
             ends = [end for end in ends if end > at_us]
         if at_us > end_us:
-            return actions
+            return [with_fitting_target(action, campaign.cluster.controller_ids) for action in actions]
         stream = f"{STREAM}-{len(actions)}"
         draw = rng.stream(stream)
         if spec.episodes and not provoke and draw.random() < spec.episodes:

@@ -11,6 +11,7 @@ from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.catalogue.placement import AT_S_HELP, DAY_S, FAULT_KEYS
 from kcontroller_chaos.catalogue.workloads import RESERVED_KINDS
 from kcontroller_chaos.znode_invariants import KINDS
+from pytest_kcontroller.cluster.controllers import MAX_CONTROLLERS
 from pytest_kcontroller.cluster.program import READY, READY_S, SIGNALS, STOP_S
 from pytest_kcontroller.cluster.program.definition import KILL_MODES
 from pytest_kcontroller.infra.limits import MAX_NODES, MAX_PLUGIN_LIMIT_S, MAX_SESSION_MS, MIN_PLUGIN_LIMIT_S
@@ -83,6 +84,14 @@ CAMPAIGN = Section(
     ),
     required=True,
 )
+CONTROLLERS = Key(
+    "controllers",
+    "integer",
+    "built-in nodes that only control Kafka's brokers, on the kafka backend",
+    0,
+    minimum=0,
+    maximum=MAX_CONTROLLERS,
+)
 CLUSTER = Section(
     "cluster",
     "the cluster under test",
@@ -95,6 +104,7 @@ CLUSTER = Section(
             minimum=1,
             maximum=MAX_NODES,
         ),
+        CONTROLLERS,
         Key("racks", "object", 'rack name by node id, such as `{ 0 = "a", 1 = "b" }`', {}),
         Key(
             "layout",

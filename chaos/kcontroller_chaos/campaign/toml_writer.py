@@ -55,18 +55,23 @@ def with_defaults(campaign: Campaign, settings: ClusterSettings, *, apache: bool
     if campaign.concurrent_topics:  # without the key, shrunk files and stored schedules create one topic at a time
         document["campaign"] = document["campaign"] | {"concurrent_topics": True}
     given = document.get("cluster", {})
-    selectors = {} if apache else {reason: reason.replace("_", "-") for reason in keys.REASONS}
+    selectors = (
+        {} if apache and not settings.controllers else {reason: reason.replace("_", "-") for reason in keys.REASONS}
+    )
     config = {} if apache else {setting.name: setting.default for setting in KAFKA_CONFIG}
     in_effect = {
         "assignment": encode_choice(settings.strategy),
         "selectors": selectors | encode_selectors(settings.selectors) or None,
         "kafka_release": settings.kafka_release,
+        "controllers": settings.controllers,
         "timed_invariants": settings.timed_invariants,
     }
     # TOML has no null. A plugin's choice that contains one stays an option of the run.
     cluster = _stated(given, keys.CLUSTER.keys) | {
         k: v for k, v in in_effect.items() if "null" not in json.dumps(v, default=str)
     }
+    if not settings.controllers:
+        del cluster["controllers"]
     document["cluster"] = cluster | {"config": config | dict(settings.config)}
     if campaign.program is not None:
         document["cluster"] = {name: value for name, value in cluster.items() if name not in BUILTIN_ONLY_KEYS}

@@ -13,6 +13,7 @@ class Need(Enum):
     FAULT = "a fault", "add [[faults]] or [generator]"
     TOPIC = "a topic", "add [[topics]]"
     BROKERS = "Kafka brokers as the nodes", "remove [system]"
+    CONTROLLERS = "`controllers`", "set it in [cluster]"
     TIMING = "the timed invariants", "remove `timed_invariants = false`"
     RECORDS = "a client that writes records", "add a `produce` workload"
     READER = "a client that reads records", "add a `consume` workload"

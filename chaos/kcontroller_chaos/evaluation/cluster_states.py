@@ -40,7 +40,7 @@ def fault_states(
     applied = {(fault.id, fault.node) for fault in faults if fault.applied_us is not None}
     changes = deque(facts_of(history).changes)
     exits = deque(history.of(ProcessExited))
-    placement = Placement()
+    placement = Placement(history.controllers)
     result: dict[FaultKey, list[str]] = {}
     for request in history.of(FaultAsked):
         key = (request["fault"], request.get("node"))

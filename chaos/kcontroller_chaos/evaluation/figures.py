@@ -128,7 +128,7 @@ def figures(history: History, recovery: Sequence[Recovery]) -> Figures:
     result = unmeasured()
     if history.log_error is not None or not history.of(RunStarted):
         return result
-    placement = Placement()
+    placement = Placement(history.controllers)
     weighted = defaultdict[str, float](float)
     measured_us = Counter[str]()
     for duration_us in replay(history, placement):
@@ -146,7 +146,7 @@ def figures(history: History, recovery: Sequence[Recovery]) -> Figures:
 
 def leaderless_exceeded_us(history: History, limit_s: float) -> int | None:
     """Returns the run time at which the time without a leader passed `limit_s`, or None if it never did."""
-    placement = Placement()
+    placement = Placement(history.controllers)
     now_us = int(history.of(RunStarted)[0]["t_us"])
     left_us = round(limit_s * 1e6)
     for duration_us in replay(history, placement):

@@ -49,7 +49,7 @@ def final_brokers(history: History) -> tuple[FinalBroker, ...]:
     """Returns each broker that ever registered, or none if the final balance cannot be measured."""
     if history.log_error is not None or not history.of(RunStarted) or not history.of(RunEnded):
         return ()
-    placement = Placement()
+    placement = Placement(history.controllers)
     deque(replay(history, placement), maxlen=0)  # replays the whole run
     if not placement.partitions:
         return ()

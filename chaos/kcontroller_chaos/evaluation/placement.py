@@ -6,7 +6,7 @@ Any client may have written the znodes, so data that the controller could not re
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from heapq import merge
 
@@ -37,9 +37,13 @@ class Partition:
 
 
 class Placement:
-    """The cluster after the changes applied so far. The counts leave out topics that are marked for deletion."""
+    """The cluster after the changes applied so far. The counts leave out topics that are marked for deletion.
 
-    def __init__(self) -> None:
+    `controllers` are the nodes that only control. They register, but do not count as brokers.
+    """
+
+    def __init__(self, controllers: Collection[int] = ()) -> None:
+        self._controllers = controllers
         self.live: dict[int, str | None] = {}
         """The rack of each broker that is registered and whose process has not exited since it registered."""
         self.racks: dict[int, str | None] = {}
@@ -96,6 +100,8 @@ class Placement:
 
     def _registration(self, change: RegistrationChange) -> None:
         broker = change.broker
+        if broker in self._controllers:
+            return
         value = change.write.json
         if change.deleted:
             self.live.pop(broker, None)

@@ -130,7 +130,8 @@ class Waits:
     def _without_controller(self, *parts: Part) -> list[Span]:
         """The owner of /controller lacks one of these parts, or there is no owner and no broker that could become one."""
         terms = self._facts.controllers
-        registrations = [tenure for tenures in self._facts.brokers.values() for tenure in tenures]
+        candidates = self._history.controllers or self._facts.brokers
+        registrations = [tenure for node in candidates for tenure in self._facts.brokers.get(node, ())]
         vacant = ALWAYS.within(_gaps(terms) if registrations else ())
         for registration in registrations:
             halts = self._halts(registration, Part.PROCESS, Part.ZOOKEEPER)

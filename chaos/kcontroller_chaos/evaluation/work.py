@@ -53,7 +53,7 @@ def _completed(history: History) -> Completed:
 def _balance_us(history: History) -> int:
     if history.log_error is not None or not history.of(RunStarted):
         return 0
-    placement = Placement()
+    placement = Placement(history.controllers)
     return sum(duration_us for duration_us in replay(history, placement) if placement.partitions and placement.live)
 
 
@@ -61,7 +61,7 @@ def _offline_us(history: History) -> Iterator[int]:
     """Yields the length of each period in which one more partition was offline."""
     if history.log_error is not None or not history.of(RunStarted):
         return
-    placement = Placement()
+    placement = Placement(history.controllers)
     now_us = 0
     since_us: list[int] = []
     for duration_us in replay(history, placement):

@@ -104,8 +104,8 @@ class Fault(ABC):
     def check_placement(self, at: Placement) -> KeyProblem | None:
         """Returns why the fault could never be observed in this placement, or None. Not called for generated faults."""
         name = self.kind if self.mode is None else f"{self.kind}:{self.mode}"
-        if at.nodes < self.min_cluster_nodes:
-            what = f"{name} needs at least {self.min_cluster_nodes} nodes, but the cluster has {at.nodes}"
+        if (nodes := at.nodes + len(at.controllers)) < self.min_cluster_nodes:
+            what = f"{name} needs at least {self.min_cluster_nodes} nodes, but the cluster has {nodes}"
             return "kind", what, "increase `nodes`, or remove the fault"
         if self.keeps_session and at.pause_ms > at.session_timeout_ms:
             what = f"pausing the node for {at.pause_ms:g} ms expires its session (timeout {at.session_timeout_ms} ms)"
@@ -155,7 +155,7 @@ class Fault(ABC):
             return None
         if 0 not in self.exit_statuses:
             return self.exit_statuses
-        clean = cluster.stop_statuses
+        clean = (*cluster.stop_statuses, 0) if cluster.controllers else cluster.stop_statuses
         return (*clean, *(status for status in self.exit_statuses if status != 0)) if clean else ()
 
     def may_end_session(self, cluster: Cluster) -> bool:

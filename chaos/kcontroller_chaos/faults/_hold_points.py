@@ -44,7 +44,7 @@ class HoldPointFault(Fault):
         """The name of the hold point to arm."""
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.capability(HOLDS).hold(on.node, self.hold_point)
+        await on.cluster.capability(HOLDS, on.node).hold(on.node, self.hold_point)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the node's event that a task has reached the hold point."""
@@ -56,14 +56,14 @@ class HoldPointFault(Fault):
         """Checks that the node's status still lists the hold point as armed."""
         if has_exited(on):
             return
-        status = await on.cluster.capability(REPORTS).status(on.node)
+        status = await on.cluster.capability(REPORTS, on.node).status(on.node)
         if status is None or self.hold_point not in status.raw.get("armed", ()):
             reason = "the node does not respond" if status is None else "the hold point is no longer armed"
             raise EnvironmentFailure(f"node {on.node} was held at {self.hold_point}, but {reason}")
 
     async def heal(self, on: Injection) -> None:
         try:
-            await on.cluster.capability(HOLDS).release(on.node, self.hold_point)
+            await on.cluster.capability(HOLDS, on.node).release(on.node, self.hold_point)
         except EnvironmentFailure:
             if not has_exited(on):
                 raise
@@ -78,7 +78,7 @@ def has_exited(on: Injection) -> bool:
     The fault ended with the process, so there is nothing to verify or revert. `nodes-stay-up` evaluates the exit.
     """
     on.feed.poll()
-    return on.has_ended() or on.node not in on.cluster.running
+    return on.has_ended() or on.node not in on.cluster.all_running
 
 
 def is_point_event(event: Event, kind: str, point: str, node: int) -> bool:

@@ -63,8 +63,8 @@ def peer_parameter() -> Any:
 
 def check_peer(peer: int, at: Placement) -> KeyProblem | None:
     """Returns the problem with a `peer` parameter, or None if it names another node or all of them."""
-    if peer not in (ALL_PEERS, *at.ids):
-        return "peer", f"there is no node {peer}", f"use {format_ids(at.ids)}, or {ALL_PEERS} for all others"
+    if peer not in (ALL_PEERS, *at.all_ids):
+        return "peer", f"there is no node {peer}", f"use {format_ids(at.all_ids)}, or {ALL_PEERS} for all others"
     if at.target == f"node:{peer}":
         return "peer", f"node {peer} has no link to itself", f"use another node, or {ALL_PEERS} for all others"
     return None
@@ -166,9 +166,9 @@ async def _is_responsive(on: Injection, node: int) -> bool:
         return True
     if on.cluster.process_state(node) in (None, "T"):
         return False
-    if not on.cluster.has(REPORTS):
+    if not on.cluster.has(REPORTS, node):
         return True
-    status = await on.cluster.capability(REPORTS).status(node)
+    status = await on.cluster.capability(REPORTS, node).status(node)
     # With a short session, a registering node is still probed: stored schedules depend on those requests.
     return status is not None and (status.phase != "registering" or on.cluster.session_timeout_ms <= SHORT_SESSION_MS)
 

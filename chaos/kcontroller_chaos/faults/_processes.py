@@ -86,11 +86,11 @@ class ProcessDownFault(Fault):
 
     async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
-        if on.has_ended() and on.node in on.cluster.running:
+        if on.has_ended() and on.node in on.cluster.all_running:
             raise EnvironmentFailure(f"node {on.node} had exited, but is running again")
 
     async def heal(self, on: Injection) -> None:
-        if on.node not in on.cluster.running:
+        if on.node not in on.cluster.all_running:
             await restart_node(on)
 
     def within_s(self, on: Injection) -> float:
@@ -121,9 +121,10 @@ async def wait_exit(on: Injection, *statuses: int) -> Event:
 async def wait_clean_exit(on: Injection) -> Event:
     """Waits until the process exits after its stop signal, and returns the event.
 
-    A broker must exit with its backend's clean status. A user's program may exit in any way.
+    A broker must exit with its backend's clean status, and a controller with 0. A user's program may exit in any way.
     """
-    return await wait_exit(on, *on.cluster.stop_statuses)
+    statuses = (0,) if on.node in on.cluster.controllers else on.cluster.stop_statuses
+    return await wait_exit(on, *statuses)
 
 
 async def _kill_after_stop_s(on: Injection, signalled: Cluster | MainProcesses) -> None:

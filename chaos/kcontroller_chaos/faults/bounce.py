@@ -85,12 +85,12 @@ at_s = 2
     async def heal(self, on: Injection) -> None:
         """Restarts the node again if it exited because its old session still held the registration."""
         try:
-            if on.node in on.cluster.running:
+            if on.node in on.cluster.all_running:
                 await wait_ready(on)
         except StartError:
-            if on.node in on.cluster.running:
+            if on.node in on.cluster.all_running:
                 raise
-        if on.node not in on.cluster.running:
+        if on.node not in on.cluster.all_running:
             await restart_node(on)
 
     def within_s(self, on: Injection) -> float:

@@ -52,7 +52,7 @@ duration_s = 3
         return Fault.check_placement(self, at)
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.capability(CLOCKS).jump(on.node, self.by_s * 1000)
+        await on.cluster.capability(CLOCKS, on.node).jump(on.node, self.by_s * 1000)
 
     async def observe(self, on: Injection) -> Evidence:
         """Compares the time that the node reports with the run's clock."""
@@ -68,7 +68,7 @@ duration_s = 3
     async def heal(self, on: Injection) -> None:
         """Shifts the clock back, unless the process was restarted and already has the correct time."""
         if not has_exited(on) and self._has_jumped(await self._offset_s(on)):
-            await on.cluster.capability(CLOCKS).jump(on.node, -self.by_s * 1000)
+            await on.cluster.capability(CLOCKS, on.node).jump(on.node, -self.by_s * 1000)
 
     def _has_jumped(self, offset_s: float) -> bool:
         """Returns whether the offset is closer to `by_s` than to zero."""
@@ -76,7 +76,7 @@ duration_s = 3
 
     async def _offset_s(self, on: Injection) -> float:
         before_ms = on.clock.wall_ms()
-        reported_ms = await on.cluster.capability(CLOCKS).wall_ms(on.node)
+        reported_ms = await on.cluster.capability(CLOCKS, on.node).wall_ms(on.node)
         if reported_ms is None:
             raise EnvironmentFailure(f"node {on.node} does not report its time")
         return (reported_ms - before_ms) / 1000

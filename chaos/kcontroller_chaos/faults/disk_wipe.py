@@ -32,7 +32,7 @@ duration_s = 1.5
         return effects.Exit(), effects.DataLoss()
 
     async def inject(self, on: Injection) -> None:
-        disks = on.cluster.capability(DISKS)
+        disks = on.cluster.capability(DISKS, on.node)
         if not disks.files(on.node):
             raise EnvironmentFailure(f"the disk of node {on.node} is already empty")
         await on.cluster.kill(on.node)

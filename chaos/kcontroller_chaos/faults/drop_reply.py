@@ -39,7 +39,7 @@ duration_s = 2
         return f"{REPLY}:{self.request}"
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.capability(HOLDS).lose(on.node, self.hold_point, self.count)
+        await on.cluster.capability(HOLDS, on.node).lose(on.node, self.hold_point, self.count)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the node's event that it dropped a response."""

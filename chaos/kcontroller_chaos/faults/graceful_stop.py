@@ -57,7 +57,7 @@ duration_s = 1.5
     async def heal(self, on: Injection) -> None:
         """Kills a node that has not stopped yet. Otherwise it could exit later and never be restarted."""
         await _background.stop(on)
-        if on.node in on.cluster.running:
+        if on.node in on.cluster.all_running:
             await self._signalled(on).kill(on.node)
         await restart_node(on)
 

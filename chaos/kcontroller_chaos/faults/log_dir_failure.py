@@ -70,7 +70,7 @@ at_s = 2
 
     async def inject(self, on: Injection) -> None:
         """Fails a log directory. Stores in `on.kept` its name and whether it was the last live one."""
-        disks = on.cluster.capability(DISKS)
+        disks = on.cluster.capability(DISKS, on.node)
         count = on.cluster.log_dirs
         if self.directory >= count:
             raise EnvironmentFailure(f"node {on.node} has no such log directory: it has {count}, numbered from 0")

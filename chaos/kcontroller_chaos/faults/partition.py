@@ -104,7 +104,7 @@ duration_s = 3
             evidence["silent_links"] = await wait_links_silent(on, pairs, self.planes(on))
         if not self.to_zookeeper:
             return evidence
-        if not on.cluster.has(REPORTS):
+        if not on.cluster.has(REPORTS, on.node):
             return evidence | await wait_zookeeper_silent(on)
         event = await on.feed.wait(lambda e: _ends_connection(e, on.node), since=on.since)
         if event["kind"] == ProcessExited.kind:  # it was shutting down, and can no longer report

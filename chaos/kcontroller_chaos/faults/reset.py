@@ -70,7 +70,7 @@ class ResetZooKeeper(Reset):
     claims = (PROCESS, SESSION)
 
     async def inject(self, on: Injection) -> None:
-        if not (on.cluster.has(REPORTS) or _was_connected(on)):
+        if not (on.cluster.has(REPORTS, on.node) or _was_connected(on)):
             probe = await _connect(*on.cluster.capability(ZOOKEEPER_BYTES).zookeeper_route(on.node))
             on.kept += [] if probe is None else [probe]
         await on.cluster.reset(str(on.node), ZOOKEEPER, "zk")
@@ -80,7 +80,7 @@ class ResetZooKeeper(Reset):
 
         For a node that reports no events, waits until the connection has closed, and then for its reaction.
         """
-        if not on.cluster.has(REPORTS):
+        if not on.cluster.has(REPORTS, on.node):
             closed = await (_wait_disconnected(on) if _was_connected(on) else _wait_probes_closed(on))
             return closed | await wait_reaction(on, wait_session_outcome(on), expiry_s(on))
         lost = await on.feed.wait(lambda e: _reports_state(e, on.node, "suspended"), since=on.since)

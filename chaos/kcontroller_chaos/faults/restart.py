@@ -73,9 +73,9 @@ at_s = 2
             starting.cancel()
             with contextlib.suppress(asyncio.CancelledError, KControllerError):
                 await starting
-        if tasks and not on.has_ended() and on.node in on.cluster.running:
+        if tasks and not on.has_ended() and on.node in on.cluster.all_running:
             await self._signalled(on).kill(on.node)
-        if on.node not in on.cluster.running:
+        if on.node not in on.cluster.all_running:
             await on.cluster.launch(on.node)
         await wait_ready(on)
 
@@ -85,6 +85,6 @@ at_s = 2
 
 async def _relaunch_after_exit(on: Injection) -> None:
     await wait_clean_exit(on)
-    if on.node in on.cluster.running:
+    if on.node in on.cluster.all_running:
         raise EnvironmentFailure(f"node {on.node} is running again, but this fault did not start it")
     await on.cluster.launch(on.node)

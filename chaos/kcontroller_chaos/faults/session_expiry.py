@@ -104,7 +104,7 @@ class Client(SessionExpiry):
         return (effects.SessionEnd(),)
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.capability(SESSION_CLOSE).close_session(on.node)
+        await on.cluster.capability(SESSION_CLOSE, on.node).close_session(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
         return await on.wait_closed(by_client=True)

@@ -49,8 +49,12 @@ class Sender(Stall):
     broker: int = parameter(ALL_BROKERS, "the broker whose requests are blocked; -1 means all", least=ALL_BROKERS)
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        if self.broker not in (ALL_BROKERS, *at.ids):
-            return "broker", f"there is no node {self.broker}", f"use {format_ids(at.ids)}, or {ALL_BROKERS} for all"
+        if self.broker not in (ALL_BROKERS, *at.all_ids):
+            return (
+                "broker",
+                f"there is no node {self.broker}",
+                f"use {format_ids(at.all_ids)}, or {ALL_BROKERS} for all",
+            )
         return HoldPointFault.check_placement(self, at)
 
     @property

@@ -16,7 +16,7 @@ from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
 from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema, with_codes
-from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, ZkTree, encoded
+from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, RunControllers, ZkTree, encoded
 from pytest_kcontroller.model.history.event import TOPICS, BatchLine, HistoryEvent, rows
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -93,6 +93,11 @@ class History:
     def tree(self) -> Event | None:
         """The `zk.tree` event with ZooKeeper's final state, or None if the run did not finish."""
         return next(reversed(self.of(ZkTree)), None)
+
+    @cached_property
+    def controllers(self) -> tuple[int, ...]:
+        """The ids of the nodes that only control. Empty unless the cluster has `controllers`."""
+        return tuple(node for event in self.of(RunControllers) for node in event["nodes"])
 
     @cached_property
     def statuses(self) -> dict[int, Event]:

@@ -151,6 +151,7 @@ def new_run_document(
         "campaign": dict(campaign),
         "seed": seed,
         "backend": backend,
+        "controllers": 0,
         "selectors": {},
         "assignment": "striped",
         "mutant": None,

@@ -87,7 +87,7 @@ _TREE_PARTITION = record(
     }
 )
 _METADATA_PARTITION = record(
-    {**dict.fromkeys(("leader", "leader_epoch", "partition_epoch"), INTEGER), "isr": list_of(INTEGER)}
+    {"leader": INTEGER, "leader_epoch": INTEGER, "partition_epoch": optional(INTEGER), "isr": list_of(INTEGER)}
 )
 _REFINED: Mapping[type[HistoryEvent], Mapping[str, Shape]] = {
     ZkTxn: {"error": optional(nullable(INTEGER)), "ops": optional(list_of(replace(OBJECT, content=_operation)))},

@@ -24,10 +24,11 @@ from typing import Any, ClassVar
 from kcontroller_chaos.analysis.blame import with_cause
 from kcontroller_chaos.analysis.clients.analysis import has_records
 from kcontroller_chaos.analysis.clients.applications import applications
-from kcontroller_chaos.checking import VERDICTS, InvariantEntry, Outcome, Verdict
+from kcontroller_chaos.checking import LIVENESS, VERDICTS, InvariantEntry, Outcome, Verdict
 from kcontroller_chaos.compat.plain_names import matching_name
 from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants._hosting import has_lost_all_controllers
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.infra.timing import scale_timeout
@@ -67,6 +68,8 @@ class Invariant(ABC):
     """Whether the invariant applies only to runs with a `command` that has `expect`. Other runs do not list it."""
     needs_audit: ClassVar[bool] = False
     """Whether the invariant reads every request and disk write, which only a campaign on `sim` observes."""
+    needs_controllers: ClassVar[bool] = False
+    """Whether the invariant applies only to a cluster with `controllers`. Other runs do not list it."""
     timed: ClassVar[bool] = False
     """Whether the invariant has deadlines (docs/invariants.md). Runs with timed invariants off do not list it."""
 
@@ -104,6 +107,9 @@ class Invariant(ABC):
     def _check(self, history: History) -> Verdict:
         own_package = (__package__ or "").partition(".")[0]
         if type(self).__module__.startswith(f"{own_package}."):
+            is_controllers_work = self.kind == LIVENESS and not self.any_program and not self.needs_records
+            if is_controllers_work and has_lost_all_controllers(history):
+                return Verdict.of(0, "none of the `controllers` is running")
             return self.check(history)
         return call_with_timeout(scale_timeout(CHECK_TIMEOUT_S), partial(self.check, history.copy()))
 
@@ -151,6 +157,8 @@ def check_all(history: History, invariants: Sequence[Invariant] | None = None) -
         chosen = [invariant for invariant in chosen if not invariant.needs_consumers]
     if not any(application.expect for application in applications(history).values()):
         chosen = [invariant for invariant in chosen if not invariant.needs_expect]
+    if not history.controllers:
+        chosen = [invariant for invariant in chosen if not invariant.needs_controllers]
     audited = {event["invariant"] for event in history.of(RunAudited)}
     chosen = [invariant for invariant in chosen if not invariant.needs_audit or invariant.name in audited]
     if not history.of(RunTiming):

@@ -7,6 +7,7 @@ from functools import lru_cache
 from itertools import chain
 
 from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.checking import ended_by_test
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
     BrokerBecomeFollower,
@@ -72,6 +73,21 @@ def silent_nodes(history: History) -> list[str]:
     running = {event["node"]: event["kind"] == NodeStarted.kind for event in changes}
     silent = (node for node in tree["brokers"] if running.get(node) and node not in history.statuses)
     return [f"node {node}, which did not report its state" for node in silent]
+
+
+def has_lost_all_controllers(history: History) -> bool:
+    """Whether the cluster has `controllers`, and each had exited or been ended by the test before the final state."""
+    tree = history.tree
+    if tree is None or not history.controllers:
+        return False
+    for node in history.controllers:
+        starts_us = [event["t_us"] for event in history.of(NodeStarted) if event["node"] == node]
+        started_us = max((t_us for t_us in starts_us if t_us <= tree["t_us"]), default=0)
+        ends_us = [event["t_us"] for event in history.of(ProcessExited) if event["node"] == node]
+        ends_us += ended_by_test(history, node)
+        if node in history.statuses or not any(started_us <= t_us <= tree["t_us"] for t_us in ends_us):
+            return False
+    return True
 
 
 def with_replaced_ids(history: History) -> set[str]:

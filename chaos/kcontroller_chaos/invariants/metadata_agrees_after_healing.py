@@ -1,7 +1,8 @@
 """After healing, every running node's metadata matches ZooKeeper: live brokers, partition leaders and ISRs.
 
 Stale metadata sends clients to the wrong broker. The check compares the controller, the live brokers, and each
-partition's leader, leader epoch, ISR and version.
+partition's leader, leader epoch, ISR and version. With `controllers`, it reads each Kafka broker's own Metadata
+response, which has the replicas instead of the version.
 """
 
 from __future__ import annotations
@@ -42,6 +43,9 @@ class MetadataAgreesAfterHealing(Invariant):
                     found.append(Violation(checks=checks, seen=message, where=subject, witness=witness, aspect=aspect))
 
         silent = silent_nodes(history)
+        if history.controllers:
+            unread = (node for node in tree["brokers"] if node not in (*history.controllers, *history.metadata))
+            silent += [f"node {node}, which did not respond to a Metadata request" for node in unread]
         # Only a campaign records `run.ended`. A test may have paused a silent node on purpose.
         if silent and not found and history.of(RunEnded):
             return Verdict.unknown(f"no metadata of {silent[0]}")

@@ -44,7 +44,8 @@ class NodesStayUp(Invariant):
         if tree is None and not ready and not history.of(RunEnded):
             return Verdict.unknown("the run did not finish: no zk.tree event")
 
-        checks = max(len(history.statuses), len({event["node"] for event in ready}), 1)
+        responding = sorted({*history.statuses, *history.metadata} if history.controllers else history.statuses)
+        checks = max(len(responding), len({event["node"] for event in ready}), 1)
         found: list[Verdict] = []
         rulings: list[Ruling] = []
         for exited in _exits(history):
@@ -61,7 +62,7 @@ class NodesStayUp(Invariant):
         down = {event["node"] for event in unready}
 
         if tree:
-            missing = [node for node in sorted(history.statuses) if node not in tree["brokers"]]
+            missing = [node for node in responding if node not in tree["brokers"]]
             if missing:
                 found.append(_unregistered_nodes(tree, missing, checks))
             down.update(missing)

@@ -97,14 +97,16 @@ class Admission:
 
     def _down_by_plan(self, action: Action, nodes: Sequence[int]) -> bool:
         """Whether another fault of the campaign has the target dead or paused. Waiting would hide that planning error."""
-        down = [node for node in nodes if node not in self.cluster.running or self.cluster.process_state(node) == "T"]
+        down = [
+            node for node in nodes if node not in self.cluster.all_running or self.cluster.process_state(node) == "T"
+        ]
         down = [node for node in down if node not in self.cluster.crashed]
         holders = self.claims.holders([(PROCESS, node) for node in down])
         return bool(down and holders) and all(self.order.is_during(action.id, holder) for holder in holders)
 
     async def _check_reconnected(self, members: Sequence[Injection]) -> None:
         """Raises if a target has not reconnected since an earlier healing, unless an active fault disconnects it."""
-        sessions = map(self.cluster.session, self.cluster.running)
+        sessions = map(self.cluster.session, self.cluster.all_running)
         if self.claims.is_taken((EVERYTHING, None)) and not any(session and session.connected for session in sessions):
             return  # a fault has made ZooKeeper unavailable
         for on in members:
@@ -149,7 +151,7 @@ class Admission:
         return f"the fault on {target} conflicts with the active fault {holders[0]}"
 
     def _holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
-        return self.claims.holders(self.claims.of(fault.claims, members, self.cluster.running))
+        return self.claims.holders(self.claims.of(fault.claims, members, self.cluster.all_running))
 
     def _session_holders(self, node: int) -> list[str]:
         """Returns the active faults that claim a node and its session. A `session_flap` hits its later sessions too."""
@@ -165,7 +167,7 @@ class Admission:
             return self._holders(fault, members)
         holders: list[str] = []
         for on in members:
-            for claim in self.claims.of(fault.claims, [on], self.cluster.running):
+            for claim in self.claims.of(fault.claims, [on], self.cluster.all_running):
                 others = self.claims.holders([claim])
                 resource, _ = claim
                 if resource != NETWORK:
@@ -204,7 +206,7 @@ class Admission:
         asked = self.feed.find(lambda event: event["kind"] == FaultAsked.kind and event["fault"] == fault)
         if asked is None or not asked["nodes"]:
             raise EnvironmentFailure(f"the target {SAME!r} needs a node, but the fault {fault} has affected none")
-        running = [node for node in asked["nodes"] if node in self.cluster.running]
+        running = [node for node in asked["nodes"] if node in self.cluster.all_running]
         candidates = running or asked["nodes"]
         return (candidates[0],)
 

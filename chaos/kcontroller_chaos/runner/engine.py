@@ -277,7 +277,7 @@ class Engine:
 
         runner.announce()
         claims = self._admission.claims
-        claims.take(claims.of(fault.claims, members, self.cluster.running), action.id)
+        claims.take(claims.of(fault.claims, members, self.cluster.all_running), action.id)
         until = self._end_condition(action)
         try:
             await runner.run(until)

@@ -65,7 +65,8 @@ async def _create_concurrently(cluster: Cluster, schedule: Schedule, record: Rec
 
 async def _place(cluster: Cluster, topics: Sequence[TopicSpec], record: Record) -> dict[str, Replicas]:
     """Returns the replicas of each topic. The strategy sees the load of the earlier topics, as if they existed."""
-    brokers = (await cluster.tree()).brokers
+    registered = (await cluster.tree()).brokers
+    brokers = {node: broker for node, broker in registered.items() if node not in cluster.controllers}
     load = Load()
     assignments = {}
     for topic in topics:

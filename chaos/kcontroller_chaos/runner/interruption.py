@@ -45,7 +45,7 @@ class Interruptible:
     def yields_to(self, later: Fault, node: int) -> bool:
         """Whether the fault has done its part on this running node, and `later` can be observed there."""
         member = self._members.get(node)
-        if member is None or member.taken_over or node not in member.on.cluster.running:
+        if member is None or member.taken_over or node not in member.on.cluster.all_running:
             return False
         if not self.fault.ends_process or member.on.has_ended():
             return True

@@ -35,6 +35,7 @@ from pytest_kcontroller import __version__
 from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS
+from pytest_kcontroller.cluster.controllers import check_controllers
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins, versions
@@ -72,6 +73,8 @@ class Options:
     """The name of the backend (docs/install.md)."""
     kafka_release: str | None = None
     """The release or source of Kafka brokers. Overrides the campaign's. Backends without such brokers ignore it."""
+    controllers: int | None = None
+    """The number of built-in nodes that only control Kafka's brokers. Overrides the campaign's."""
     plan: Mapping[str, Any] | None = field(default=None, repr=False, compare=False)
     """The batch that the run belongs to, for run.json. `kcontroller campaign run` sets it."""
     notes: tuple[str, ...] = field(default=(), repr=False, compare=False)
@@ -104,6 +107,8 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
     """
     backend = backends.backend(options.backend)
     settings = cluster_settings(campaign, options)
+    for variant in (campaign, *campaign.alternatives):
+        check_controllers(cluster_settings(variant, options), on_kafka=backend.releases, where=str(campaign.file))
     backend.check_has(campaign.needs, where=str(campaign.file), release=settings.kafka_release)
     if (invalid := backend.unsupported_setting(campaign)) is not None:
         raise NotOnThisBackend(invalid.what, where=str(campaign.file), hint=invalid.hint)
@@ -144,6 +149,7 @@ def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
         program=campaign.program,
         zookeeper_image=options.zookeeper_image,
         kafka_release=campaign.cluster.kafka_release if options.kafka_release is None else options.kafka_release,
+        controllers=campaign.cluster.controllers if options.controllers is None else options.controllers,
         peer_proxies=campaign.cluster.zookeeper > 1 and any(map(needs_peer_proxies, campaign.fault_classes)),
     )
 
@@ -262,6 +268,7 @@ def run_facts(
         plugin_versions=versions(options.plugins),
         zookeeper_image=options.zookeeper_image,
         backend=options.backend,
+        controllers=settings.controllers,
         times=backend.start_of(start),
         schedule=schedule.facts,
         thresholds=asdict(campaign.thresholds),

@@ -11,6 +11,8 @@ same                   the node of the fault that `when` names (resolved in admi
 random                 a running node, chosen from the seed
 node:N                 that node
 server-of:TARGET       the node of TARGET; the fault then finds the ZooKeeper server that holds its session
+
+With `controllers`, the targets `others`, `rack:NAME` and `random` are brokers.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> 
         return tuple(node for node in running if racks.get(node) == argument)
     if name == "node":
         number = int_or_none(argument)
-        match = number if number in cluster.nodes else None
+        match = number if number in cluster.all_nodes else None
     elif name in ("controller", "new-controller"):
         match = await cluster.controller()
     elif name == "random":
@@ -63,7 +65,7 @@ async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> 
 async def owner_of(cluster: Cluster, path: str) -> int | None:
     """Returns the running node whose session owns `path`, or None."""
     owner = await cluster.owner_of(path)
-    for node in cluster.running:
+    for node in cluster.all_running:
         if any(session.session_id == owner for session in cluster.sessions(node)):
             return node
     return None

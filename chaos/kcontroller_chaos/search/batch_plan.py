@@ -27,6 +27,7 @@ def batch_plans(
     """Returns the plan for the runs of each campaign in `batch`, which has the campaigns and their seeds."""
     campaigns = [{"name": spec.campaign_name, "seeds": format_seeds(seeds)} for spec, seeds in batch]
     options = [[getattr(spec, name) for name in _OPTIONS] for spec, _ in batch]
+    options += [[spec.controllers] for spec, _ in batch if spec.controllers is not None]
     sizes = [len(seeds) for _, seeds in batch]
     common = {
         "batch": hashlib.sha256(json.dumps([campaigns, options, shards], sort_keys=True).encode()).hexdigest()[:16],

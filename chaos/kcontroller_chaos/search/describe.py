@@ -373,6 +373,8 @@ def flags(spec: RunSpec) -> list[str]:
     options += [("plugin", module) for module in spec.plugins]
     if backends.backend(spec.backend).releases:
         options.append(("kafka-release", spec.kafka_release))
+    if spec.controllers is not None:
+        options.append(("controllers", str(spec.controllers)))
     if spec.zookeeper_image:
         options += [("zookeeper", "container"), ("zookeeper-image", spec.zookeeper_image)]
     return [word for name, value in options if value for word in (f"--{name}", str(value))]

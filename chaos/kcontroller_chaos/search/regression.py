@@ -89,6 +89,8 @@ def source_of(spec: RunSpec, invariant: str) -> str:
     limits.pop("choices_differed", None)  # its default is 0
     options = {"seed": spec.seed, "backend": spec.backend, "thresholds": limits | _MINIMUMS}
     options |= {name: value for name in _OPTIONS if (value := getattr(spec, name))}
+    if spec.controllers is not None:  # 0 overrides the campaign too
+        options["controllers"] = spec.controllers
     lines = spec.campaign.replace("\r\n", "\n").removesuffix("\n").split("\n")
     return _TEMPLATE.format(
         campaign="".join(_escaped(line).replace('"""', r"\"\"\"") + "\n" for line in lines),

@@ -27,6 +27,7 @@ from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
 from kcontroller_chaos.search.differences import simulation_difference
 from kcontroller_chaos.search.executor import Executor, run
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, invariants_with
+from pytest_kcontroller.cluster.controllers import MAX_CONTROLLERS
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.kafka import DIGEST_KEY, RELEASE_VARIABLE
 from pytest_kcontroller.model.shapes import (
@@ -51,6 +52,7 @@ _METADATA = record(
         "campaign": record({"file": ANY}),
         "seed": integer(0, MAX_SEED),
         "backend": STRING,
+        "controllers": integer(0, MAX_CONTROLLERS),
         "mutant": nullable(STRING),
         "noop_fault": nullable(STRING),
         "selectors": OBJECT,
@@ -107,6 +109,8 @@ class StoredRun:
             },
         )
         campaign = spec.load_campaign()
+        if campaign.cluster.controllers != metadata["controllers"]:  # an option overrode the file
+            spec = replace(spec, controllers=metadata["controllers"])
         recorded = metadata["schedule"] if isinstance(metadata.get("schedule"), dict) else {}
         schedule = Schedule.load(directory.schedule, campaign, spec.seed, str(recorded.get("no_room") or ""))
         warnings += _schedule_warnings(directory.schedule, recorded, len(schedule.actions))

@@ -12,6 +12,7 @@ from typing import Any, Self
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign, read_campaign
+from kcontroller_chaos.campaign.keys import CONTROLLERS
 from kcontroller_chaos.campaign.ordering import during, follows
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.campaign.specs import Thresholds
@@ -53,7 +54,7 @@ class RunSpec(Options):
     """Everything that defines one run. Derive variants with `dataclasses.replace`.
 
     These fields match the options of `kcontroller campaign run`: `backend`, `out`, `plugins`, `mutant`,
-    `selectors`, `assignment`, `noop_fault`, `zookeeper_image` and `kafka_release`.
+    `selectors`, `assignment`, `noop_fault`, `zookeeper_image`, `kafka_release` and `controllers`.
     """
 
     campaign: str = field(repr=False)
@@ -87,6 +88,8 @@ class RunSpec(Options):
             raise UsageError(f"{self.seed!r} is not a valid seed", hint=f"use an integer from 0 to {MAX_SEED}")
         if isinstance(self.plugins, str):
             raise UsageError("`plugins` must be a sequence of module names", hint=f"write plugins=({self.plugins!r},)")
+        if self.controllers is not None and (problem := CONTROLLERS.check(self.controllers)):
+            raise UsageError(problem[0], where="`controllers`", hint=problem[1])
         if not self.keep and not self.simulated:
             raise UsageError(f"backend {self.backend!r} always writes a run directory", hint="remove keep=False")
         object.__setattr__(self, "out", Path(self.out))
@@ -148,7 +151,14 @@ class RunSpec(Options):
         data = self.campaign.encode(errors="surrogateescape")
         catalogue = load_catalogue(self.plugins)
         stored = self.schedule is not None
-        campaign = parse_campaign(data, Path(self.file), catalogue, directory=self.program_directory, stored=stored)
+        campaign = parse_campaign(
+            data,
+            Path(self.file),
+            catalogue,
+            directory=self.program_directory,
+            stored=stored,
+            controllers=self.controllers,
+        )
         campaign = campaign.for_seed(self.seed)
         if self.invariants is not None:
             names = {matching_name(name, catalogue.plugin_of) for name in self.invariants}

@@ -50,10 +50,11 @@ class AdminClient(Workload):
             return
         timeout_s = scaled(self.timeout_s)
         metadata = await client.connection(on.rng.choice(running)).request(MetadataRequest(topics=[]), timeout_s)
-        if metadata.controller_id not in on.cluster.nodes or not metadata.brokers:
+        brokers = [broker for broker in metadata.brokers if broker.node_id not in on.cluster.controllers]
+        if metadata.controller_id not in on.cluster.all_nodes or not brokers:
             return
         controller = client.connection(metadata.controller_id)
-        for step in script(topic, len(metadata.brokers), round(timeout_s * 500), on.rng):
+        for step in script(topic, len(brokers), round(timeout_s * 500), on.rng):
             if step.read is None and not await on.tick(self.rate):
                 return
             if not await _perform(on, controller, topic, step, timeout_s):

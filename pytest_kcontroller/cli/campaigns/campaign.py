@@ -128,6 +128,7 @@ def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
     options = {
         "backend": backend.name,
         "kafka_release": args.kafka_release,
+        "controllers": args.controllers,
         "noop_fault": args.noop_fault,
         "zookeeper_image": server_options.zookeeper_image(args, backend.name),
     }

@@ -70,13 +70,15 @@ def run(args: argparse.Namespace) -> int:
     except ValueError as error:
         raise UsageError(str(error), where="--seeds") from None
     options: dict[str, Any] = arguments.overrides(args) | {"out": args.out or Path("runs")}
+    options["controllers"] = args.controllers
     chosen = arguments.chosen_backend(args)
     simulated = backends.simulated()
     spec = RunSpec.from_file(args.file, backend=chosen or simulated.name, kafka_release=args.kafka_release, **options)
     campaign = spec.load_campaign()
+    needs_kafka = campaign.has_controllers or simulated.unsupported_setting(campaign) is not None
     if chosen is None and campaign.program is not None:
         spec = replace(spec, backend=backends.DEFAULT)
-    elif chosen is None and (RELEASE_KEY in a | b or simulated.unsupported_setting(campaign) is not None):
+    elif chosen is None and (RELEASE_KEY in a | b or needs_kafka):
         spec = replace(spec, backend=backends.with_releases().name)
     spec = replace(spec, zookeeper_image=server_options.zookeeper_image(args, spec.backend))
     executors.check(args, spec.backend)

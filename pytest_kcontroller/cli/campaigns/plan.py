@@ -73,7 +73,10 @@ def run(args: argparse.Namespace) -> int:
         actions = [action.entry for action in schedule.actions]
         print_json({**head, "actions": actions, "remarks": remarks} | ({"workloads": workloads} if workloads else {}))
         return ExitCode.OK
-    print(f"{campaign.name}, seed {spec.seed}: {campaign.duration_s:g} s on {campaign.cluster.nodes} nodes")
+    nodes = f"{campaign.cluster.nodes} nodes"
+    if campaign.cluster.controllers:
+        nodes += f" and {pluralize(campaign.cluster.controllers, 'controller')}"
+    print(f"{campaign.name}, seed {spec.seed}: {campaign.duration_s:g} s on {nodes}")
     if campaign.choices:
         print(f"  this seed's options: {format_choices(campaign.choices)}")
     for topic in campaign.topics:

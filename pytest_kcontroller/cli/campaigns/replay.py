@@ -57,7 +57,7 @@ def run(args: argparse.Namespace) -> int:
     if probe_path(args.what, Path.is_dir):
         options = {"seed": "seed", "backend": "backend", "kafka-release": "Kafka release", "plugin": "plugins"}
         options |= {"selector": "selectors", "assignment": "assignment strategy"}
-        options |= {"zookeeper": "ZooKeeper", "zookeeper-image": "ZooKeeper image"}
+        options |= {"zookeeper": "ZooKeeper", "zookeeper-image": "ZooKeeper image", "controllers": "controllers"}
         for option, recorded in options.items():
             if getattr(args, option.replace("-", "_")) not in (None, []):
                 hint = "remove the option, or pass a campaign file"
@@ -70,8 +70,10 @@ def run(args: argparse.Namespace) -> int:
         spec = stored.spec
         spec.check(str(args.what / "run.json"))
     else:
-        spec = RunSpec.from_file(args.what, seed=args.seed, out=args.out, **arguments.plugin_choices(args))
-        backend = arguments.chosen_backend(args) or backends.first_supporting(spec.load_campaign()).name
+        chosen = arguments.chosen_backend(args)
+        choices = arguments.plugin_choices(args)
+        spec = RunSpec.from_file(args.what, seed=args.seed, out=args.out, controllers=args.controllers, **choices)
+        backend = chosen or backends.first_supporting(spec.load_campaign()).name
         image = server_options.zookeeper_image(args, backend)
         spec = replace(spec, backend=backend, kafka_release=args.kafka_release, zookeeper_image=image)
         spec.check()

@@ -95,7 +95,7 @@ async def run_cluster(
     backend: Backend, settings: ClusterSettings, directory: Path, topics: list[Topic], emit: Emit
 ) -> None:
     """Runs the cluster until cancelled. Raises StartError, or EnvironmentFailure if ZooKeeper exits."""
-    print(f"starting ZooKeeper and {pluralize(settings.nodes, 'node')} ...", flush=True)
+    print(f"starting ZooKeeper and {pluralize(len(settings.all_ids), 'node')} ...", flush=True)
     watcher = Watcher()
     run = backend.load().new_run(settings, directory)
     assert isinstance(run, ProcessRun)
@@ -151,6 +151,7 @@ async def _emit_up(cluster: RealCluster, topics: list[Topic], emit: Emit) -> Non
             "address": _address(cluster, b),
             "pid": cluster.process(n).pid,
             **({"rack": b.rack} if b.rack else {}),
+            **({"only_controls": True} if n in cluster.controllers else {}),
         }
         for n, b in brokers
     ]
@@ -179,7 +180,7 @@ def _address(cluster: RealCluster, broker: Broker) -> str:
 
 
 def _bootstrap_servers(cluster: RealCluster, tree: Tree) -> list[str]:
-    return [str(cluster.links.client_address(node)) for node in sorted(tree.brokers)]
+    return [str(cluster.links.client_address(node)) for node in sorted(tree.brokers) if node not in cluster.controllers]
 
 
 def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str]:
@@ -193,7 +194,7 @@ def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str
         fields.append(("topics", ", ".join(f"{t.name} ({t.partitions} x {t.replicas})" for t in topics)))
     rows = [
         (
-            f"node {node}",
+            f"node {node}, only controls" if node in cluster.controllers else f"node {node}",
             _address(cluster, broker),
             f"pid {cluster.process(node).pid}",
             *([f"rack {broker.rack}" if broker.rack else "no rack"] if cluster.racks else []),
@@ -201,7 +202,8 @@ def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str
         )
         for node, broker in sorted(tree.brokers.items())
     ]
-    if tree.controller in cluster.running and len(cluster.running) > 1:
+    candidates = [node for node in cluster.controllers or cluster.nodes if node in cluster.all_running]
+    if tree.controller in candidates and len(candidates) > 1:
         fields.append(
             ("try", f"kill -9 {cluster.process(tree.controller).pid}   (the controller: another node takes over)")
         )
@@ -218,10 +220,10 @@ async def _watch(cluster: RealCluster, session: ZkSession, watcher: Watcher, emi
     while True:
         match await watcher.events.get():
             case Exit(node, status):
-                running = ", ".join(map(str, cluster.running)) or "none"
+                running = ", ".join(map(str, cluster.all_running)) or "none"
                 log = cluster.process(node).log
                 message = f"node {node} {_describe_exit(status)}; running nodes: {running}; log: {log}"
-                emit(message, "exit", node=node, exit_status=status, running=list(cluster.running), log=str(log))
+                emit(message, "exit", node=node, exit_status=status, running=list(cluster.all_running), log=str(log))
                 continue
             case StateEvent(SessionState.SUSPENDED):
                 continue

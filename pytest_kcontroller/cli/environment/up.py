@@ -86,6 +86,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.output.json_output import stdout
     from pytest_kcontroller.cli.output.streams import discard_output
     from pytest_kcontroller.cluster.base import ClusterSettings
+    from pytest_kcontroller.cluster.controllers import check_controllers
 
     topology = _topology(args.nodes, args.racks)
     limits = {"log_dirs": MAX_LOG_DIRS, "session_timeout_ms": MAX_SESSION_MS}
@@ -100,7 +101,6 @@ def run(args: argparse.Namespace) -> int:
     choices = arguments.checked_plugin_choices(args)
     arguments.note_unused_choices(args.plugin, choices.get("selectors", {}), choices.get("assignment"))
     image = server_options.zookeeper_image(args, backend.name)
-    backend.load().check(image, args.kafka_release)
     settings = ClusterSettings(
         nodes=len(topology.ids),
         ids=topology.ids,
@@ -110,8 +110,11 @@ def run(args: argparse.Namespace) -> int:
         zookeeper_image=image,
         config=config,
         kafka_release=args.kafka_release,
+        controllers=args.controllers or 0,
         **choices,
     )
+    check_controllers(settings, on_kafka=backend.releases, where="--controllers")
+    backend.load().check(image, args.kafka_release)
     emit = event_printer(as_json=args.json)
     with _directory(args.keep) as directory:
         try:

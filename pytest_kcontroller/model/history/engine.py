@@ -53,6 +53,15 @@ class RunConfig(EngineEvent):
 
 
 @event
+class RunControllers(EngineEvent):
+    """The cluster has `controllers`: built-in nodes that only control. All other nodes are Apache Kafka's brokers."""
+
+    kind = "run.controllers"
+    text = "the nodes {nodes} only control"
+    nodes: Annotated[list[int], About("the ids of the controllers")]
+
+
+@event
 class RunEnded(EngineEvent):
     """The schedule is complete, all faults are healed, and the final state is recorded."""
 
@@ -444,7 +453,7 @@ class NodeStatus(EngineEvent):
 
 @event
 class NodeMetadata(EngineEvent):
-    """A node's metadata cache, built from UpdateMetadata requests, at the end of the run."""
+    """A node's metadata cache at the end of the run or, with `controllers`, a Kafka broker's Metadata response."""
 
     kind = "node.metadata"
     rank = Rank.HIDDEN

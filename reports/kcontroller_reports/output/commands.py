@@ -15,6 +15,7 @@ from pytest_kcontroller.model.election import ElectionReason
 
 _BETWEEN_SELECTORS = re.compile(f", (?=(?:{'|'.join(ElectionReason)})=)")  # an option can contain a comma too
 _DIGEST = re.compile(r" \(sha256:[0-9a-f]+\)$")
+_KAFKA = re.compile(r"(?P<source>.*?)(?: with controllers=(?P<controllers>\d{1,9}))?", re.DOTALL)
 _NO_IMAGE = re.compile(r"simulated|unknown|\d+(\.\d+)+[\w.-]*")  # run.json has a version or the name of an image
 
 
@@ -58,6 +59,8 @@ def _from_seed(run: Run, why: str) -> Reproduction:
     from kcontroller_chaos.search.spec import RunSpec
 
     choices = (choice.partition("=") for choice in _BETWEEN_SELECTORS.split(run.selectors or "") if choice)
+    kafka = _KAFKA.fullmatch(run.kafka_release or "")
+    assert kafka is not None
     try:
         spec = RunSpec(
             campaign="",
@@ -68,7 +71,8 @@ def _from_seed(run: Run, why: str) -> Reproduction:
             noop_fault=run.noop_fault,
             assignment=run.assignment,
             selectors={reason: choice for reason, _, choice in choices},
-            kafka_release=run.kafka_release and _DIGEST.sub("", run.kafka_release),
+            kafka_release=_DIGEST.sub("", kafka["source"]) or None,
+            controllers=int(kafka["controllers"]) if kafka["controllers"] else None,
             zookeeper_image=None if _NO_IMAGE.fullmatch(run.zookeeper or "unknown") else run.zookeeper,
         )
         command = run_command(spec)

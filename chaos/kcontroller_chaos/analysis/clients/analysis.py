@@ -79,7 +79,7 @@ class Analysis:
 
     def __init__(self, history: History) -> None:
         commands = applications(history)
-        is_kafka = not history.of(NodeStatus)  # built-in nodes keep every offset
+        is_kafka = bool(history.controllers) or not history.of(NodeStatus)  # built-in nodes keep every offset
 
         @cache
         def gaps_by(topic: str) -> str | None:
