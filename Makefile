@@ -11,7 +11,8 @@ REPORT ?= report
 RANGES ?= 1
 SCOPE ?= local
 BIN := $(VENV)/bin
-PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
+# Most modules of the dependencies are never imported, and compiling them all takes longer than the install.
+PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile
 INSTALLED := $(VENV)/.kcontroller-installed
 DEV_TOOLS := $(VENV)/.kcontroller-dev-tools
 TOX := $(VENV)/.kcontroller-tox

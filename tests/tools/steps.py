@@ -1,7 +1,8 @@
 """A pytest plugin that splits a tier into two steps, so that no ZooKeeper session expires because of another test.
 
 `-m "not sessions"` selects the tests that keep a core busy: those marked `jvm` and `simulated`, and the unit tests. With
-`--dist loadgroup`, one worker runs all `jvm` tests, so a Kafka broker never runs beside the JVMs of another test.
+`--dist loadgroup`, one worker starts with the tests of Spark and the other with the remaining `jvm` tests, so two Kafka
+clusters never run at once. The simulated tests then keep both workers busy until the end.
 `-m sessions` selects the rest. These tests use real ZooKeeper sessions and mostly wait, so many workers can share two cores.
 """
 
@@ -22,6 +23,7 @@ DURATIONS = Path(__file__).parents[1] / "data" / "durations.tsv"
 """Seconds, group and file for the slow tier. Long files start first, so that the workers finish together."""
 JVM, SIMULATED, SESSIONS = "jvm", "simulated", "sessions"
 JVM_FIXTURES = frozenset({"kafka_release", "shared_kafka_release", "spark", "spark_cluster", "hdfs"})
+SPARK_FOLDERS = ("tests/integration/reports/", "tests/integration/spark/")
 WITHOUT_SERVERS = ("tests/unit/", "tests/meta/")
 GROUP = pytest.StashKey[str]()
 
@@ -42,6 +44,13 @@ def group_of(item: pytest.Item) -> str:
     return SESSIONS
 
 
+def worker_group(item: pytest.Item) -> str:
+    """The tests with the same result run one after another on one worker."""
+    if item.stash[GROUP] != JVM:
+        return item.path.stem
+    return "spark" if item.nodeid.startswith(SPARK_FOLDERS) else JVM
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--store-durations", type=Path, metavar="FILE", help="record each file's duration in this table")
 
@@ -56,7 +65,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         group = item.stash[GROUP] = group_of(item)
         item.add_marker(group)
-        item.add_marker(pytest.mark.xdist_group(JVM if group == JVM else item.path.stem))
+        item.add_marker(pytest.mark.xdist_group(worker_group(item)))
         item.user_properties.append(("group", group))
     if hasattr(config, "workerinput"):
         known = read_durations(DURATIONS)
