@@ -46,7 +46,7 @@ def _find_problem(settings: ClusterSettings, on_kafka: bool) -> tuple[str, str] 
         return "does not apply to your own program", "remove `controllers`"
     if not on_kafka:
         what = "needs Apache Kafka's brokers: on this backend, every node can be the controller"
-        return what, "use backend kafka, or remove `controllers`"
+        return what, "use the backend that runs Kafka's brokers, or remove `controllers`"
     source = selected_source(settings.kafka_release)
     if not (source.is_apache_release and source.value.startswith(f"{SERIES}.")):
         what = f"does not work with {source.name}: the built-in controller sends the request versions of Kafka {SERIES}"
