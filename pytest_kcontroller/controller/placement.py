@@ -87,7 +87,7 @@ class _Placer:
 
     def _unknown_broker(self, taken: list[int]) -> int:
         """Returns the lowest free id: that of a broker that stopped before this node started, or of the next to join."""
-        broker = next(b for b in count(1) if b not in taken and b not in self._context.controllers)
+        broker = next(b for b in count() if b not in taken and b not in self._context.controllers)
         if broker not in self.unknown:
             self.unknown.append(broker)
         return broker

@@ -131,7 +131,7 @@ def test_substitutes_prefer_an_unused_rack(box):
 
 @pytest.mark.parametrize(
     ("written", "moved", "reports"),
-    [([101, 2], [3, 2], 0), ([101, 2, 3], [1, 2, 3], 0), ([101, 2, 3, 102], [1, 2, 3, 4], 1)],
+    [([101, 2], [3, 2], 0), ([101, 2, 3], [1, 2, 3], 0), ([101, 2, 3, 102], [1, 2, 3, 0], 1)],
 )
 def test_stopped_and_then_unknown_brokers_keep_the_replication_factor(box, written, moved, reports):
     box.start()
