@@ -63,6 +63,13 @@ def command(arguments: Sequence[str]) -> int:
         return KControllerError.exit_status
 
 
+def rng_of(settings: NodeSettings) -> NamedRng:
+    """Returns the random streams of one process. A restarted node has a new history file, and so repeats no topic id."""
+    rng = NamedRng(settings.seed).child(f"node-{settings.node_id}")
+    writer = Path(settings.history or "").stem
+    return rng if writer in ("", f"node-{settings.node_id}") else rng.child(writer)
+
+
 def run_node(settings: NodeSettings) -> int:
     """Runs a node until a signal stops it, closes its session and returns the exit status. Raises KControllerError.
 
@@ -79,7 +86,7 @@ def run_node(settings: NodeSettings) -> int:
     with _recorder(settings, clock) as record, _installed(mutant, compat_mutants):
         runtime = RealRuntime(
             clock=clock,
-            rng=NamedRng(settings.seed).child(f"node-{settings.node_id}"),
+            rng=rng_of(settings),
             zookeeper=_connector(settings),
             transport=SocketTransport(),
             disk=DirectoryDisk(Path(settings.directory)),
