@@ -16,12 +16,16 @@ from pytest_kcontroller.broker.clients.configs import Resource
 from pytest_kcontroller.broker.clients.incremental_alter_configs import Operation
 from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
 from pytest_kcontroller.cluster.capabilities import REPORTS
-from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster, R
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.kafka.config import is_dynamic_only_in_kafka
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import HistoryEvent
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS
+from pytest_kcontroller.runtime.ports import ConnectionClosedError
+from pytest_kcontroller.wire.client import RequestClient
+from pytest_kcontroller.wire.message import Request
 from pytest_kcontroller.wire.messages import AlterableConfig, AlterConfigsResource, IncrementalAlterConfigsRequest
 from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS
 
@@ -79,7 +83,8 @@ class SetConfig(AdminAction):
             configs=[AlterableConfig(name=self.setting, config_operation=int(operation), value=self.value or None)],
         )
         request = IncrementalAlterConfigsRequest(resources=[resource], validate_only=False)
-        (result,) = (await cluster.send_to_controller(request)).responses
+        send = partial(_send_to_broker, cluster) if cluster.controllers else cluster.send_to_controller
+        (result,) = (await send(request)).responses
         check_response(result.error_code, result.error_message)
 
     def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
@@ -103,3 +108,19 @@ class SetConfig(AdminAction):
                 changes = [change for change in same if change[1] != last.value]
         name, value = draw.choice(changes)
         return cls(setting=name if topic else TOPIC_KEYS[name].synonym, value=value, topic=topic)
+
+
+async def _send_to_broker(cluster: Cluster, message: Request[R]) -> R:
+    """Like `send_to_controller`, for a request that only Kafka's brokers can validate. Any of them serves it."""
+    registered = (await cluster.tree()).brokers
+    usable = [node for node in cluster.running if node in registered and cluster.process_state(node) != "T"]
+    if not usable:
+        raise UsageError("no broker is running and registered")
+    broker = str(usable[0])
+    client = RequestClient(*cluster.route(broker, broker), client_id="admin")
+    try:
+        return await client.request(message, timeout_us=round(scaled(REQUEST_S) * 1e6))
+    except ConnectionClosedError as error:
+        raise EnvironmentFailure(f"node {broker} did not respond: {error}") from None
+    finally:
+        client.close()

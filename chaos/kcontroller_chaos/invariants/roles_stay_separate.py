@@ -1,9 +1,6 @@
 """With `controllers`, no Kafka broker becomes the controller, and no controller gets a replica.
 
-Either would mean that the run did not test the built-in controller and its plugins on Kafka's brokers.
-
-Kafka's brokers may assign a topic that they create to a controller. That is no violation if the controller replaces
-those replicas before the partition gets its first state.
+Kafka may assign a new topic to a controller, which must be replaced before the partition's first state.
 """
 
 from __future__ import annotations

@@ -576,6 +576,8 @@ def test_separates_setups_by_kafka_release_and_compat(spark: SparkSession, tmp_p
         {"backend": "kafka", "versions": {"kafka": "2.8.2"}},
         {"backend": "kafka", "versions": {"kafka": "3.9.1"}},
         {"backend": "kafka", "versions": {"kafka": "3.9.1", "kafka_digest": "sha256:" + "a" * 64}},
+        {"backend": "kafka", "versions": {"kafka": "2.8.2"}, "controllers": 0},
+        {"backend": "kafka", "versions": {"kafka": "3.9.1"}, "controllers": 2},
         {"kafka_compat": ["KAFKA-2", "KAFKA-1"]},
         {"kafka_compat": []},
         {},
@@ -585,13 +587,14 @@ def test_separates_setups_by_kafka_release_and_compat(spark: SparkSession, tmp_p
     result = report(spark, tmp_path / "out", tmp_path / "runs")
     labels = {setup.name: setup.label for setup in result.summary.setups}
     assert sorted((labels[row.setup], row.n) for row in result.summary.recovery) == [
-        ("kafka · Kafka 2.8.2", 1),
+        ("kafka · Kafka 2.8.2", 2),
         ("kafka · Kafka 3.9.1", 1),
         ("kafka · Kafka 3.9.1 (sha256:aaaaaaaaaaaa)", 1),
+        ("kafka · Kafka 3.9.1 with controllers=2", 1),
         ("process", 2),
         ("process · kafka_compat KAFKA-1, KAFKA-2", 1),
     ]
-    releases = "Kafka 2.8.2, 3.9.1, 3.9.1 (sha256:aaaaaaaaaaaa)"
+    releases = "Kafka 2.8.2, 3.9.1, 3.9.1 (sha256:aaaaaaaaaaaa), 3.9.1 with controllers=2"
     assert {releases, "kafka_compat KAFKA-1, KAFKA-2 in 1 run"} <= {*result.overview.header}
 
 

@@ -328,7 +328,13 @@ def test_failing_invariant_is_unknown_and_others_still_run(write: Write, answer:
     }
     assert found["dry"]["verdict"] == "unknown"
     assert seen in found["dry"]["seen"]
-    assert len(found) == sum(not (one.needs_records or one.timed or one.needs_audit) for one in known.invariants) > 10
+    assert (
+        len(found)
+        == sum(
+            not (one.needs_records or one.timed or one.needs_audit or one.needs_controllers) for one in known.invariants
+        )
+        > 10
+    )
 
 
 def test_hanging_invariant_is_unknown_and_others_still_run(write: Write, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -339,7 +345,13 @@ def test_hanging_invariant_is_unknown_and_others_still_run(write: Write, monkeyp
     }
     assert found["dry"]["verdict"] == "unknown"
     assert f"Dry.check: the call did not return within {scaled(0.1):g} s; it was stuck at " in found["dry"]["seen"]
-    assert len(found) == sum(not (one.needs_records or one.timed or one.needs_audit) for one in known.invariants) > 10
+    assert (
+        len(found)
+        == sum(
+            not (one.needs_records or one.timed or one.needs_audit or one.needs_controllers) for one in known.invariants
+        )
+        > 10
+    )
 
 
 def test_invariant_cannot_mutate_the_shared_history(write: Write) -> None:

@@ -81,7 +81,7 @@ class Links:
     network: SimNetwork
     transports: dict[str, Transport]
     clock: Clock
-    nodes = (0, 1)
+    all_nodes = (0, 1)
 
     def route(self, source: str, target: str, plane: str) -> tuple[Transport, Address]:
         return self.transports[source], Address(target, PORT)
@@ -110,7 +110,7 @@ class Links:
     def process_state(self, node: int) -> str:
         return "S"
 
-    def has(self, capability: object) -> bool:
+    def has(self, capability: object, node: int | None = None) -> bool:
         return False
 
     def capability(self, capability: object) -> Links:

@@ -359,6 +359,7 @@ def test_a_passing_night_fits_two_screens(tmp_path: Path, browser: Any) -> None:
 @pytest.mark.parametrize(
     ("fields", "ending"),
     [
+        ({"backend": "kafka", "kafka_release": "3.9.1 with controllers=2"}, "--kafka-release 3.9.1 --controllers 2"),
         ({"backend": "kafka", "kafka_release": "2.8.2"}, "--backend kafka --assignment striped --kafka-release 2.8.2"),
         ({"zookeeper": "zookeeper:3.8"}, "--zookeeper container --zookeeper-image zookeeper:3.8"),
         ({"backend": "sim", "zookeeper": "simulated"}, "--backend sim --assignment striped"),

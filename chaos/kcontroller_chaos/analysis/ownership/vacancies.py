@@ -17,6 +17,7 @@ from kcontroller_chaos.analysis.ownership.terms import Term, exit_before_turn_us
 from kcontroller_chaos.analysis.ownership.znodes import DELETED
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import Exit
+from pytest_kcontroller.zookeeper.znodes import CONTROLLER
 
 
 class Chance(NamedTuple):
@@ -47,7 +48,10 @@ class Vacancy:
         obstacles = self._obstacles()
         chances = []
         blocks = list(obstacles.blocks)
-        for node in sorted(set(nodes_of_sessions(timeline.history).values()) - {self.term.node}):
+        candidates = set(nodes_of_sessions(timeline.history).values())
+        if timeline.lock == CONTROLLER and timeline.history.controllers:
+            candidates = set(timeline.history.controllers)
+        for node in sorted(candidates - {self.term.node}):
             able = timeline.able(node).blocked(obstacles.blocks).within([(self.from_us, self.to_us)])
             blocks += able.blocks
             for start, end in able.spans:

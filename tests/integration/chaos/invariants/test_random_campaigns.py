@@ -33,6 +33,7 @@ NOT_DRAWN = {
     "sim has no fault on ZooKeeper's servers": {"target zookeeper", "target server-of"},
     "the nodes would have bugs": {"cluster.kafka_compat"},
     "it concerns a user's plugin": {"cluster.strict_policies", "thresholds.choices_differed"},
+    "it needs Kafka's brokers": {"cluster.controllers"},
     "sim ignores it": {"cluster.kafka_release"},
     "Kafka's controller may be elected again": {"kind failover_within"},
 }

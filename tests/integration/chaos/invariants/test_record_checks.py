@@ -99,7 +99,9 @@ def test_kafka_loses_nothing_with_durable_settings(kafka_release: KafkaReleases,
     assert run.details is not None, run.error
     assert run.directory is not None
     applicable = [
-        cls for cls in kcontroller_invariants() if not (cls.needs_consumers or cls.needs_expect or cls.needs_audit)
+        cls
+        for cls in kcontroller_invariants()
+        if not (cls.needs_consumers or cls.needs_expect or cls.needs_audit or cls.needs_controllers)
     ]
     names = {cls.name for cls in applicable if cls.needs_records}
     assert names <= {entry["name"] for entry in run.details["invariants"] if entry["verdict"] == "held"}, run.details
