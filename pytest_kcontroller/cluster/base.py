@@ -26,7 +26,7 @@ from pytest_kcontroller.cluster.admin.topics import (
     write_topic,
 )
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS, Capability
-from pytest_kcontroller.cluster.contract import CONTROL_PLANE, REQUEST_S, Cluster
+from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, REQUEST_S, Cluster
 from pytest_kcontroller.cluster.controllers import check_replicas
 from pytest_kcontroller.cluster.owners import describe_children, ephemeral_owner, read_owner
 from pytest_kcontroller.cluster.program import Program
@@ -64,6 +64,7 @@ from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.message import Request, Response
+from pytest_kcontroller.wire.messages import ApiKey
 from pytest_kcontroller.zookeeper.session import (
     ConnectionLossError,
     GetData,
@@ -445,7 +446,10 @@ class BaseCluster(Cluster):
     async def send_to_controller(self, message: Request[R]) -> R:
         if (controller := await self.controller()) is None:
             raise UsageError("the cluster has no controller", hint="call wait_for_controller() first")
-        transport, address = self.route(str(controller), str(controller))
+        if self.controllers and message.API_KEY == ApiKey.INCREMENTAL_ALTER_CONFIGS:  # relayed, for Kafka to validate
+            transport, address = self.route(CLIENT, str(controller), CLIENT_PLANE)
+        else:
+            transport, address = self.route(str(controller), str(controller))
         client = RequestClient(transport, address, client_id="admin")
         try:
             return await client.request(message, timeout_us=round(scaled(REQUEST_S) * 1e6))

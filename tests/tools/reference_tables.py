@@ -51,7 +51,7 @@ FAULT_GROUPS = {
 """The index of the faults. It lists any other fault under "Other"."""
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("fixtures", "inspect"): [
-        (KCluster, "", "controller controller_epoch nodes racks"),
+        (KCluster, "", "controller controller_epoch nodes controllers racks"),
         (KCluster, "", "leader describe bootstrap_servers zk zookeeper session_timeout_ms"),
         (KCluster, "", "metrics history directory"),
         (Net, "net.", "cut_off is_whole is_cut is_slow"),
