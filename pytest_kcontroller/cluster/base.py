@@ -18,6 +18,7 @@ from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.admin.topics import (
     added_partitions_request,
     check_added,
+    check_replicas,
     check_topic,
     cluster_load,
     extend_topic,
@@ -27,7 +28,6 @@ from pytest_kcontroller.cluster.admin.topics import (
 )
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS, Capability
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, REQUEST_S, Cluster
-from pytest_kcontroller.cluster.controllers import check_replicas
 from pytest_kcontroller.cluster.owners import describe_children, ephemeral_owner, read_owner
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.cluster.reports import pending_work

@@ -1,11 +1,10 @@
-"""The setting `controllers`, with which built-in nodes control Kafka's brokers: its limits and its errors."""
+"""The setting `controllers`, with which built-in nodes control Kafka's brokers, and what does not work with it."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 
-from pytest_kcontroller.errors import NotOnThisBackend, UsageError
+from pytest_kcontroller.errors import NotOnThisBackend
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cluster.base import ClusterSettings
@@ -62,12 +61,3 @@ def _find_problem(settings: ClusterSettings, on_kafka: bool) -> tuple[str, str] 
             what = f"does not work with the Kafka setting {name!r}: {_UNSUPPORTED_CONFIG[name]}"
             return what, "remove the setting, or `controllers`"
     return None
-
-
-def check_replicas(topic: str, assignment: object, controllers: Collection[int]) -> None:
-    """Raises UsageError if an assignment names a controller. Other checks report one of the wrong shape."""
-    for replicas in assignment.values() if isinstance(assignment, Mapping) else ():
-        for node in controllers:
-            if isinstance(replicas, list | tuple) and node in replicas:
-                what = f"node {node} only controls, so it cannot hold a replica of the topic {topic!r}"
-                raise UsageError(what, hint="use the ids of brokers, which `nodes` lists")

@@ -9,3 +9,6 @@ class ACL(NamedTuple):
     id: Id
 
 OPEN_ACL_UNSAFE: list[ACL]
+
+def make_acl(scheme: str, credential: str, read: bool = ..., *, all: bool = ...) -> ACL: ...
+def make_digest_acl(username: str, password: str, *, all: bool = ...) -> ACL: ...

@@ -66,6 +66,15 @@ def check_topic(
         raise UsageError(f"invalid config for the topic {name!r}: {invalid.what}", hint=invalid.hint)
 
 
+def check_replicas(topic: str, assignment: object, controllers: Collection[int]) -> None:
+    """Raises UsageError if an assignment names a controller. Other checks report one of the wrong shape."""
+    for replicas in assignment.values() if isinstance(assignment, Mapping) else ():
+        for node in controllers:
+            if isinstance(replicas, list | tuple) and node in replicas:
+                what = f"node {node} only controls, so it cannot hold a replica of the topic {topic!r}"
+                raise UsageError(what, hint="use the ids of brokers, which `nodes` lists")
+
+
 def _assignment_problem(assignment: object, nodes: Sequence[int]) -> str | None:
     if not isinstance(assignment, Mapping) or not assignment:
         return f"{safe_repr(assignment)} contains no partition"

@@ -40,3 +40,28 @@ def test_clients_faults_and_all_election_reasons(project):
     assert "This fails the test because kc_strict_plugins is set" in output
     for reason in ("offline", "reassigned", "preferred", "controlled_shutdown"):
         assert re.search(rf"selector fragile \({reason}\): \d+ calls?, [1-9]\d* differed", output), output
+
+
+@pytest.mark.kcontroller(
+    backend="kafka", nodes=2, controllers=1, zookeeper=3, log_dirs=2, assignment="striped", session_timeout_ms=6000
+)
+def test_other_settings_and_faults(kcluster):
+    assert kcluster.add_node() == 2
+    kcluster.create_topic("orders", partitions=3, replication_factor=3)
+    kcluster.produce("orders", list("abcdef"))
+    kcluster.set_config("num.io.threads", 6)
+    assert b'"6"' in kcluster.zk.get("/config/brokers/<default>")[0]
+    kcluster.reassign("orders", 0, [2, 1], by_request=True)
+
+    kcluster.pause(0)
+    kcluster.create_topic("without-0", assignment={0: [1, 2]})  # does not wait for the paused broker
+    kcluster.resume(0)
+    kcluster.wait_until_converged()
+    kcluster.expire_session(kcluster.leader("orders", 1))
+    kcluster.wait_until_converged()
+    kcluster.kill(101)
+    kcluster.restart(101)
+    kcluster.wait_until_converged()
+    kcluster.chaos.inject("log_dir_failure", target=2).heal()
+    kcluster.wait_until_converged()
+    kcluster.check(nothing_lost=True, no_duplicates=True)
