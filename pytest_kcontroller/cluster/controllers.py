@@ -25,6 +25,12 @@ _UNSUPPORTED_CONFIG = {
     "remote.log.storage.system.enable": "the built-in controller does not support tiered storage",
 }
 """The broker settings that need Kafka's own controller, each with the reason."""
+_REPLICATION_FACTORS = (
+    "default.replication.factor",
+    "offsets.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+)
+"""The settings for the topics that a Kafka broker creates itself."""
 
 
 def check_controllers(settings: ClusterSettings, *, on_kafka: bool, where: str = "") -> None:
@@ -45,7 +51,7 @@ def _find_problem(settings: ClusterSettings, on_kafka: bool) -> tuple[str, str] 
         return "does not apply to your own program", "remove `controllers`"
     if not on_kafka:
         what = "needs Apache Kafka's brokers: on this backend, every node can be the controller"
-        return what, "use the backend that runs Kafka's brokers, or remove `controllers`"
+        return what, "use the kafka backend, or remove `controllers`"
     source = selected_source(settings.kafka_release)
     if not (source.is_apache_release and source.value.startswith(f"{SERIES}.")):
         what = f"does not work with {source.name}: the built-in controller sends the request versions of Kafka {SERIES}"
@@ -56,8 +62,11 @@ def _find_problem(settings: ClusterSettings, on_kafka: bool) -> tuple[str, str] 
     if settings.timed_invariants:
         what = "does not work with `timed_invariants`: their deadlines need events that Kafka's brokers do not record"
         return what, "remove `timed_invariants`"
-    for name in settings.config:
+    for name, value in settings.config.items():
         if name in _UNSUPPORTED_CONFIG:
             what = f"does not work with the Kafka setting {name!r}: {_UNSUPPORTED_CONFIG[name]}"
             return what, "remove the setting, or `controllers`"
+        if name in _REPLICATION_FACTORS and str(value).isdecimal() and int(str(value)) > settings.nodes:
+            why = "Kafka counts the controllers as brokers, so it would create topics that it otherwise refuses"
+            return f"does not work with {name}={value}: {why}", f"use at most {settings.nodes}, or more `nodes`"
     return None

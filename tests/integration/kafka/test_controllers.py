@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from pytest_kcontroller.errors import UsageError
 from tests.docs.pages import ROOT, blocks
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
@@ -45,7 +46,10 @@ def test_clients_faults_and_all_election_reasons(project):
 @pytest.mark.kcontroller(
     backend="kafka", nodes=2, controllers=1, zookeeper=3, log_dirs=2, assignment="striped", session_timeout_ms=6000
 )
-def test_other_settings_and_faults(kcluster):
+def test_other_settings_and_faults(kcluster, kc_stub_brokers):
+    for stubs in (1, [7]):  # the first default id is the controller's
+        with pytest.raises(UsageError, match="stub brokers cannot join a cluster with `controllers`"):
+            kc_stub_brokers(stubs)
     assert kcluster.add_node() == 2
     kcluster.create_topic("orders", partitions=3, replication_factor=3)
     kcluster.produce("orders", list("abcdef"))

@@ -45,7 +45,7 @@ def test_a_controller_gets_only_the_kafka_settings_that_it_knows():
     ("backend", "values", "message"),
     [
         ("sim", {}, "controllers=2 needs Apache Kafka's brokers"),
-        ("process", {}, "controllers=2 needs Apache Kafka's brokers"),
+        ("process", {}, "use the kafka backend"),
         ("kafka", {"controllers": 10}, "must be an integer from 0 to 9"),
         ("kafka", {"controllers": True}, "must be an integer from 0 to 9"),
         ("kafka", {"mutant": "KAFKA-1096"}, "does not work with the mutant KAFKA-1096"),
@@ -57,6 +57,15 @@ def test_a_controller_gets_only_the_kafka_settings_that_it_knows():
 def test_the_marker_rejects_what_does_not_work(backend, values, message):
     with pytest.raises(UsageError, match=message):
         marker.settings_of({"controllers": 2, **values}, options(backend), None)
+
+
+@pytest.mark.parametrize("topics", ["default", "offsets.topic", "transaction.state.log"])
+@pytest.mark.parametrize("spelling", [int, str])
+def test_a_replication_factor_must_fit_on_the_brokers(topics, spelling):
+    name = f"{topics}.replication.factor"
+    check_controllers(ClusterSettings(nodes=3, controllers=2, config={name: spelling(3)}), on_kafka=True)
+    with pytest.raises(NotOnThisBackend, match=f"{name}=4: Kafka counts the controllers as brokers"):
+        check_controllers(ClusterSettings(nodes=3, controllers=2, config={name: spelling(4)}), on_kafka=True)
 
 
 @pytest.mark.parametrize(
