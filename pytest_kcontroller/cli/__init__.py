@@ -24,7 +24,7 @@ from pytest_kcontroller.cli.output.streams import prepare_streams, tolerant
 from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.variables import variable_notes
-from pytest_kcontroller.runtime.platforms import require_posix
+from pytest_kcontroller.runtime.platforms import TERMINATION_SIGNALS, require_posix
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
 __all__ = ["exit_status_of", "main"]
@@ -45,6 +45,15 @@ COMMANDS_OF_VERB = {"run": ("campaign",), "plan": ("campaign",), "new": ("campai
 
 CHECKING_COMMANDS = ("doctor", "gc", "run-selector")
 """Their exit status is a result, which a failed stdout must not replace. `run_documented` covers the campaign commands."""
+
+_SIMULATE = "simulate a cluster with `pytest --kc-backend=sim`"
+POSIX_COMMANDS = {
+    "up": _SIMULATE,
+    "node": _SIMULATE,
+    "gc": "skip it, since --kc-backend=sim and --backend sim leave no servers behind",
+    "report": "copy the runs of --kc-backend=sim or --backend sim to Linux (`kcontroller pack` shrinks them)",
+}
+"""The commands that cannot run on Windows, and what to do there instead."""
 
 COMMON_PATH = """\
 Start here:
@@ -79,13 +88,14 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(argv: Sequence[str] | None) -> int:
-    require_posix()
     words = sys.argv[1:] if argv is None else argv
     commands = _commands(words)
     parser = _parser(commands)
     if words and words[0] not in commands and not words[0].startswith("-"):
         parser.error(f"unknown command {words[0]!r}\n  -> {_command_hint(words[0], commands)}")
     args = parser.parse_args(words)
+    if args.command in POSIX_COMMANDS:
+        require_posix(f"`kcontroller {args.command}`", instead=POSIX_COMMANDS[args.command])
     args.owns_process = argv is None
     for note in variable_notes(os.environ):
         print_note(note)
@@ -123,7 +133,7 @@ def _interrupt_on_termination() -> Iterator[None]:
 
     Signals that already have a handler or are ignored (SIGHUP under nohup) are left alone.
     """
-    unhandled = [number for number in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(number) == signal.SIG_DFL]
+    unhandled = [number for number in TERMINATION_SIGNALS if signal.getsignal(number) == signal.SIG_DFL]
     numbers = unhandled if threading.current_thread() is threading.main_thread() else []
     for number in numbers:
         signal.signal(number, signal.default_int_handler)

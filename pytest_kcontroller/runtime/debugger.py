@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 import traceback
 from collections.abc import Iterator
@@ -19,7 +20,7 @@ def is_stopped_in_debugger() -> bool:
     """Returns whether any thread is waiting for a debugger's next command."""
     for innermost in sys._current_frames().values():
         for frame, _ in traceback.walk_stack(innermost):
-            file = frame.f_code.co_filename.rpartition("/")[2]
+            file = frame.f_code.co_filename.rpartition(os.sep)[2]
             if frame.f_code.co_name in _WAITING_FUNCTIONS.get(file, ()):
                 return True
     return False

@@ -6,14 +6,11 @@ need a module that this thread is importing, and Ctrl-C must interrupt it as usu
 
 from __future__ import annotations
 
-import signal
-import sys
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from pathlib import Path
+from collections.abc import Callable
 from typing import TypeVar
 
+from pytest_kcontroller.runtime.platforms import waking
 from pytest_kcontroller.runtime.plugin_guard import (
     TIMED_OUT,
     CallAborted,
@@ -23,15 +20,13 @@ from pytest_kcontroller.runtime.plugin_guard import (
     wait_slices,
 )
 from pytest_kcontroller.runtime.scale import try_scale_timeout
-from pytest_kcontroller.runtime.starvation import cpu_time_s, starved_s
+from pytest_kcontroller.runtime.starvation import thread_times
 
 T = TypeVar("T")
 
 LOAD_S = 30.0
 """The timeout of each loading step, before KC_TIMEOUT_SCALE. Large libraries take seconds to import."""
 BUILTIN_PREFIXES = ("kcontroller_plugins.", "kcontroller_chaos.")
-WAKE = signal.SIGURG
-"""The signal that interrupts a blocking call. A process without a handler ignores it."""
 
 
 def load_with_timeout(module: str, call: Callable[[], T]) -> T:
@@ -45,21 +40,18 @@ def load_with_timeout(module: str, call: Callable[[], T]) -> T:
     thread = threading.get_ident()
     finished = threading.Event()
     locations: list[str] = []
-    proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
+    times = thread_times(threading.get_native_id())
 
-    def watch() -> None:
+    def watch(wake: Callable[[], None]) -> None:
         """Aborts repeatedly, because the call may block again while unwinding, as `with ThreadPoolExecutor()` does."""
-        while not any(
-            map(finished.wait, wait_slices(limit_s, lambda: starved_s(proc_dir), lambda: cpu_time_s(proc_dir)))
-        ):
+        while not any(map(finished.wait, wait_slices(limit_s, times.starved_s, times.cpu_time_s))):
             locations.append(thread_location(thread))
             abort_thread(thread)
-            if thread in sys._current_frames():  # under gevent it is the id of a greenlet, which could crash libc
-                signal.pthread_kill(thread, WAKE)
+            wake()
 
-    watcher = threading.Thread(target=watch, name="plugin load watchdog", daemon=True)
     try:
-        with _wakeable():
+        with waking() as wake:  # running any Python code in the thread delivers its pending abort
+            watcher = threading.Thread(target=watch, args=(wake,), name="plugin load watchdog", daemon=True)
             try:
                 watcher.start()
                 return call()
@@ -73,16 +65,3 @@ def load_with_timeout(module: str, call: Callable[[], T]) -> T:
         raise CallTimeoutError(f"{TIMED_OUT} {limit_s:g} s; it was stuck at {locations[0]}") from None
     finally:
         finished.set()  # the abort may have arrived just before the inner `finally` ran
-
-
-@contextmanager
-def _wakeable() -> Iterator[None]:
-    """Installs a no-op signal handler. Running any Python code in the thread delivers its pending abort."""
-    if threading.current_thread() is not threading.main_thread() or signal.getsignal(WAKE) != signal.SIG_DFL:
-        yield
-        return
-    signal.signal(WAKE, lambda *_: None)
-    try:
-        yield
-    finally:
-        signal.signal(WAKE, signal.SIG_DFL)

@@ -1,31 +1,109 @@
-"""Operating system checks. Each runs before the code that needs the system is imported, so the user gets one clear error."""
+"""What differs between Linux, macOS and Windows.
+
+A `require_` check runs before the code that needs the system, so the user gets one clear error.
+"""
 
 from __future__ import annotations
 
 import os
+import signal
 import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from pathlib import Path
+from types import FrameType
 
 from pytest_kcontroller.errors import UsageError
+
+WINDOWS = sys.platform == "win32"
+LINUX = sys.platform.startswith("linux")
+USE_SIM = "use --kc-backend=sim with pytest or --backend sim with kcontroller"
+USE_LINUX = "run in WSL 2 or a Linux container" if WINDOWS else "run in a Linux container or virtual machine"
+TERMINATION_SIGNALS = tuple(signal.Signals[name] for name in ("SIGTERM", "SIGHUP", "SIGBREAK") if hasattr(signal, name))
+"""The signals besides Ctrl-C that request an exit."""
 
 _NAMES = {"darwin": "macOS", "win32": "Windows"}
 
 
-def require_linux(feature: str, *, instead: str) -> None:
+def require_linux(feature: str, *, instead: str = USE_SIM) -> None:
     """Raises UsageError unless this is Linux. `instead` suggests an alternative that works on other systems."""
-    require_posix()
-    if not sys.platform.startswith("linux"):
+    if not LINUX:
         what = f"{feature} needs Linux, and this is {_NAMES.get(sys.platform, sys.platform)}"
-        raise UsageError(what, hint=f"{instead}, or run in a Linux container or virtual machine")
+        raise UsageError(what, hint=f"{instead}, or {USE_LINUX}")
 
 
-def require_posix() -> None:
-    """Raises UsageError on Windows, which lacks the signals and file locks that every fixture and command uses."""
-    if _NAMES.get(sys.platform) == "Windows":
-        raise UsageError(
-            "pytest-kcontroller needs Linux, and this is Windows", hint="run it in WSL 2 or in a Linux container"
-        )
+def require_posix(feature: str, *, instead: str = USE_SIM) -> None:
+    """Like `require_linux`, but accepts macOS, which has the signals and file locks that real servers need."""
+    if WINDOWS:
+        require_linux(feature, instead=instead)
 
 
 def usable_cpus() -> int:
     """Returns the number of CPUs that this process may use, or of all CPUs if the system has no affinity masks."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+
+
+def relative_path(path: str | Path, start: str | Path) -> str:
+    """Like `os.path.relpath`, with `/` on every system. A path on another Windows drive stays absolute."""
+    try:
+        return Path(os.path.relpath(path, start)).as_posix()
+    except ValueError:
+        return Path(path).as_posix()
+
+
+def waking() -> AbstractContextManager[Callable[[], None]]:
+    """Provides a function with which another thread interrupts a blocking call of this thread, if it is the main one.
+
+    The function sends a signal whose handler does nothing. On Windows, that interrupts only `time.sleep`.
+    """
+    if threading.current_thread() is not threading.main_thread():
+        return nullcontext(lambda: None)
+    return _waking_by_sigint() if WINDOWS else _waking_by_sigurg()
+
+
+@contextmanager
+def _waking_by_sigurg() -> Iterator[Callable[[], None]]:
+    """Uses SIGURG, which a process without a handler ignores."""
+    if sys.platform == "win32":
+        raise NotImplementedError
+    thread = threading.get_ident()
+
+    def wake() -> None:
+        if thread in sys._current_frames():  # under gevent it is the id of a greenlet, which could crash libc
+            signal.pthread_kill(thread, signal.SIGURG)
+
+    if signal.getsignal(signal.SIGURG) != signal.SIG_DFL:
+        yield wake
+        return
+    signal.signal(signal.SIGURG, lambda *_: None)
+    try:
+        yield wake
+    finally:
+        signal.signal(signal.SIGURG, signal.SIG_DFL)
+
+
+@contextmanager
+def _waking_by_sigint() -> Iterator[Callable[[], None]]:
+    """Uses SIGINT, the only signal that ends a sleep on Windows. A real Ctrl-C reaches the previous handler."""
+    previous = signal.getsignal(signal.SIGINT)
+    sent = threading.Event()
+
+    def handle(number: int, frame: FrameType | None) -> None:
+        if sent.is_set():
+            sent.clear()
+        elif callable(previous):
+            previous(number, frame)
+
+    def wake() -> None:
+        if signal.getsignal(signal.SIGINT) is handle:
+            sent.set()
+            signal.raise_signal(signal.SIGINT)
+
+    if callable(previous) or previous == signal.SIG_IGN:
+        signal.signal(signal.SIGINT, handle)
+    try:
+        yield wake
+    finally:
+        if signal.getsignal(signal.SIGINT) is handle:
+            signal.signal(signal.SIGINT, previous)

@@ -23,7 +23,7 @@ from typing import Any, Generic, NoReturn, TypeVar
 
 from pytest_kcontroller.per_thread import inheriting
 from pytest_kcontroller.runtime.debugger import is_stopped_in_debugger
-from pytest_kcontroller.runtime.starvation import MAX_STARVATION_FACTOR, cpu_time_s, starved_s
+from pytest_kcontroller.runtime.starvation import MAX_STARVATION_FACTOR, ThreadTimes, thread_times
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.runtime.tracebacks import format_stack, is_framework_file
 
@@ -64,6 +64,8 @@ class ThreadedCall(Generic[T]):
     `on_done` is called in that thread when the call has finished.
     """
 
+    _times: ThreadTimes
+
     def __init__(self, call: Callable[[], T], on_done: Callable[[], object] | None = None) -> None:
         self._call = call
         self._at_end = on_done
@@ -77,6 +79,7 @@ class ThreadedCall(Generic[T]):
 
     def start(self) -> None:
         self._thread.start()
+        self._times = thread_times(self._thread.native_id)
 
     def wait(self, limit_s: float | None = None) -> bool:
         """Waits for the call to finish, and returns whether it has."""
@@ -99,14 +102,10 @@ class ThreadedCall(Generic[T]):
         return format_stack(self._thread.ident)
 
     def starved_s(self) -> float:
-        return starved_s(self._proc_dir)
+        return self._times.starved_s()
 
     def cpu_time_s(self) -> float:
-        return cpu_time_s(self._proc_dir)
-
-    @property
-    def _proc_dir(self) -> Path:
-        return Path(f"/proc/self/task/{self._thread.native_id}")
+        return self._times.cpu_time_s()
 
     def abort(self) -> None:
         """Raises CallAborted in the thread as soon as it executes Python code."""
@@ -212,14 +211,14 @@ def loop_watchdog(limit_s: float) -> Iterator[None]:
     loop = asyncio.get_running_loop()
     thread = threading.get_ident()
     finished = threading.Event()
-    proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
+    times = thread_times(threading.get_native_id())
 
     def watch() -> None:
         while not finished.wait(limit_s / SLICES):
             responded = threading.Event()
             with contextlib.suppress(RuntimeError):  # the loop has just closed
                 loop.call_soon_threadsafe(responded.set)
-            waits = wait_slices(limit_s, lambda: starved_s(proc_dir), lambda: cpu_time_s(proc_dir))
+            waits = wait_slices(limit_s, times.starved_s, times.cpu_time_s)
             if not any(responded.wait(slice_s) or finished.is_set() for slice_s in waits):
                 abort_thread(thread)
 

@@ -229,7 +229,8 @@ class DirectoryDisk:
     def read_range(self, name: str, start: int, count: int) -> bytes:
         try:
             with (self._root / name).open("rb", buffering=0) as file:
-                return os.pread(file.fileno(), count, start)
+                file.seek(start)
+                return file.read(count)
         except FileNotFoundError:
             return b""
 

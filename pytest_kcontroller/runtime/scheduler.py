@@ -479,8 +479,9 @@ def _where(task: asyncio.Task[Any]) -> str:
     own = ""
     for frame in await_chain(task):
         code = frame.f_code
-        inner = f"{code.co_qualname} ({code.co_filename.rpartition('/')[2]}:{frame.f_lineno})"
-        if "/asyncio/" not in code.co_filename:
+        file = code.co_filename.replace("\\", "/")
+        inner = f"{code.co_qualname} ({file.rpartition('/')[2]}:{frame.f_lineno})"
+        if "/asyncio/" not in file:
             own = inner
     return inner if own in (inner, "") else f"{own} in {inner.partition(' ')[0]}"
 

@@ -73,7 +73,7 @@ class Backend:
     def load(self) -> BackendModule:
         """Imports the backend's module. Raises UsageError if this operating system cannot run the backend."""
         if not self.simulated:
-            require_linux(f"the {self.name} backend", instead=f"use the {simulated().name} backend")
+            require_linux(f"the {self.name} backend")
         return cast("BackendModule", importlib.import_module(self.module))
 
     def zookeeper_kind(self, wanted: str) -> str:

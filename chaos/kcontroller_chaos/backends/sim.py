@@ -282,7 +282,7 @@ def write_history(directory: Path, events: Sequence[Event]) -> None:
     files.setdefault(ZOOKEEPER, [])
     for writer, lines in files.items():
         with writing(path := directory / f"{writer}.jsonl"):
-            path.write_text("".join(lines), encoding="utf-8")
+            path.write_text("".join(lines), encoding="utf-8", newline="\n")
 
 
 # --- BackendModule

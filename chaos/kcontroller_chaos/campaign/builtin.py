@@ -15,7 +15,7 @@ def builtin_campaigns() -> dict[str, Path]:
     # A wheel has the folder inside the package. A checkout, and so an editable install, has it beside the package.
     folder = package / "campaigns" if (package / "campaigns").is_dir() else package.parent / "campaigns"
     files = sorted(folder.rglob("*.toml"), key=lambda file: (len(file.parts), file.stem))
-    return {f"{PREFIX}{file.relative_to(folder).with_suffix('')}": file for file in files}
+    return {f"{PREFIX}{file.relative_to(folder).with_suffix('').as_posix()}": file for file in files}
 
 
 def campaign_path(source: str | Path) -> Path:

@@ -52,7 +52,7 @@ class Schedule:
 
     def save(self, path: Path) -> None:
         with writing(path):
-            path.write_text(self._text, encoding="utf-8")
+            path.write_text(self._text, encoding="utf-8", newline="\n")
 
     @property
     def _text(self) -> str:

@@ -161,5 +161,5 @@ def import_txn_log(run: Path, start: RunStart) -> int:
         lines.append(txn_event(txn, seq, times.of_txn(txn.zxid, txn.time_ms)))
     text = "".join(encoded(line) for line in lines)
     (run / "history").mkdir(exist_ok=True)
-    (run / "history" / f"{ZOOKEEPER}.jsonl").write_text(text, encoding="utf-8")
+    (run / "history" / f"{ZOOKEEPER}.jsonl").write_text(text, encoding="utf-8", newline="\n")
     return len(txns)

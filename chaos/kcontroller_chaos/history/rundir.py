@@ -64,7 +64,7 @@ class RunDirectory:
         document = new_run_document(campaign, seed, start, backend=backend, times=times, **facts)
         run = cls.reserve(out, document)
         with writing(run.campaign):
-            run.campaign.write_text(text, encoding="utf-8")
+            run.campaign.write_text(text, encoding="utf-8", newline="\n")
         run.write_run(document | {"run": run.path.name})
         return run
 
@@ -203,7 +203,7 @@ def write_json(path: Path, value: Mapping[str, Any]) -> None:
     """Writes the file atomically."""
     part = path.with_suffix(".part")
     with writing(path):
-        part.write_text(json.dumps(value, indent=1) + "\n", encoding="utf-8")
+        part.write_text(json.dumps(value, indent=1) + "\n", encoding="utf-8", newline="\n")
     os.replace(part, path)  # noqa: PTH105
 
 

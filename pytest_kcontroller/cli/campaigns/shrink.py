@@ -142,7 +142,7 @@ class _Command:
         from kcontroller_chaos.search import describe
 
         try:
-            self.output.write_text(spec.campaign, encoding="utf-8")
+            self.output.write_text(spec.campaign, encoding="utf-8", newline="\n")
         except OSError as error:
             hint = "choose another file with -o"
             if self.shrink.run is not None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib.metadata
 import importlib.util
 import os
-import resource
 import shutil
 import socket
 import sys
@@ -18,6 +17,9 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hi
 from pytest_kcontroller.model.wording import inflect
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
+
+if sys.platform != "win32":
+    import resource
 
 # The statuses of a probe.
 OK = "ok"

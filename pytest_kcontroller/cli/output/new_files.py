@@ -27,7 +27,7 @@ def write_new(path: Path, text: str, hint: str) -> None:
     with creating(path, hint):
         path.touch(exist_ok=False)
         try:
-            path.write_text(text, encoding="utf-8")
+            path.write_text(text, encoding="utf-8", newline="\n")
         except BaseException:
             path.unlink()
             raise

@@ -65,7 +65,7 @@ def run(args: argparse.Namespace) -> int:
         try:
             for file, text in files.items():
                 (directory / file).parent.mkdir(parents=True, exist_ok=True)
-                (directory / file).write_text(text, encoding="utf-8")
+                (directory / file).write_text(text, encoding="utf-8", newline="\n")
         except BaseException:
             shutil.rmtree(directory, ignore_errors=True)
             raise

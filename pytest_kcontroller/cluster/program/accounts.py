@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import os
-import pwd
 import subprocess
+import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError
 from pytest_kcontroller.model.suggestions import nearest
+
+if sys.platform != "win32":
+    import pwd
 
 SHEBANG_BYTES = 256
 _ACCESS_HINT = "allow it with chmod o+x on each directory of the path, or move it to a directory such as /opt"

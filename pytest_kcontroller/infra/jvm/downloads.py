@@ -8,11 +8,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
-import fcntl
 import itertools
 import os
 import re
 import shutil
+import sys
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -27,6 +27,9 @@ from pytest_kcontroller.infra.supervision.directories import temporary_name
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import wait_while, within
+
+if sys.platform != "win32":
+    import fcntl
 
 CACHE_VARIABLE = "KCONTROLLER_KAFKA_CACHE"
 FETCH_TIMEOUT_S = 900.0

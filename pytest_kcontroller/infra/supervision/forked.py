@@ -9,7 +9,6 @@ from __future__ import annotations
 import atexit
 import json
 import os
-import resource
 import socket
 import subprocess
 import sys
@@ -19,6 +18,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from pytest_kcontroller.infra.supervision.fork_server import HEADER
+
+if sys.platform != "win32":
+    import resource
+
+    _LIMITS = sorted(value for name, value in vars(resource).items() if name.startswith("RLIMIT_"))
 
 MODULE = "pytest_kcontroller.infra.supervision.fork_server"
 VARIABLE = "KCONTROLLER_FORKS"
@@ -153,6 +157,3 @@ def _inherited() -> object:
     status = Path("/proc/self/status").read_text(encoding="ascii", errors="replace")
     umask = next((line for line in status.splitlines() if line.startswith("Umask:")), "")
     return umask, [resource.getrlimit(limit) for limit in _LIMITS]
-
-
-_LIMITS = sorted(value for name, value in vars(resource).items() if name.startswith("RLIMIT_"))

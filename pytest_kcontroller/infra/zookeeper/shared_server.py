@@ -8,7 +8,6 @@ must join each directory through only one handle.
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import json
 import os
 import signal
@@ -26,6 +25,9 @@ from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.shared_server_main import LOG, USERS, SharedServerInfo, StartFailure
 from pytest_kcontroller.runtime.real import RealClock, RunStart
+
+if sys.platform != "win32":
+    import fcntl
 
 KEEPER = "pytest_kcontroller.infra.zookeeper.shared_server_main"
 STARTING = "starting.lock"

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import fcntl
 import json
 import os
 import shutil
@@ -21,6 +20,9 @@ from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, Star
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.model.cluster import Address
+
+if sys.platform != "win32":
+    import fcntl
 
 USERS = "users.lock"
 LOG = "zookeeper.log"

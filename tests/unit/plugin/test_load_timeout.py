@@ -19,6 +19,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.hookspecs import hookimpl
 
+
 def at(step):
     if step == {step!r}:
         {does}
@@ -94,7 +95,7 @@ def test_hanging_step_times_out(
     assert "the call did not return within" in stderr
     assert "it was stuck at kct_late.py:9" in stderr
     assert "missing" not in stderr
-    assert signal.getsignal(loading.WAKE) == signal.SIG_DFL
+    assert signal.getsignal(signal.SIGURG) == signal.SIG_DFL
 
 
 @pytest.mark.parametrize("step", STEPS)

@@ -10,7 +10,6 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from types import FrameType
 
 from kcontroller_chaos.audit.exchanges import node_of
@@ -18,7 +17,7 @@ from kcontroller_chaos.backends.livelock.loops import SHOWN_FRAMES, Loop
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.runtime.plugin_guard import abort_thread
 from pytest_kcontroller.runtime.scheduler import Scheduler
-from pytest_kcontroller.runtime.starvation import cpu_time_s
+from pytest_kcontroller.runtime.starvation import thread_times
 
 MIN_CPU_S = 4.0
 """Before KC_TIMEOUT_SCALE."""
@@ -31,8 +30,8 @@ def spin_watchdog(scheduler: Scheduler, report: Callable[[Loop], None]) -> Itera
     """Watches the scheduler that runs in this thread. Reports an endless step from another thread, and aborts it."""
     thread = threading.get_ident()
     finished = threading.Event()
-    proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
-    start_s = cpu_time_s(proc_dir)
+    times = thread_times(threading.get_native_id())
+    start_s = times.cpu_time_s()
     limit_s = scale_timeout(MIN_CPU_S)
 
     def watch() -> None:
@@ -42,14 +41,14 @@ def spin_watchdog(scheduler: Scheduler, report: Callable[[Loop], None]) -> Itera
         while not finished.wait(POLL_S):
             if step != scheduler.ran:
                 step = scheduler.ran
-                began_s = cpu_time_s(proc_dir)
+                began_s = times.cpu_time_s()
                 stack = []
                 continue
             frames = _step_frames(thread)
             # The innermost frame that every sample has contains the loop.
             stack = [earlier for earlier, other in zip(stack or frames, frames, strict=False) if earlier is other]
             node = node_of(scheduler.running)
-            if node is not None and cpu_time_s(proc_dir) - began_s > limit_s + began_s - start_s and _is_node(stack):
+            if node is not None and times.cpu_time_s() - began_s > limit_s + began_s - start_s and _is_node(stack):
                 calls = " > ".join(frame.f_code.co_qualname for frame in stack[-SHOWN_FRAMES:])
                 seen = f"node {node} never yields: it loops in {calls} ({_module(stack[-1])})"
                 report(Loop("spin", seen, scheduler.now_us, node))
