@@ -21,7 +21,7 @@ on:
 
 jobs:
   campaigns:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04 # pinned, because the runner's Java and Docker change with ubuntu-latest
     timeout-minutes: 60
     strategy:
       fail-fast: false # keep the other shards' findings
@@ -65,7 +65,7 @@ jobs:
           retention-days: 14
 
   tests: # remove this job if you have no tests: pytest fails if it runs none
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
@@ -101,10 +101,11 @@ jobs:
   report:
     needs: campaigns
     if: always()
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 15
     concurrency: # two jobs at once would each save a store without the other's runs
       group: chaos-store-${{ github.ref }}
+      # actionlint 1.7.12 does not know this valid key: run it with -ignore 'unexpected key "queue"'
       queue: max # by default, a third job cancels the one that waits; now up to 100 wait
     steps:
       - uses: actions/checkout@v6 # for the wheel

@@ -126,13 +126,40 @@ def engine_url() -> str:
 
 
 def pull(client: Any, image: str) -> Any:
-    """Pulls an image and returns it. Raises APIError, also for an error in the progress stream, which the SDK ignores."""
+    """Pulls an image and returns it. Raises APIError.
+
+    If the credential store fails, the pull has no login, because a public image needs none.
+    """
+    from docker.credentials import StoreError
+    from docker.errors import APIError, DockerException
+
+    try:
+        return _pull(client, image, login=None)
+    except APIError:
+        raise
+    except (DockerException, StoreError, ValueError, UserWarning) as error:  # the SDK warns of a missing store
+        store_error = error
+    try:
+        return _pull(client, image, login={})
+    except APIError as error:
+        explanation = f"{error.explanation}; no login was sent, because the credential store failed: {store_error}"
+        raise APIError("the pull failed", explanation=explanation) from None
+
+
+def _pull(client: Any, image: str, login: dict[str, str] | None) -> Any:
+    """Without `login`, the SDK looks one up."""
     from docker.errors import APIError
 
-    for progress in client.api.pull(image, stream=True, decode=True):
-        if error := progress.get("errorDetail", {}).get("message") or progress.get("error"):
+    for progress in client.api.pull(image, stream=True, decode=True, auth_config=login):
+        if error := error_in(progress):
             raise APIError("the pull failed", explanation=error)
     return client.images.get(image)
+
+
+def error_in(progress: Mapping[str, Any]) -> str:
+    """Returns the error in a message of a pull or build, which the SDK ignores. API 1.48 deprecates the key `error`."""
+    detail = progress.get("errorDetail") or {}
+    return str(detail.get("message") or progress.get("error") or "")
 
 
 @contextlib.contextmanager

@@ -95,6 +95,8 @@ def is_transient(error: Exception, *, reached_before: bool = False) -> bool:
     """Whether `Mirror.read` may succeed if repeated. A server that was never reached probably has another address."""
     cause = _cause(error)
     if isinstance(cause, HTTPError):
+        if cause.code == 403:  # Maven Central's bot filter rejects single requests
+            return reached_before
         return cause.code in (408, 429) or cause.code >= 500
     if isinstance(cause, ssl.SSLCertVerificationError):
         return False

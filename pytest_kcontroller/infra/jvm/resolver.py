@@ -36,6 +36,7 @@ class CheckedResolver(PythonResolver):
         self._repository = repository
         self._keep = keep
         self._reached = False
+        self._forbids_missing_files = False
 
     def download(self, artifact: Artifact) -> Path:
         path = f"{artifact.component.path_prefix}/{artifact.filename}"
@@ -79,18 +80,38 @@ class CheckedResolver(PythonResolver):
         return content
 
     def _checksum(self, path: str) -> str | None:
-        """Returns the published checksum, if any. Object stores answer 403 for a missing file."""
+        """Returns the published checksum, if any. A 403 means that there is none only if it recurs on an object store."""
+        try:
+            return self._read_checksum(path)
+        except HTTPError as error:
+            if error.code != 403 or not self._is_object_store(path):
+                raise
+        try:
+            return self._read_checksum(path)
+        except HTTPError as error:
+            if error.code != 403:
+                raise
+        return None
+
+    def _read_checksum(self, path: str) -> str | None:
         try:
             words = self._repository.read(f"{path}.sha1", READ_S).decode(errors="replace").lower().split()
         except URLError as error:
-            if (
-                error.code in (403, 404)
-                if isinstance(error, HTTPError)
-                else isinstance(error.reason, FileNotFoundError)
-            ):
+            if error.code == 404 if isinstance(error, HTTPError) else isinstance(error.reason, FileNotFoundError):
                 return None
             raise
         return next((word for word in words if len(word) == 40 and word.isalnum()), "")
+
+    def _is_object_store(self, existing: str) -> bool:
+        """Whether the repository keeps responding with 403 for a missing file, while it serves the file `existing`."""
+        if not self._forbids_missing_files:
+            try:
+                with_retries(lambda: self._repository.read(f"{existing}.missing.sha1", READ_S), self._should_retry)
+            except HTTPError as error:
+                if error.code == 403:
+                    self._repository.read(existing, READ_S)  # raises if the repository rejects every request
+                    self._forbids_missing_files = True
+        return self._forbids_missing_files
 
 
 def main(directory: str, *artifacts: str, keep: Path = Path("verified")) -> None:

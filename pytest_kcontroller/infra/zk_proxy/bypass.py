@@ -9,11 +9,12 @@ docs/zookeeper.md lists what counts as a bypass.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import socket
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import psutil
 
@@ -157,16 +158,27 @@ async def _resolve(member: Address) -> list[tuple[str, int]]:
     return [(str(info[4][0]), member.port) for info in infos]
 
 
-def _connections() -> list[Any]:
+class _Connection(NamedTuple):
+    pid: int
+    laddr: Any
+    raddr: Any
+
+
+def _connections() -> list[_Connection]:
     """Returns the TCP connections of all visible processes."""
     try:
-        return [
-            connection
-            for connection in psutil.net_connections("tcp")
-            if connection.laddr and connection.raddr and connection.pid
-        ]
-    except psutil.Error:
-        return []
+        found = [_Connection(each.pid or 0, each.laddr, each.raddr) for each in psutil.net_connections("tcp")]
+    except psutil.Error:  # on macOS, only root may list all connections at once
+        found = _connections_by_process()
+    return [connection for connection in found if connection.laddr and connection.raddr and connection.pid]
+
+
+def _connections_by_process() -> list[_Connection]:
+    found = []
+    for process in psutil.process_iter():
+        with contextlib.suppress(psutil.Error):  # the process belongs to another user, or has exited
+            found += [_Connection(process.pid, each.laddr, each.raddr) for each in process.net_connections("tcp")]
+    return found
 
 
 def _process(port: int) -> str:

@@ -1,6 +1,7 @@
 """Retries and certificate errors, with a loopback repository that gives scripted responses."""
 
 import asyncio
+import hashlib
 import os
 import ssl
 import subprocess
@@ -30,7 +31,7 @@ class Handler(BaseHTTPRequestHandler):
         if self.server.failures:
             text = self.server.failures.pop(0)
         else:
-            text = response(200, body=POM) if self.path.endswith(".pom") else response(404)
+            text = self.server.files.get(self.path.partition("/name-1.")[2], self.server.missing)
         self.wfile.write(text.encode())
 
 
@@ -40,6 +41,8 @@ def server(tmp_path, monkeypatch):
     monkeypatch.setenv("no_proxy", "*")
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
         server.failures = []
+        server.files = {"pom": response(200, body=POM)}
+        server.missing = response(404)
         server.pauses = []
         server.url = f"http://127.0.0.1:{server.server_port}/"
         monkeypatch.setattr(retries, "sleep", server.pauses.append)
@@ -82,13 +85,33 @@ def test_truncation_without_length_or_checksum(server, tmp_path):
 
 @pytest.mark.parametrize(
     ("status", "retry_after", "pauses"),
-    [(503, 0, [0, 1, 2, 4, 8]), (429, 10**20, [30, 30]), (404, 1, []), (401, 1, [])],
+    [(503, 0, [0, 1, 2, 4, 8]), (429, 10**20, [30, 30]), (404, 1, []), (401, 1, []), (403, 1, [])],
 )
 def test_gives_up(server, tmp_path, status, retry_after, pauses):
     server.failures = [response(status, f"Retry-After: {retry_after}")] * 10
     with pytest.raises(SystemExit, match=f"name-1.pom: HTTP Error {status}"):
         download(server, tmp_path)
     assert server.pauses == pauses
+
+
+@pytest.mark.parametrize("missing", [404, 403])
+@pytest.mark.parametrize("rejected", [1, 2, 7, 9])
+def test_a_passing_403_does_not_disable_the_checksum(server, tmp_path, missing, rejected):
+    server.missing = response(missing)
+    server.files["pom.sha1"] = response(200, body=hashlib.sha1(POM.encode()).hexdigest())
+    server.failures = [response(200, body=f"altered {POM}"), *[response(403)] * rejected]
+    assert download(server, tmp_path) == POM
+
+
+def test_a_forbidden_checksum_is_an_error(server, tmp_path):
+    server.files["pom.sha1"] = response(403)
+    with pytest.raises(SystemExit, match="HTTP Error 403"):
+        download(server, tmp_path)
+
+
+def test_an_object_store_needs_no_checksums(server, tmp_path):
+    server.missing = response(403)
+    assert download(server, tmp_path) == POM
 
 
 def test_probe_can_leave_a_transient_failure_to_maven(server):

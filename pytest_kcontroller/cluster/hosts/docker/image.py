@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.contents import Files, dependency_files, own_files, with_compiled
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.docker.containers import engine, pull
+from pytest_kcontroller.infra.docker.containers import engine, error_in, pull
 
 T = TypeVar("T")
 
@@ -95,14 +95,14 @@ def image_name(client: Any, layers: Sequence[tuple[str, Files]]) -> str:
 
 def _base_id(client: Any) -> str:
     """Returns the base image's id, which changes if the base is rebuilt under the same name."""
-    from docker.errors import APIError, ImageNotFound
+    from docker.errors import DockerException, ImageNotFound
 
     try:
         try:
             return str(client.images.get(base()).id)
         except ImageNotFound:
             return str(pull(client, base()).id)
-    except (APIError, OSError) as error:
+    except (DockerException, OSError) as error:
         raise _build_error(error, []) from None
 
 
@@ -120,8 +120,11 @@ def _dockerfile() -> str:
 
 
 def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]]) -> None:
-    from docker.errors import APIError
+    from docker.errors import DockerException
 
+    # The base image is local by now, so the build needs no login. The SDK has no option to send none: it reads the logins
+    # for all registries, and fails if one has expired (docker/docker-py#3379).
+    client.api._set_auth_headers = lambda headers: None
     output: list[str] = []
     try:
         steps = client.api.build(
@@ -136,9 +139,9 @@ def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]]) -> None:
         )
         for step in steps:
             output.append(str(step.get("stream", "")).strip())
-            if "error" in step:
-                raise _build_error(step["error"], output)
-    except (APIError, OSError) as error:  # OSError: the engine stopped responding
+            if reason := error_in(step):
+                raise _build_error(reason, output)
+    except (DockerException, OSError) as error:  # OSError: the engine stopped responding
         raise _build_error(error, output) from None
 
 
