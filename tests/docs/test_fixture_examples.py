@@ -12,7 +12,7 @@ import pytest
 from examples import GETTING_STARTED, OF_TESTS, of, passed, starter_files, without_numbers, without_times
 from pages import ROOT, blocks, commands
 
-from tests.integration.cli.test_cli_plugins_new import install
+from tests.tools.projects import install
 
 
 @pytest.mark.slow

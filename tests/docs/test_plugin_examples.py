@@ -14,7 +14,7 @@ from pages import ROOT, Block, blocks, commands
 
 from kcontroller_chaos.history import read_history
 from pytest_kcontroller.testing.selector_rules import POLICIES, RULES, STABLE
-from tests.integration.cli.test_cli_plugins_new import install
+from tests.tools.projects import install
 
 GUIDE = ROOT / "docs/guides/plugins.md"
 

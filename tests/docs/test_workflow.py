@@ -17,7 +17,7 @@ from pages import ROOT
 
 from pytest_kcontroller import __version__
 from pytest_kcontroller.infra.timing import scaled
-from tests.integration.cli.test_cli_plugins_new import install
+from tests.tools.projects import install
 
 WORKFLOW = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
 JOBS, ENV = WORKFLOW["jobs"], WORKFLOW["env"]

@@ -5,22 +5,13 @@ from __future__ import annotations
 import json
 import os
 import shlex
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 import yaml
 
 from tests.tools.programs import run_kcontroller, run_pytest
-
-
-def install(project: Path, site: Path) -> None:
-    """Installs a project into `site`, which the caller puts on PYTHONPATH, and not into the tests' environment."""
-    subprocess.run(
-        [sys.executable, "-m", "pip", "install", "-q", "--no-index", "--no-build-isolation", "--target", site, project],
-        check=True,
-    )
+from tests.tools.projects import install
 
 
 @pytest.mark.slow
