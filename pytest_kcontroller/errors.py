@@ -23,12 +23,12 @@ from __future__ import annotations
 
 import errno
 import json
-import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from enum import IntEnum
 from pathlib import Path
 
+from pytest_kcontroller import shell
 from pytest_kcontroller.compat.imports import add_former_names, with_former_names
 
 __all__ = [
@@ -228,7 +228,7 @@ def writing(path: Path) -> Iterator[None]:
 def install_hint(extra: str) -> str:
     """Returns the command that installs an extra. It names a source, because the project does not own its name on PyPI."""
     if url := _install_url():
-        return f"pip install {shlex.quote(f'pytest-kcontroller[{extra}] @ {url}')}"
+        return f"pip install {shell.quote(f'pytest-kcontroller[{extra}] @ {url}')}"
     return f'pip install "PATH[{extra}]", where PATH is your checkout or wheel of pytest-kcontroller'
 
 

@@ -88,6 +88,7 @@ from pytest_kcontroller.fixtures.stash import (
 from pytest_kcontroller.fixtures.usage import UsageSummary
 from pytest_kcontroller.infra.progress import bypass_capture
 from pytest_kcontroller.infra.zookeeper import ZOOKEEPER_KINDS
+from pytest_kcontroller.runtime.platforms import relative_path
 
 if TYPE_CHECKING:
     from kcontroller_chaos.backends.run import Run
@@ -362,7 +363,7 @@ def _rerun_section(item: pytest.Item, kept: object) -> tuple[str, str]:
 
     settings = read_settings(item.config)
     file, _, names = item.nodeid.partition("::")
-    relative = os.path.relpath(item.config.rootpath / file, item.config.invocation_params.dir)
+    relative = relative_path(item.config.rootpath / file, item.config.invocation_params.dir)
     variables = backend(_options_of(item, settings).backend).version_environment
     command = shell_command(["pytest", f"{relative}::{names}", *rerun_options(item.config)], (), variables)
     return "to rerun", f"{command}\nhistories and logs: {NOT_KEPT if settings.keep == 'never' else kept}"

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-import shlex
 import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import detect_encoding
 
@@ -94,7 +94,7 @@ def wrong_kind(path: Path, wanted: str, *accepted: FileKind) -> UsageError | Non
         return None
     if kind is None or kind in accepted:
         return None
-    hint = kind.hint.format(path=shlex.quote(str(use)))
+    hint = kind.hint.format(path=shell.quote(str(use)))
     return UsageError(f"this is {kind.name}; expected {wanted}", where=str(path), hint=hint)
 
 

@@ -15,7 +15,6 @@ import inspect
 import json
 import os
 import pkgutil
-import shlex
 import subprocess
 import sys
 from collections import Counter
@@ -29,7 +28,7 @@ from typing import Any, Generic, TypeVar
 
 import pluggy
 
-from pytest_kcontroller import hookspecs
+from pytest_kcontroller import hookspecs, shell
 from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
@@ -394,8 +393,9 @@ def shell_command(command: Sequence[str], modules: Sequence[str], variables: Map
     """Formats a command for a shell, prefixed with `variables` and with those that it needs to import `modules`."""
     here = importing.current_directory()
     needed = {**_conftest_variables(list(filter(is_conftest, modules)), here), **(variables or {})}
-    assignments = "".join(f"{name}={shlex.quote(value)} " for name, value in needed.items())
-    return _pythonpath_prefix(tuple(modules), here) + assignments + shlex.join(command)
+    if pythonpath := _pythonpath(tuple(modules), here):
+        needed = {"PYTHONPATH": pythonpath, **needed}
+    return shell.join(command, needed)
 
 
 def _conftest_variables(conftests: Sequence[str], here: Path) -> dict[str, str]:
@@ -415,12 +415,12 @@ def _conftest_variables(conftests: Sequence[str], here: Path) -> dict[str, str]:
 def _default_path() -> list[str]:
     """Returns the import path of a fresh interpreter."""
     command = [sys.executable, "-P", "-c", "import sys; print(*sys.path, sep='\\n')"]
-    return subprocess.run(command, capture_output=True, text=True, check=False).stdout.splitlines()
+    return subprocess.run(command, capture_output=True, text=True, errors="replace", check=False).stdout.splitlines()
 
 
 @cache
-def _pythonpath_prefix(modules: tuple[str, ...], here: Path) -> str:
-    """Returns a prefix such as `PYTHONPATH=/project `, or "" if a command in `here` already finds all the modules."""
+def _pythonpath(modules: tuple[str, ...], here: Path) -> str:
+    """Returns the PYTHONPATH with which a command in `here` finds all the modules, or "" if it needs none."""
     names = sorted({name.partition(".")[0] for name in modules if not is_conftest(name)})
     if not names:
         return ""
@@ -434,7 +434,7 @@ def _pythonpath_prefix(modules: tuple[str, ...], here: Path) -> str:
     if not folders:
         return ""
     existing = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
-    return f"PYTHONPATH={shlex.quote(os.pathsep.join(dict.fromkeys([*folders, *existing])))} "
+    return os.pathsep.join(dict.fromkeys([*folders, *existing]))
 
 
 def versions(modules: Sequence[str] = ()) -> dict[str, str]:
@@ -472,7 +472,8 @@ def _version_of(name: str) -> str:
         return version
     if (file := getattr(module, "__file__", None)) is None:
         return "unknown"
-    return f"sha256:{hashlib.sha256(Path(file).read_bytes()).hexdigest()[:16]}"
+    source = Path(file).read_bytes().replace(b"\r\n", b"\n")  # git converts line endings on Windows
+    return f"sha256:{hashlib.sha256(source).hexdigest()[:16]}"
 
 
 def load_plugins(modules: Sequence[str] = (), *, installed: bool = True, builtin: Sequence[str] = ()) -> Plugins:

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 from typing import TypeVar
 
-from pytest_kcontroller.runtime.platforms import waking
+from pytest_kcontroller.runtime.platforms import WINDOWS, waking
 from pytest_kcontroller.runtime.plugin_guard import (
     TIMED_OUT,
     CallAborted,
@@ -19,6 +19,7 @@ from pytest_kcontroller.runtime.plugin_guard import (
     thread_location,
     wait_slices,
 )
+from pytest_kcontroller.runtime.process_exit import exit_with_error
 from pytest_kcontroller.runtime.scale import try_scale_timeout
 from pytest_kcontroller.runtime.starvation import thread_times
 
@@ -27,12 +28,14 @@ T = TypeVar("T")
 LOAD_S = 30.0
 """The timeout of each loading step, before KC_TIMEOUT_SCALE. Large libraries take seconds to import."""
 BUILTIN_PREFIXES = ("kcontroller_plugins.", "kcontroller_chaos.")
+_STUCK_HINT = "Windows cannot interrupt this call; do not wait for a lock, a socket or a thread while a plugin loads"
 
 
 def load_with_timeout(module: str, call: Callable[[], T]) -> T:
     """Runs `call`, which is code of `module`. After LOAD_S, raises CallTimeoutError with the line where it was stuck.
 
-    A blocking C call (sleep, lock, socket) can be interrupted only in the main thread.
+    A blocking C call (sleep, lock, socket) can be interrupted only in the main thread. On Windows only a sleep
+    can, so the process exits if the call is still stuck after a second timeout.
     """
     if module.startswith(BUILTIN_PREFIXES):
         return call()
@@ -45,6 +48,8 @@ def load_with_timeout(module: str, call: Callable[[], T]) -> T:
     def watch(wake: Callable[[], None]) -> None:
         """Aborts repeatedly, because the call may block again while unwinding, as `with ThreadPoolExecutor()` does."""
         while not any(map(finished.wait, wait_slices(limit_s, times.starved_s, times.cpu_time_s))):
+            if WINDOWS and locations and locations[-1] == thread_location(thread):
+                exit_with_error(f"loading {module} has hung for {2 * limit_s:g} s at {locations[-1]}", _STUCK_HINT)
             locations.append(thread_location(thread))
             abort_thread(thread)
             wake()

@@ -6,6 +6,7 @@ A `require_` check runs before the code that needs the system, so the user gets 
 from __future__ import annotations
 
 import os
+import re
 import signal
 import sys
 import threading
@@ -24,6 +25,7 @@ TERMINATION_SIGNALS = tuple(signal.Signals[name] for name in ("SIGTERM", "SIGHUP
 """The signals besides Ctrl-C that request an exit."""
 
 _NAMES = {"darwin": "macOS", "win32": "Windows"}
+_FORBIDDEN_ON_WINDOWS = re.compile(r'(?i)^(?P<device>con|prn|aux|nul|com\d|lpt\d)(?=\.|$)|[<>:"/\\|?*\x00-\x1f]|[. ]$')
 
 
 def require_linux(feature: str, *, instead: str = USE_SIM) -> None:
@@ -50,6 +52,11 @@ def relative_path(path: str | Path, start: str | Path) -> str:
         return Path(os.path.relpath(path, start)).as_posix()
     except ValueError:
         return Path(path).as_posix()
+
+
+def file_name(name: str) -> str:
+    """Returns `name`, changed only if this system forbids it for a file or a directory, as Windows does `aux`."""
+    return _FORBIDDEN_ON_WINDOWS.sub(lambda found: f"{found['device'] or ''}_", name) if WINDOWS else name
 
 
 def waking() -> AbstractContextManager[Callable[[], None]]:

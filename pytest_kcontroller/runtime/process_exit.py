@@ -6,8 +6,11 @@ import os
 import sys
 import threading
 import time
+from typing import NoReturn
 
+from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.runtime.platforms import WINDOWS
 from pytest_kcontroller.runtime.scale import try_scale_timeout
 
 LINGER_S = 1.0
@@ -19,6 +22,17 @@ def exit_despite_threads(status: int) -> int:
     if _lingering():
         threading.Thread(target=_force_exit, args=(status,), name="exit watchdog", daemon=True).start()
     return status
+
+
+def exit_with_error(what: str, hint: str) -> NoReturn:
+    """Exits at once, from any thread, with the status of a UsageError."""
+    message = f"kcontroller: {what}\n  -> {hint}\n".encode(errors="replace")
+    try:
+        os.write(2, message)
+        if WINDOWS and not os.isatty(2):  # pytest may be capturing stderr, and would never show it
+            os.write(os.open("CONOUT$", os.O_WRONLY), message)
+    finally:
+        os._exit(ExitCode.USAGE)
 
 
 def _lingering() -> list[threading.Thread]:

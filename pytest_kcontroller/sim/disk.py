@@ -10,7 +10,6 @@ whole-file write instead, as if the disk ignored fsync. The caller kills the pro
 from __future__ import annotations
 
 import errno
-import os
 from collections import deque
 from collections.abc import Callable, Sequence
 
@@ -184,17 +183,17 @@ class SimDisk:
     def _existing(self, name: str) -> bytearray:
         self._check_not_failed(name)
         if name not in self._files:
-            raise OSError(errno.ENOENT, os.strerror(errno.ENOENT), name)
+            raise OSError(errno.ENOENT, "No such file or directory", name)
         return self._files[name]
 
     def _check_writable(self, name: str) -> None:
         self._check_not_failed(name)
         if self._full:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), name)
+            raise OSError(errno.ENOSPC, "No space left on device", name)
 
     def _check_not_failed(self, name: str) -> None:
         if name.startswith(self._failed):
-            raise OSError(errno.EIO, os.strerror(errno.EIO), name)
+            raise OSError(errno.EIO, "Input/output error", name)
 
 
 def _prefix(directory: str) -> str:

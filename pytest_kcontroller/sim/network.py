@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import os
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -77,7 +76,7 @@ class SimNetwork:
         if address.port == 0:
             address = Address(address.host, self._free_port(address.host))
         if address in self._listening:
-            raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
+            raise OSError(errno.EADDRINUSE, "Address already in use")
         self._listening[address] = listening
         self._owners[address] = owner
         return address

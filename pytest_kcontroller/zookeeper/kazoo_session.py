@@ -18,9 +18,12 @@ import asyncio
 import contextlib
 import logging
 import socket
+import sys
 import threading
+import time
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from types import FunctionType, SimpleNamespace
 from typing import Any
 
@@ -33,7 +36,6 @@ from kazoo.protocol.states import EventType, KazooState, KeeperState, WatchedEve
 from kazoo.retry import KazooRetry
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.runtime.system_clock import monotonic_ns
 from pytest_kcontroller.zookeeper import session as port
 from pytest_kcontroller.zookeeper.connect_string import ConnectString
 from pytest_kcontroller.zookeeper.kazoo_codec import decode_response, encode_request, translate_error
@@ -320,8 +322,10 @@ class _Client(KazooClient):
 
 def _on_system_clock(method: Any) -> Any:
     """Returns a copy of a kazoo method that reads the machine's clock, even if a test has patched `time`."""
-    clock = SimpleNamespace(monotonic=lambda: monotonic_ns() / 1e9)
-    return FunctionType(method.__code__, {**method.__globals__, "time": clock})
+    if sys.platform == "win32":  # it has no `clock_gettime`, and runs no real servers
+        return method
+    now = partial(time.clock_gettime, time.CLOCK_MONOTONIC)
+    return FunctionType(method.__code__, {**method.__globals__, "time": SimpleNamespace(monotonic=now)})
 
 
 class _Connection(ConnectionHandler):

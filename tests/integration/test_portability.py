@@ -18,7 +18,7 @@ ROOT = Path(__file__).parents[2]
 SMOKE, ZOMBIE = (ROOT / f"chaos/campaigns/{name}.toml" for name in ("smoke", "zombie"))
 KCONTROLLER = ("-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())")
 PYTEST = ("-m", "pytest", "-p", "no:cacheprovider", "-p", "kcontroller")
-ON_WINDOWS = "pytest-kcontroller needs Linux, and this is Windows"
+ON_WINDOWS = ("needs Linux, and this is Windows", "--kc-backend=sim", "WSL 2", "container")
 PLUGIN = """
 from pytest_kcontroller import hookspecs
 
@@ -110,7 +110,8 @@ def test_the_plugin_tools_run(run, tmp_path):
 def test_real_backend_reports_that_it_needs_linux(run, arguments, backend):
     assert run(*KCONTROLLER, *arguments, status=2).endswith(
         f"kcontroller: the {backend} backend needs Linux, and this is macOS\n"
-        "  -> use the sim backend, or run in a Linux container or virtual machine\n"
+        "  -> use --kc-backend=sim with pytest or --backend sim with kcontroller, "
+        "or run in a Linux container or virtual machine\n"
     )
 
 
@@ -120,19 +121,32 @@ def test_real_cluster_fixture_reports_that_it_needs_linux(run, tmp_path):
     assert "the process backend needs Linux, and this is macOS" in run(*PYTEST, status=1)
 
 
-def test_on_windows_a_command_gives_one_error(run):
-    output = run(*KCONTROLLER, "doctor", status=2, platform="win32")
-    assert output == f"kcontroller: {ON_WINDOWS}\n  -> run it in WSL 2 or in a Linux container\n"
+@pytest.mark.slow
+def test_on_windows_commands_with_real_servers_give_one_error(run):
+    commands = [["up"], ["gc"], ["report", "."], ["doctor", "--kafka", "3.9.1"], ["campaign", "run", str(SMOKE)]]
+    program = f"from pytest_kcontroller.cli import main; assert [main(words) for words in {commands}] == [2] * 5"
+    errors = run("-c", program, platform="win32").split("kcontroller: ")[1:]
+    assert len(errors) == len(commands)
+    assert all(part in error for error in errors for part in ON_WINDOWS)
 
 
 @pytest.mark.slow
-def test_on_windows_fixtures_and_campaigns_give_that_error_and_other_tests_pass(run, tmp_path):
+def test_on_windows_doctor_requires_only_simulation(run):
+    report = json.loads(run(*KCONTROLLER, "doctor", "--json", platform="win32"))
+    ready = {feature["name"]: feature["ready"] for feature in report["features"]}
+    assert (report["ready"], ready["backend sim"], ready["backend process"]) == (True, True, False)
+
+
+@pytest.mark.slow
+def test_on_windows_real_fixtures_and_campaigns_give_that_error_and_other_tests_pass(run, tmp_path):
     fixtures = ("kcluster", "kcontroller", "kc_system", "zk", "zookeeper", "zk_proxy", "toxiproxy", "kafka_release")
-    tests = "".join(f"def test_{name}({name}): pass\n" for name in (*fixtures, "tmp_path_factory"))
+    tests = "".join(f"def test_{name}({name}): pass\n" for name in (*fixtures, "shared_zookeeper", "tmp_path_factory"))
     marked = "import pytest\n@pytest.mark.chaos('smoke.toml')\ndef test_marked(khistory): pass\n"
-    (tmp_path / "test_it.py").write_text(tests + marked)
+    simulated = "@pytest.mark.kcontroller(backend='sim')\ndef test_simulated(kcluster): pass\n"
+    contract = "import pytest_kcontroller.testing, kcontroller_chaos.conformance.checking\n"
+    (tmp_path / "test_it.py").write_text(contract + tests + marked + simulated)
     (tmp_path / "smoke.toml").write_bytes(SMOKE.read_bytes())
-    arguments = ("test_it.py", "smoke.toml", "--continue-on-collection-errors", "--junitxml=out.xml")
-    assert "1 passed, 10 errors" in run(*PYTEST, *arguments, status=1, platform="win32")
+    arguments = ("test_it.py", "smoke.toml", "--kc-seed=1", "--junitxml=out.xml")
+    assert "2 passed, 11 errors" in run(*PYTEST, *arguments, status=1, platform="win32")
     errors = (tmp_path / "out.xml").read_text().split("<error ")[1:]
-    assert [ON_WINDOWS in error for error in errors] == [True] * 10
+    assert [all(part in error for part in ON_WINDOWS) for error in errors] == [True] * 11

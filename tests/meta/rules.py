@@ -24,6 +24,7 @@ TOP_LEVEL_FILES = {
         "per_thread.py",
         "pytest_plugin.py",
         "seams.py",
+        "shell.py",
         "py.typed",
     ),
     "kcontroller_chaos": (

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-import shlex
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from pytest_kcontroller import shell
 from pytest_kcontroller.model.text import json_or_none, printable_lines
 from pytest_kcontroller.plugin.manager import shell_command
 
@@ -37,7 +37,7 @@ def _run_selector_command(choice: Mapping[str, Any], view: str) -> str:
         for key, value in table.items():
             if key != "name":
                 command += ["--option", f"{key}={json.dumps(value)}"]
-    return shlex.join(command)
+    return shell.join(command)
 
 
 def without_call(witness: Any) -> Any:

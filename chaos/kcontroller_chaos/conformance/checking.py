@@ -75,7 +75,10 @@ class Controller:
         """Raises UsageError or EnvironmentFailure if the controller cannot run here."""
         mutant_of(self._settings)
         if not self.simulated:
-            require_linux("a controller with real processes", instead="use the built-in controller")
+            require_linux(
+                "a controller with real processes",
+                instead="use the built-in controller, which is simulated as with --kc-backend=sim",
+            )
             (process if self.source is None else kafka).check(None, self.source)
 
     def digest(self) -> str | None:

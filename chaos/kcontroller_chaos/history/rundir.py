@@ -36,6 +36,7 @@ from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, legacy_invariants, upgrade_document
 from pytest_kcontroller.errors import UsageError, writing
 from pytest_kcontroller.model import file_kinds
+from pytest_kcontroller.runtime.platforms import file_name
 from pytest_kcontroller.runtime.real import RunStart
 
 
@@ -71,7 +72,7 @@ class RunDirectory:
     @classmethod
     def reserve(cls, out: Path, document: Mapping[str, Any]) -> RunDirectory:
         """Creates the empty directories for the run with this run.json. A name that is taken gets a numeric suffix."""
-        base = out / document["campaign"]["name"]
+        base = out / file_name(document["campaign"]["name"])
         try:
             base.mkdir(parents=True, exist_ok=True)
             run = cls(_create_unique(base, document["run"]))

@@ -220,7 +220,13 @@ class _GitResult:
 def _git(directory: Path | None, *arguments: str) -> _GitResult:
     try:
         result = subprocess.run(
-            ["git", *arguments], cwd=directory, capture_output=True, text=True, errors="replace", timeout=5, check=False
+            ["git", *arguments],
+            cwd=directory,
+            capture_output=True,
+            encoding="utf-8",
+            errors="replace",
+            timeout=5,
+            check=False,
         )
     except FileNotFoundError:
         return _GitResult(error=_NO_GIT)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import zip_longest
@@ -14,6 +13,7 @@ from kcontroller_chaos.catalogue.key import short_repr
 from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.read import Event, History, read_history
 from kcontroller_chaos.history.rundir import read_json
+from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import LeaderElected
 from pytest_kcontroller.model.text import printable
@@ -145,7 +145,7 @@ def _check_command(choice: str | Mapping[str, Any], modules: Iterable[str]) -> s
     for key, value in () if isinstance(choice, str) else choice.items():
         if key != "name":
             words += ["--option", f"{key}={json.dumps(value)}"]
-    return shlex.join(words)
+    return shell.join(words)
 
 
 def _name(choice: str | Mapping[str, Any]) -> str:

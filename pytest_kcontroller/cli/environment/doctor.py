@@ -16,6 +16,7 @@ from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import columns, labelled
 from pytest_kcontroller.compat.aliases import with_former_keys
 from pytest_kcontroller.errors import ExitCode
+from pytest_kcontroller.runtime.platforms import USE_LINUX, USE_SIM, WINDOWS, require_posix
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.environment.probes import Finding
@@ -35,11 +36,13 @@ class Feature:
 
 CLUSTER_NEEDS = backend(DEFAULT).needs
 HOST_NEEDS = tuple(need for need in CLUSTER_NEEDS if need not in ("java", "zookeeper"))
+SIMULATION = Feature(simulated().name, simulated().needs)
 FEATURES = (
     *(Feature(f"backend {backend.name}", backend.needs, required=backend.name == DEFAULT) for backend in BACKENDS),
     Feature("fixtures kcluster, zookeeper, zk", CLUSTER_NEEDS, required=True),
+    *([Feature("fixtures kcluster, zk (simulated)", SIMULATION.needs)] if WINDOWS else []),
     Feature("fixture toxiproxy", ("proxies", "toxiproxy client")),
-    Feature("campaigns", CLUSTER_NEEDS, required=True),
+    Feature("campaigns", simulated().needs if WINDOWS else CLUSTER_NEEDS, required=True),
     Feature("report", ("java", "spark", "jinja2", "matplotlib")),
     Feature("fixture kafka_release", ("java", "kafka", "temporary")),
     Feature("ZooKeeper in a container", ("docker client", "docker engine", *HOST_NEEDS)),
@@ -65,9 +68,11 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.infra.kafka.releases import check_release
 
     if args.kafka is not None:
+        require_posix("`kcontroller doctor --kafka`", instead="omit --kafka to check what --kc-backend=sim needs")
         check_release(args.kafka)
     findings = {finding.name: finding for finding in run_probes(args.kafka)}
-    ready = all(not _missing(feature, findings) for feature in FEATURES if feature.required)
+    required = [SIMULATION] if WINDOWS else [feature for feature in FEATURES if feature.required]
+    ready = all(not _missing(feature, findings) for feature in required)
     ready = ready and findings.get(f"kafka {args.kafka}", findings["python"]).status != "missing"
     if args.json:
         print_json(_record(findings, ready))
@@ -102,15 +107,21 @@ def _text(findings: Mapping[str, Finding], ready: bool) -> list[str]:
     rows = []
     for feature in FEATURES:
         missing = ", ".join(finding.name for finding in _missing(feature, findings))
-        rows.append(("not yet" if missing else "ready", feature.name, f"missing: {missing}" if missing else ""))
+        if missing and WINDOWS and feature.needs != SIMULATION.needs:
+            rows.append(("no", feature.name, "needs Linux"))
+        else:
+            rows.append(("not yet" if missing else "ready", feature.name, f"missing: {missing}" if missing else ""))
     lines += columns(rows, indent="  ")
     fixes = [(finding.name, finding.how) for finding in findings.values() if finding.how]
     if fixes:
         lines += ["", "To fix:", *labelled(fixes, indent="  ")]
+    if WINDOWS:
+        state = "can" if ready else "cannot yet"
+        lines += ["", f"Simulated fixtures and campaigns {state} run here: {USE_SIM}."]
+        return [*lines, f"For real processes, {USE_LINUX}."]
     if ready:
         return [*lines, "", "Fixtures and campaigns can run here."]
     lines += ["", "Fixtures and campaigns with real processes cannot run here yet."]
-    fallback = simulated()
-    if not _missing(Feature(fallback.name, fallback.needs), findings):
-        lines.append(f"To simulate them, use --kc-backend {fallback.name} or --backend {fallback.name}.")
+    if not _missing(SIMULATION, findings):
+        lines.append(f"To simulate them, use --kc-backend {SIMULATION.name} or --backend {SIMULATION.name}.")
     return lines

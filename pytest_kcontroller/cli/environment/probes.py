@@ -13,9 +13,10 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from pytest_kcontroller import shell
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hint
 from pytest_kcontroller.model.wording import inflect
-from pytest_kcontroller.runtime.platforms import usable_cpus
+from pytest_kcontroller.runtime.platforms import WINDOWS, usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
 
 if sys.platform != "win32":
@@ -30,6 +31,8 @@ NOTE = "note"
 MIN_DESCRIPTORS = 512
 """The descriptors needed: nine nodes have 180 proxies in one process, each with a listener and two per connection."""
 MIN_DISK_MB = 200
+PORTABLE_PROBES = ("python", "plugins", "settings", "processors")
+"""The probes that run on Windows. The others check what only real servers and `report` need."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +57,8 @@ def run_probes(release: str | None = None) -> list[Finding]:
 
 def _safely(probe: tuple[str, Callable[[str], Finding]]) -> Finding:
     name, work = probe
+    if WINDOWS and name not in PORTABLE_PROBES:
+        return Finding(name, MISSING, "needs Linux")
     try:
         return work(name)
     except (UsageError, EnvironmentFailure) as error:
@@ -213,6 +218,8 @@ def _loopback(name: str) -> Finding:
 
 
 def _descriptors(name: str) -> Finding:
+    if sys.platform == "win32":
+        raise NotImplementedError
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     text = "no limit" if limit == resource.RLIM_INFINITY else f"{limit} per process"
     if limit != resource.RLIM_INFINITY and limit < MIN_DESCRIPTORS:
@@ -222,6 +229,8 @@ def _descriptors(name: str) -> Finding:
 
 def _temporary(name: str) -> Finding:
     """Checks that a directory, a file and a Unix socket can be created, as a node does."""
+    if sys.platform == "win32":
+        raise NotImplementedError
     from pytest_kcontroller.cluster.hosts.local import short_temp_dir
     from pytest_kcontroller.infra.supervision.directories import temporary_name
 
@@ -263,7 +272,9 @@ def _settings(name: str) -> Finding:
     try:
         return Finding(name, OK, f"real-time limits are multiplied by {scaled(1):g} (${VARIABLE})")
     except UsageError as error:
-        return Finding(name, MISSING, f"{error.where}: {error.what}", f"unset {VARIABLE}, or export {VARIABLE}=3")
+        return Finding(
+            name, MISSING, f"{error.where}: {error.what}", f"unset {VARIABLE}, or {shell.export(VARIABLE, '3')}"
+        )
 
 
 def _processors(name: str) -> Finding:
@@ -271,7 +282,7 @@ def _processors(name: str) -> Finding:
 
     count = usable_cpus()
     if count < 2 and not os.environ.get(VARIABLE):
-        return Finding(name, NOTE, f"{count}: clusters will start slowly", f"export {VARIABLE}=3")
+        return Finding(name, NOTE, f"{count}: clusters will start slowly", shell.export(VARIABLE, "3"))
     return Finding(name, OK, f"{count}")
 
 

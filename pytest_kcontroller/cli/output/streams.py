@@ -9,11 +9,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, TextIO, cast
 
+from pytest_kcontroller.runtime.platforms import WINDOWS
+
 
 def prepare_streams() -> None:
     """Opens the null device for closed streams (`<&-`, `>&-`, `2>&-`), and escapes characters that cannot be encoded.
 
     Otherwise the next opened file would take the closed descriptor, and child processes would start without that stream.
+    On Windows, redirected output becomes UTF-8, like every file that a command writes.
     """
     for descriptor in (0, 1, 2):
         try:
@@ -25,7 +28,8 @@ def prepare_streams() -> None:
             setattr(sys, name, Path(os.devnull).open("r+", encoding="utf-8"))  # noqa: SIM115 - open until exit
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(errors="backslashreplace")
+            in_code_page = WINDOWS and not stream.isatty() and not os.environ.get("PYTHONIOENCODING")
+            stream.reconfigure(encoding="utf-8" if in_code_page else None, errors="backslashreplace")
 
 
 def discard_output(stream: TextIO) -> None:

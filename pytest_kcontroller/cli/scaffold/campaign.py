@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import argparse
 import re
-import shlex
 
 from kcontroller_chaos import backends
+from pytest_kcontroller import shell
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.cli.scaffold.rendering import render
@@ -38,6 +38,6 @@ def run(args: argparse.Namespace) -> int:
         raise UsageError(f"{PREFIX} is reserved for the built-in campaigns", where=file, hint=hint)
     name = "-".join(re.findall(r"[A-Za-z0-9]+", args.file.stem))[:MAX_NAME] or "campaign"
     write_new(args.file, render("campaign.toml", name=name, plugins=PLUGIN_EXAMPLES), hint)
-    word = shlex.quote(f"./{file}" if file.startswith("-") else file)
+    word = shell.quote(f"./{file}" if file.startswith("-") else file)
     print(f"Wrote {file}. To run it: kcontroller campaign run {word} --backend {backends.simulated().name}")
     return ExitCode.OK

@@ -21,10 +21,10 @@ OnExit = Callable[[int, int], None]
 
 
 class KafkaNode(SupervisedNode):
-    shutdown_signal = signal.SIGKILL  # a controlled shutdown would wait for a controller that is also stopping
-
     def __init__(self, files: BrokerFiles, machine: Machine, run: Path, on_exit: OnExit) -> None:
         super().__init__(machine, run, on_exit, start_s=START_S)
+        # A controlled shutdown would wait for a controller that is also stopping.
+        self.shutdown_signal = signal.SIGKILL
         self.data = files.directory / "logs"
         self.log_dirs = log_dir_names(files.log_dirs)
         self._files = files

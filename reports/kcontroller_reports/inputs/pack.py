@@ -44,6 +44,8 @@ def pack(inputs: Sequence[Path], out: Path) -> Packed:
             new = Path(unfinished, "packed")
             new.mkdir()
             packed = _write(found, new, out)
+            if target.exists():
+                target.rmdir()  # it is empty, and Windows cannot rename onto it
             new.rename(target)
     except OSError as error:
         hint = "choose another directory with -o"
@@ -85,8 +87,8 @@ def _write(found: ScanResult, new: Path, out: Path) -> Packed:
 def _unique(name: str, used: set[str]) -> str:
     """Shards can give different runs one name. A further directory keeps CAMPAIGN/RUN, which names a damaged run."""
     candidates = itertools.chain([name], (f"copy-{number}/{name}" for number in itertools.count(2)))
-    unused = next(candidate for candidate in candidates if candidate not in used)
-    used.add(unused)
+    unused = next(candidate for candidate in candidates if candidate.casefold() not in used)
+    used.add(unused.casefold())  # Windows and macOS ignore the case of file names
     return unused
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 from contextlib import suppress
 from dataclasses import dataclass
 
 from kcontroller_reports.aggregates.summary import Run
 from kcontroller_reports.spark.filesystem import Location
+from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.election import ElectionReason
 
@@ -29,7 +29,7 @@ class Reproduction:
 
 def replay_command(directory: str, seed: int | None) -> str | None:
     """Returns the command that replays a run, or None if its run.json is damaged and gives no seed."""
-    return None if seed is None else shlex.join(["kcontroller", "replay", directory])
+    return None if seed is None else shell.join(["kcontroller", "replay", directory])
 
 
 def reproduce(run: Run) -> Reproduction:

@@ -15,7 +15,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.plugin.failures import WHERE
-from pytest_kcontroller.plugin.manager import _pythonpath_prefix, load_plugins, shell_command
+from pytest_kcontroller.plugin.manager import _pythonpath, load_plugins, shell_command
 
 Offer = Callable[..., str]
 
@@ -209,9 +209,9 @@ def test_shell_command_sets_pythonpath_for_a_plugin(tmp_path: Path, monkeypatch:
     (tmp_path / file).touch()
     monkeypatch.syspath_prepend(str(tmp_path))
     monkeypatch.delenv("PYTHONPATH", raising=False)
-    _pythonpath_prefix.cache_clear()
+    _pythonpath.cache_clear()
     assert shell_command(["kcontroller", "doctor"], ["kct_space.inner"]) == f"PYTHONPATH={tmp_path} kcontroller doctor"
-    _pythonpath_prefix.cache_clear()
+    _pythonpath.cache_clear()
 
 
 def test_ctrl_c_during_import_propagates(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

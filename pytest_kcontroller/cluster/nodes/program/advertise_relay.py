@@ -19,7 +19,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import resource
 import signal
 import sys
 from collections.abc import Awaitable, Callable
@@ -34,6 +33,9 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.real import SocketStream
 from pytest_kcontroller.wire.server import serve
+
+if sys.platform != "win32":
+    import resource
 
 LAUNCH_POLL_S = 0.005
 MAX_DROPPED = 5
