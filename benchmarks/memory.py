@@ -44,7 +44,8 @@ def run_schedules(count: int, after_run: Callable[[psutil.Process], None]) -> No
     with LocalExecutor() as executor:
         worker = None
         for _ in executor.run(replace(spec, seed=seed) for seed in range(1, count + 1)):
-            (current,) = psutil.Process().children()
+            children = psutil.Process().children()
+            (current,) = (child for child in children if "kcontroller_chaos.search.worker" in child.cmdline())
             if worker not in (None, current):
                 sys.exit("the executor replaced its worker, so the measurement is void")
             after_run(worker := current)

@@ -57,6 +57,10 @@ class OwnRule:
             finished += [self._disabled] * (len(calls) - len(finished))
         return finished
 
+    def apply_unguarded(self, arguments: Sequence[object]) -> Ruling:
+        """Returns one ruling without a timeout, for a process that its parent watches."""
+        return self._disabled or self._apply(arguments)
+
     def _apply(self, arguments: Sequence[object]) -> Ruling:
         try:
             result = self._check(*arguments)

@@ -2,32 +2,33 @@
 
 from __future__ import annotations
 
-import contextlib
 import importlib.util
 import os
 import pickle
-import signal
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-import psutil
-
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, UsageError
 from pytest_kcontroller.model.policies import CONSISTENT_RACKS, NOTED_BY_DEFAULT, RACKS
 from pytest_kcontroller.runtime.loading import LOAD_S
+from pytest_kcontroller.runtime.own_rule import LIMIT_S as OWN_RULE_LIMIT_S
+from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
+from pytest_kcontroller.runtime.plugin_guard import TIMED_OUT
+from pytest_kcontroller.runtime.process_tree import ProcessTree
 from pytest_kcontroller.runtime.scale import scale_timeout
 from pytest_kcontroller.testing.names import NO_NAMES, Names
 from pytest_kcontroller.testing.progress import Progress
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.report import Report
 from pytest_kcontroller.testing.rules import EXCEPTIONS, SAME_CALLS, SAME_INSTANCES, TIME, Rules, Violation
+from pytest_kcontroller.testing.watching import CLOCK_ERROR_S, watch
 from pytest_kcontroller.testing.worker import FINDINGS, JOB, PROGRESS, Findings, Job
 
-_POLL_S = 0.01
-_BLOCKED = (psutil.STATUS_SLEEPING, psutil.STATUS_DISK_SLEEP)
-_PROGRAM = f"import sys; sys.path[:] = sys.argv[2:]; from {Job.__module__} import main; main()"
+_OUTPUT = "output"
+_PROGRAM = f"import gc, sys; gc.disable(); sys.path[:] = sys.argv[2:]; from {Job.__module__} import main; main()"
+"""The worker enables the garbage collector again after its imports."""
 
 
 class _StoppedError(Exception):
@@ -69,56 +70,49 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
 
 
 def _run(job: Job, limit_s: float) -> Findings:
-    with tempfile.TemporaryDirectory(prefix="kcontroller-contract-") as name:
+    own_rule_limit_s = scale_timeout(OWN_RULE_LIMIT_S)
+    with (
+        tempfile.TemporaryDirectory(prefix="kcontroller-contract-", ignore_cleanup_errors=True) as name,
+        Progress(Path(name, PROGRESS)) as progress,
+    ):
         directory = Path(name)
-        (directory / JOB).write_bytes(pickle.dumps(job))
-        progress = Progress(directory / PROGRESS)
-        with (directory / "output").open("wb") as output:
-            worker = subprocess.Popen(
-                [sys.executable, "-c", _PROGRAM, name, *map(str, sys.path)],
-                env={**os.environ, "PYTHONHASHSEED": str(job.seed), "HYPOTHESIS_STORAGE_DIRECTORY": name},
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-                start_new_session=True,
-            )
+        progress.calls.limit_s = limit_s + CLOCK_ERROR_S
+        progress.own_rule.limit_s = own_rule_limit_s + CLOCK_ERROR_S
+        worker = _start(job, directory)
         try:
-            in_time = _watch(worker, directory / FINDINGS, progress, limit_s)
+            expired = watch(worker.process, directory / FINDINGS, progress)
         finally:
-            with contextlib.suppress(ProcessLookupError, PermissionError):  # the latter for a zombie on macOS
-                os.killpg(worker.pid, signal.SIGKILL)
-            worker.wait()
-        if in_time and (directory / FINDINGS).exists():
+            worker.kill()
+        if expired is None and (directory / FINDINGS).exists():
             findings: Findings = pickle.loads((directory / FINDINGS).read_bytes())
             if findings.error:
                 raise UsageError(f"the plugin cannot be created in a new process: {findings.error}")
             return findings
-        if not in_time and progress.batch == 0:
+        if expired is not None and progress.calls.batch == 0:
             raise UsageError(f"the plugin did not load within {scale_timeout(LOAD_S):g} s in a new process")
-        if not in_time:
+        status = worker.process.returncode
+        if expired is progress.calls:
+            rule = TIME
             problem = f"the limit of {limit_s:g} s for {job.rules.batch:,} consecutive calls expired at this input"
-            raise _StoppedError(Violation(TIME, problem, job.rules.source(progress.case())))
-        if progress.in_call:
-            problem = f"the call ended its process with status {worker.returncode}"
-            raise _StoppedError(Violation(EXCEPTIONS, problem, job.rules.source(progress.case())))
-        tail = (directory / "output").read_bytes()[-2000:].decode(errors="replace")
-        raise EnvironmentFailure(f"the contract's worker process exited with status {worker.returncode}\n{tail}")
+        elif expired is progress.own_rule:
+            rule, problem = OWN_RULE, f"{METHOD}: {TIMED_OUT} {own_rule_limit_s:g} s"
+        elif progress.calls.in_call:
+            rule, problem = EXCEPTIONS, f"the call ended its process with status {status}"
+        elif progress.own_rule.in_call:
+            rule, problem = OWN_RULE, f"{METHOD} ended its process with status {status}"
+        else:
+            tail = (directory / _OUTPUT).read_bytes()[-2000:].decode(errors="replace")
+            raise EnvironmentFailure(f"the contract's worker process exited with status {status}\n{tail}")
+        raise _StoppedError(Violation(rule, problem, job.rules.source(progress.case())))
 
 
-def _watch(worker: subprocess.Popen[bytes], findings: Path, progress: Progress, limit_s: float) -> bool:
-    """Waits until the worker has finished or exited. Returns False as soon as the plugin exceeds its time limit."""
-    process = psutil.Process(worker.pid)
-    batch = 0
-    blocked_s = 0.0
-    while not findings.exists():
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            worker.wait(_POLL_S)
-            break
-        if progress.batch != batch:
-            batch = progress.batch
-            blocked_s = 0.0
-        if (batch == 0 or progress.in_call) and process.status() in _BLOCKED:
-            blocked_s += _POLL_S
-        if blocked_s + progress.used_s(sum(process.cpu_times()[:2])) > (limit_s if batch else scale_timeout(LOAD_S)):
-            return False
-    return True
+def _start(job: Job, directory: Path) -> ProcessTree:
+    (directory / JOB).write_bytes(pickle.dumps(job))
+    with (directory / _OUTPUT).open("wb") as output:
+        return ProcessTree(
+            [sys.executable, "-c", _PROGRAM, str(directory), *map(str, sys.path)],
+            env={**os.environ, "PYTHONHASHSEED": str(job.seed), "HYPOTHESIS_STORAGE_DIRECTORY": str(directory)},
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+        )

@@ -1,36 +1,36 @@
 """A record in shared memory, through which the parent watches the plugin calls of a worker process.
 
-The parent enforces the time limit, because a plugin can block every thread of its own process. Only the plugin's CPU
-time and the time that it is blocked count. Waiting for a CPU does not, so a busy machine cannot exceed the limit.
+The parent enforces the time limits (watching.py), because a plugin can block every thread of its own process.
 """
 
 from __future__ import annotations
 
 import marshal
+import math
 import mmap
+import os
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
+from typing import Self, TypeVar
 
 from pytest_kcontroller.testing.rules import Case
 
 T = TypeVar("T")
 
 _SIZE = 1 << 16
-_HEADER = 24
-_BATCH, _STARTED, _USED = range(3)
+_BATCH, _STARTED, _USED, _LIMIT = range(4)
+_TIMER_SIZE = 4 * 8
+_HEADER = 2 * _TIMER_SIZE
 _IDLE = -1.0
 
 
-class Progress:
-    """The current batch, its CPU time so far, and the latest input."""
+class Timer:
+    """The current batch of one kind of calls, and its CPU time so far."""
 
-    def __init__(self, path: Path) -> None:
-        with path.open("a+b") as file:
-            file.truncate(_SIZE)
-            self._memory = mmap.mmap(file.fileno(), _SIZE)
-        self._numbers = memoryview(self._memory)[:_HEADER].cast("d")
+    def __init__(self, memory: mmap.mmap, offset: int) -> None:
+        self._memory = memory
+        self._numbers = memoryview(memory)[offset : offset + _TIMER_SIZE].cast("d")
         self._calls = 0
 
     def timed(self, case: Case, batch: int, call: Callable[[], T]) -> T:
@@ -49,6 +49,22 @@ class Progress:
         finally:
             numbers[_STARTED] = _IDLE
             numbers[_USED] += time.process_time() - started
+            if self.expired:  # the next batch could start before the parent polls
+                os._exit(1)
+
+    @property
+    def limit_s(self) -> float:
+        """The time limit of a batch, which the parent sets."""
+        return self._numbers[_LIMIT] or math.inf
+
+    @limit_s.setter
+    def limit_s(self, seconds: float) -> None:
+        self._numbers[_LIMIT] = seconds
+
+    @property
+    def expired(self) -> bool:
+        """Whether the finished calls of this batch have used more CPU time than the limit."""
+        return self._numbers[_USED] > self.limit_s
 
     @property
     def batch(self) -> int:
@@ -64,6 +80,30 @@ class Progress:
         used = self._numbers[_USED]
         started = self._numbers[_STARTED]
         return used if started == _IDLE else used + max(0.0, cpu_s - started)
+
+    def close(self) -> None:
+        self._numbers.release()
+
+
+class Progress:
+    """The timers of the plugin's calls and of its own rule, and the latest input."""
+
+    def __init__(self, path: Path) -> None:
+        if not path.exists():
+            path.write_bytes(bytes(_SIZE))
+        with path.open("r+b") as file:
+            self._memory = mmap.mmap(file.fileno(), _SIZE)
+        self.calls = Timer(self._memory, 0)
+        self.own_rule = Timer(self._memory, _TIMER_SIZE)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        """Unmaps the file, which Windows could not delete otherwise."""
+        self.calls.close()
+        self.own_rule.close()
+        self._memory.close()
 
     def case(self) -> Case:
         """Returns the latest input. The worker must have exited."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import gc
 import pickle
 import random  # noqa: TID251 - seeded below
 import signal
@@ -12,6 +13,7 @@ import traceback
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +23,7 @@ from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.policies import declared_waivers
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import format_exception
+from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
 from pytest_kcontroller.testing.name_discovery import discover_names
 from pytest_kcontroller.testing.names import BROKERS, RACKS, TOPICS, Names
@@ -162,7 +165,7 @@ class _Checker:
         yield TIME, ""  # the parent process enforces the limit
         yield from self._rules.evaluate(case, original, outcome, self._call)
         if self._own_rule is not None and (arguments := self._rules.own_rule_arguments(case, outcome)):
-            (ruling,) = self._own_rule.apply([arguments])
+            ruling = self._progress.own_rule.timed(case, 1, partial(self._own_rule.apply_unguarded, arguments))
             self._inputs.update(self._rules.inputs_read(arguments[0]))
             yield OWN_RULE, ruling.problem
         text = self._call(case, given).text
@@ -176,7 +179,7 @@ class _Checker:
         plugin = self._plugin if plugin is None else plugin
         given = rules.build(case) if given is None else given
         try:
-            return self._progress.timed(case, rules.batch, lambda: rules.call(plugin, case, given))
+            return self._progress.calls.timed(case, rules.batch, lambda: rules.call(plugin, case, given))
         except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
             *_, (frame, line) = traceback.walk_tb(error.__traceback__)
             return Outcome(f"raised {format_exception(error)} at {frame.f_code.co_filename}:{line}", error=error)
@@ -207,7 +210,10 @@ def _run(job: Job, progress: Progress) -> Findings:
 
 
 def main() -> None:
-    if sys.platform == "linux":
+    gc.freeze()
+    gc.set_threshold(*GC_THRESHOLDS)
+    gc.enable()
+    if sys.platform == "linux":  # also works if a fork of the parent keeps the guard of `ProcessTree` waiting
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
     directory = Path(sys.argv[1])
     findings = _run(pickle.loads((directory / JOB).read_bytes()), Progress(directory / PROGRESS))

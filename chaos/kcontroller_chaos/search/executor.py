@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import json
 import os
-import selectors
-import signal
 import subprocess
 import sys
 import tempfile
+import threading
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from queue import Empty, SimpleQueue
 from typing import Protocol, Self
 
 from kcontroller_chaos.campaign.builtin import builtin_campaigns
@@ -25,9 +25,14 @@ from pytest_kcontroller.infra.progress import progress_descriptor
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.plugin.manager import child_environment
+from pytest_kcontroller.runtime.process_tree import INHERITS_DESCRIPTORS, ProcessTree
 
 EXIT_TIMEOUT_S = 30.0
 """How long a worker may take to heal its cluster and exit before it is killed."""
+WAIT_SLICE_S = 0.2
+"""Ctrl-C does not interrupt a wait on Windows, so the parent never waits longer at a time."""
+INTERRUPT = "interrupt"
+"""The request that makes a worker abandon its run."""
 OUTPUT_BYTES = 64 * 1024
 OUTPUT_LINES = 20
 _RUN_MODULE = "import gc, runpy, sys; gc.disable(); runpy.run_module(sys.argv.pop(1), None, '__main__', True)"
@@ -89,6 +94,7 @@ class LocalExecutor:
         if any(worker.context != context or worker.process.poll() is not None for worker in self._idle):
             self.close()
         busy: list[_Worker] = []
+        finished = SimpleQueue[_Worker]()
         spec: RunSpec | None = None  # read from `specs`, but not started
         alone = False  # whether the last run that started is on a real cluster
         errors: list[KControllerError] = []
@@ -99,13 +105,12 @@ class LocalExecutor:
                     if alone and busy:
                         break
                     busy.append(self._idle.pop() if self._idle else _Worker(context))
-                    busy[-1].submit(spec)
+                    busy[-1].submit(spec, finished)
                     spec = None
                 if not busy:
                     break
-                # Waiting in slices keeps a huge or infinite timeout within what poll() accepts.
-                wait_s = None if timeout_s is None else min(3600, timeout_s - elapsed_s())
-                for worker in _finished(busy, wait_s):
+                wait_s = WAIT_SLICE_S if timeout_s is None else min(WAIT_SLICE_S, timeout_s - elapsed_s())
+                for worker in _take_all(finished, max(0, wait_s)):
                     result = worker.result()
                     busy.remove(worker)
                     if isinstance(result, RunSummary) and _is_clean(result):
@@ -159,11 +164,14 @@ def _context() -> tuple[Path, dict[str, str]]:
     return Path.cwd(), env
 
 
-def _finished(workers: list[_Worker], timeout_s: float | None) -> list[_Worker]:
-    with selectors.PollSelector() as selector:
-        for worker in workers:
-            selector.register(worker.responses, selectors.EVENT_READ, worker)
-        return [key.data for key, _ in selector.select(timeout_s)]
+def _take_all(finished: SimpleQueue[_Worker], timeout_s: float) -> list[_Worker]:
+    """Waits for the first worker, and returns all that have finished."""
+    workers: list[_Worker] = []
+    with suppress(Empty):
+        workers.append(finished.get(timeout=timeout_s))
+        while True:
+            workers.append(finished.get_nowait())
+    return workers
 
 
 def _stop(workers: list[_Worker]) -> None:
@@ -184,33 +192,47 @@ class _Worker:
         self.context = context
         self._spec: RunSpec | None = None
         self._output = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 - closed by kill()
-        progress = progress_descriptor()
+        self._reader: threading.Thread | None = None
+        self._response = b""
+        progress = [progress_descriptor()] if INHERITS_DESCRIPTORS else []  # only real backends report progress
         try:
-            self.process = subprocess.Popen(
-                [sys.executable, "-u", "-P", "-c", _RUN_MODULE, "kcontroller_chaos.search.worker", str(progress)],
+            self._tree = ProcessTree(
+                [sys.executable, "-u", "-P", "-c", _RUN_MODULE, "kcontroller_chaos.search.worker", *map(str, progress)],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._output,
-                pass_fds=(progress,),
+                pass_fds=progress,
                 cwd=context[0],
                 env=context[1],
-                start_new_session=True,  # Ctrl-C on the terminal reaches only the parent
             )
         finally:
-            os.close(progress)
+            for descriptor in progress:
+                os.close(descriptor)
+        self.process = self._tree.process
         assert self.process.stdin is not None and self.process.stdout is not None
         self._requests = self.process.stdin
-        self.responses = self.process.stdout
+        self._responses = self.process.stdout
 
-    def submit(self, spec: RunSpec) -> None:
+    def submit(self, spec: RunSpec, finished: SimpleQueue[_Worker]) -> None:
+        """Starts a run. This worker is put into `finished` when it has responded or exited."""
         self._spec = spec
         self._output.seek(0)  # the worker shares this offset
         self._output.truncate()
         self._send(spec.to_json())
+        reader = threading.Thread(target=self._receive, args=(finished,), name="worker response", daemon=True)
+        reader.start()
+        self._reader = reader
+
+    def _receive(self, finished: SimpleQueue[_Worker]) -> None:
+        """Runs in a thread, because Windows cannot wait for several pipes."""
+        self._response = b""
+        with suppress(OSError, ValueError):  # kill() has closed the pipe
+            self._response = self._responses.readline()
+        finished.put(self)
 
     def result(self) -> RunSummary | KControllerError:
-        """Reads the response to the submitted spec."""
-        line = self.responses.readline().decode()
+        """Decodes the response to the submitted spec."""
+        line = self._response.decode()
         spec, self._spec = self._spec, None
         assert spec is not None
         if line.endswith("\n"):
@@ -230,20 +252,27 @@ class _Worker:
     def request_exit(self) -> None:
         if self._spec is None:
             self._send("")
+        elif self._spec.keep:
+            self._send(INTERRUPT)
         else:  # a run without a directory has nothing to heal or save
-            self.process.send_signal(signal.SIGINT if self._spec.keep else signal.SIGKILL)
+            self._tree.kill()
 
     def kill(self) -> None:
-        with suppress(ProcessLookupError, PermissionError):
-            os.killpg(self.process.pid, signal.SIGKILL)
-        with self._output, suppress(BrokenPipeError), self.process:
-            pass  # leaving the block closes the files and reaps the process
+        self._tree.kill()
+        self._output.close()
+        with suppress(OSError):
+            self._requests.close()
+        if self._reader is not None:
+            self._reader.join(scaled(1))
+        # A fork that left the process group can keep the reader waiting, and close() would wait for the reader.
+        if self._reader is None or not self._reader.is_alive():
+            self._responses.close()
 
     def _send(self, line: str) -> None:
-        with suppress(BrokenPipeError):  # result() reports the dead worker
+        with suppress(OSError):  # result() reports the dead worker
             self._requests.write(f"{line}\n".encode())
             self._requests.flush()
 
     def _printed(self) -> str:
-        start = max(0, os.fstat(self._output.fileno()).st_size - OUTPUT_BYTES)
-        return os.pread(self._output.fileno(), OUTPUT_BYTES, start).decode(errors="replace")
+        self._output.seek(max(0, os.fstat(self._output.fileno()).st_size - OUTPUT_BYTES))
+        return self._output.read(OUTPUT_BYTES).decode(errors="replace").replace(os.linesep, "\n")

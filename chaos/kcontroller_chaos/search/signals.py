@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import os
 import signal
 import threading
 from collections.abc import Callable, Coroutine
-from pathlib import Path
 from types import FrameType
 from typing import Any, TypeVar
 
+from pytest_kcontroller.runtime.platforms import TERMINATION_SIGNALS
 from pytest_kcontroller.runtime.plugin_guard import wait_slices
-from pytest_kcontroller.runtime.starvation import cpu_time_s, starved_s
+from pytest_kcontroller.runtime.process_tree import interrupt_main_thread
+from pytest_kcontroller.runtime.starvation import thread_times
 
 T = TypeVar("T")
 
@@ -37,8 +37,7 @@ def run_interruptibly(work: Coroutine[Any, Any, T], on_signal: Callable[[], obje
 async def _cancel_on_signal(work: Coroutine[Any, Any, T], on_signal: Callable[[], object]) -> T:
     task = asyncio.ensure_future(work)
     handler = _SignalHandler(task, on_signal)
-    hangup = () if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else (signal.SIGHUP,)  # nohup ignores it
-    previous = {number: signal.signal(number, handler) for number in (signal.SIGINT, signal.SIGTERM, *hangup)}
+    previous = {number: signal.signal(number, handler) for number in _stop_signals()}
     try:
         return await task
     except OSError as error:
@@ -50,12 +49,20 @@ async def _cancel_on_signal(work: Coroutine[Any, Any, T], on_signal: Callable[[]
             signal.signal(number, restored)
 
 
+def _stop_signals() -> list[signal.Signals]:
+    """Leaves out a signal that is ignored, as SIGHUP is under nohup, unless it is SIGINT or SIGTERM."""
+    always = [signal.SIGINT, signal.SIGTERM]
+    others = [number for number in TERMINATION_SIGNALS if number not in always]
+    return always + [number for number in others if signal.getsignal(number) != signal.SIG_IGN]
+
+
 class _SignalHandler:
     """Handles a signal in the main thread between two bytecodes, so it works even while the event loop is blocked."""
 
     def __init__(self, task: asyncio.Task[Any], on_signal: Callable[[], object]) -> None:
         self._task = task
         self._on_signal = on_signal
+        self._main_thread = threading.get_native_id()  # unlike `Thread.native_id`, this is correct after a fork
         self.called = self._cancelled = self._handled = self._blocked = False
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
@@ -76,10 +83,10 @@ class _SignalHandler:
 
     def _watchdog(self) -> None:
         """If the loop stays blocked, sends another signal so that the handler raises, even during a sleep."""
-        main_thread = Path(f"/proc/self/task/{os.getpid()}")  # unlike native_id, this is correct after a fork
-        for wait_s in wait_slices(BLOCKED_AFTER_S, lambda: starved_s(main_thread), lambda: cpu_time_s(main_thread)):
+        times = thread_times(self._main_thread)
+        for wait_s in wait_slices(BLOCKED_AFTER_S, times.starved_s, times.cpu_time_s):
             threading.Event().wait(wait_s)
             if self._handled:  # not an Event: a second signal arriving inside set() would deadlock
                 return
         self._blocked = True
-        os.kill(os.getpid(), signal.SIGINT)
+        interrupt_main_thread()

@@ -1,13 +1,14 @@
 """The worker process of `LocalExecutor`.
 
 It reads one `RunSpec` per line from stdin and writes one line for each to stdout: `0 SUMMARY`, or `EXIT_CODE MESSAGE`
-if the run raised. An empty line makes it exit. End of file means that the parent died, even by SIGKILL, and kills the
-worker's process group at once.
+if the run raised. An empty line makes it exit, and the line `interrupt` acts like Ctrl-C. End of file means that the
+parent died, even by SIGKILL, and kills the worker and its descendants at once.
 """
 
 from __future__ import annotations
 
 import gc
+import io
 import itertools
 import json
 import os
@@ -17,6 +18,7 @@ import threading
 from queue import SimpleQueue
 from typing import BinaryIO
 
+from kcontroller_chaos.search.executor import INTERRUPT
 from kcontroller_chaos.search.in_process import InProcessExecutor
 from kcontroller_chaos.search.spec import RunSpec
 from pytest_kcontroller.errors import ExitCode, KControllerError, write_failure
@@ -24,6 +26,7 @@ from pytest_kcontroller.infra.progress import bypass_capture
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
+from pytest_kcontroller.runtime.process_tree import interrupt_main_thread, kill_own_tree
 
 COLLECT_EVERY = 20
 """Runs between full collections. `GC_THRESHOLDS` alone would keep the cyclic garbage of finished runs for too long."""
@@ -32,9 +35,12 @@ COLLECT_EVERY = 20
 def main() -> int:
     # Move the protocol to private descriptors, so that plugins can use stdin and stdout.
     stdin = os.fdopen(os.dup(0), "rb")
-    responses = os.fdopen(os.dup(1), "w", encoding="utf-8")
+    responses = os.fdopen(os.dup(1), "w", encoding="utf-8", newline="\n")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
+    for stream in (sys.stdout, sys.stderr):  # the parent decodes their output
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(encoding="utf-8", errors=stream.errors)
     for progress in map(int, sys.argv[1:]):  # the parent shows stderr only after the run
         bypass_capture(progress)
         os.close(progress)
@@ -63,8 +69,12 @@ def main() -> int:
 
 def _read_requests(stdin: BinaryIO, requests: SimpleQueue[bytes]) -> None:
     for line in stdin:
-        requests.put(line)
-    os.killpg(os.getpid(), signal.SIGKILL)
+        if line.strip() == INTERRUPT.encode():
+            interrupt_main_thread()
+            requests.put(b"")  # on Windows, a signal does not interrupt the wait for a request
+        else:
+            requests.put(line)
+    kill_own_tree()
 
 
 def error_response(error: BaseException) -> str:

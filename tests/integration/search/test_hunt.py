@@ -323,7 +323,7 @@ def test_rejects_negative_limits(tmp_path: Path, option: str) -> None:
 
 @pytest.fixture
 def hunting(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], list[psutil.Process], int]]:
-    """A running hunt, its two workers, and its terminal, where progress appears every second."""
+    """A running hunt, its two workers with their guards, and its terminal, where progress appears every second."""
     arguments = (CAMPAIGNS / "smoke.toml", "--jobs", 2, "--max-seconds", scaled(60))
     master, slave = pty.openpty()
     env = {**os.environ, "TERM": "xterm"}
@@ -342,7 +342,7 @@ def test_no_worker_outlives_a_killed_hunt(
     hunting: tuple[subprocess.Popen[bytes], list[psutil.Process], int],
 ) -> None:
     process, workers, _ = hunting
-    assert len(workers) == 2
+    assert sum("kcontroller_chaos.search.worker" in worker.cmdline() for worker in workers) == 2
     process.kill()
     _, alive = psutil.wait_procs(workers, timeout=scaled(10))
     assert not alive

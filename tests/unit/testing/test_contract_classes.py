@@ -90,8 +90,8 @@ def test_the_builders_do_not_need_hypothesis() -> None:
 
 def test_only_time_inside_calls_counts(tmp_path: Path) -> None:
     progress = Progress(tmp_path / "progress")
-    assert progress.timed({"seed": 1}, 10, lambda: progress.used_s(1e9)) > 1e8
-    assert progress.used_s(1e9) < 1
+    assert progress.calls.timed({"seed": 1}, 10, lambda: progress.calls.used_s(1e9)) > 1e8
+    assert progress.calls.used_s(1e9) < 1
     assert progress.case() == {"seed": 1}
 
 
