@@ -24,7 +24,7 @@ from pytest_kcontroller.cli.output.streams import prepare_streams, tolerant
 from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.variables import variable_notes
-from pytest_kcontroller.runtime.platforms import TERMINATION_SIGNALS, require_posix
+from pytest_kcontroller.runtime.platforms import SIM_OPTION, TERMINATION_SIGNALS, require_posix
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
 __all__ = ["exit_status_of", "main"]
@@ -46,12 +46,12 @@ COMMANDS_OF_VERB = {"run": ("campaign",), "plan": ("campaign",), "new": ("campai
 CHECKING_COMMANDS = ("doctor", "gc", "run-selector")
 """Their exit status is a result, which a failed stdout must not replace. `run_documented` covers the campaign commands."""
 
-_SIMULATE = "simulate a cluster with `pytest --kc-backend=sim`"
+_SIMULATE = f"simulate a cluster with `pytest {SIM_OPTION}`"
 POSIX_COMMANDS = {
     "up": _SIMULATE,
     "node": _SIMULATE,
-    "gc": "skip it, since --kc-backend=sim and --backend sim leave no servers behind",
-    "report": "copy the runs of --kc-backend=sim or --backend sim to Linux (`kcontroller pack` shrinks them)",
+    "gc": f"skip it, since {SIM_OPTION} leaves no servers behind",
+    "report": f"copy the runs of {SIM_OPTION} to Linux (`kcontroller pack` shrinks them)",
 }
 """The commands that cannot run on Windows, and what to do there instead."""
 

@@ -19,7 +19,8 @@ from pytest_kcontroller.errors import UsageError
 
 WINDOWS = sys.platform == "win32"
 LINUX = sys.platform.startswith("linux")
-USE_SIM = "use --kc-backend=sim with pytest or --backend sim with kcontroller"
+SIM_OPTION = "--kc-backend=sim"
+USE_SIM = f"use {SIM_OPTION} with pytest or --backend sim with kcontroller"
 USE_LINUX = "run in WSL 2 or a Linux container" if WINDOWS else "run in a Linux container or virtual machine"
 TERMINATION_SIGNALS = tuple(signal.Signals[name] for name in ("SIGTERM", "SIGHUP", "SIGBREAK") if hasattr(signal, name))
 """The signals besides Ctrl-C that request an exit."""

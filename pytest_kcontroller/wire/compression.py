@@ -42,7 +42,7 @@ def decompress(codec: str, data: bytes) -> bytes:
     try:
         if codec == "snappy":
             return _unsnappy(cramjam.snappy, data)
-        with mmap.mmap(-1, MAX_BYTES, mmap.MAP_PRIVATE) as buffer:  # only the written pages take memory
+        with mmap.mmap(-1, MAX_BYTES, access=mmap.ACCESS_COPY) as buffer:  # only the written pages take memory
             return buffer[: getattr(cramjam, codec).decompress_into(data, buffer)]
     except cramjam.DecompressionError as error:
         raise (_too_large() if _BUFFER_FULL in str(error) else CorruptDataError(str(error))) from None

@@ -27,7 +27,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, UsageError
 from pytest_kcontroller.infra.kafka import inspection
 from pytest_kcontroller.infra.kafka.sources import parse_source
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.runtime.platforms import require_linux
+from pytest_kcontroller.runtime.platforms import SIM_OPTION, require_linux
 
 
 class Outcome(StrEnum):
@@ -77,7 +77,7 @@ class Controller:
         if not self.simulated:
             require_linux(
                 "a controller with real processes",
-                instead="use the built-in controller, which is simulated as with --kc-backend=sim",
+                instead=f"use the built-in controller, which is simulated as with {SIM_OPTION}",
             )
             (process if self.source is None else kafka).check(None, self.source)
 

@@ -16,7 +16,7 @@ from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import columns, labelled
 from pytest_kcontroller.compat.aliases import with_former_keys
 from pytest_kcontroller.errors import ExitCode
-from pytest_kcontroller.runtime.platforms import USE_LINUX, USE_SIM, WINDOWS, require_posix
+from pytest_kcontroller.runtime.platforms import SIM_OPTION, USE_LINUX, USE_SIM, WINDOWS, require_posix
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.environment.probes import Finding
@@ -68,7 +68,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.infra.kafka.releases import check_release
 
     if args.kafka is not None:
-        require_posix("`kcontroller doctor --kafka`", instead="omit --kafka to check what --kc-backend=sim needs")
+        require_posix("`kcontroller doctor --kafka`", instead=f"omit --kafka to check what {SIM_OPTION} needs")
         check_release(args.kafka)
     findings = {finding.name: finding for finding in run_probes(args.kafka)}
     required = [SIMULATION] if WINDOWS else [feature for feature in FEATURES if feature.required]

@@ -19,9 +19,6 @@ from pytest_kcontroller.model.wording import inflect
 from pytest_kcontroller.runtime.platforms import WINDOWS, usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
 
-if sys.platform != "win32":
-    import resource
-
 # The statuses of a probe.
 OK = "ok"
 MISSING = "missing"
@@ -220,6 +217,8 @@ def _loopback(name: str) -> Finding:
 def _descriptors(name: str) -> Finding:
     if sys.platform == "win32":
         raise NotImplementedError
+    import resource
+
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     text = "no limit" if limit == resource.RLIM_INFINITY else f"{limit} per process"
     if limit != resource.RLIM_INFINITY and limit < MIN_DESCRIPTORS:

@@ -14,6 +14,7 @@ from pytest_kcontroller.cli.output.new_files import creating
 from pytest_kcontroller.cli.scaffold.campaign import MAX_NAME
 from pytest_kcontroller.cli.scaffold.rendering import render
 from pytest_kcontroller.errors import ExitCode, UsageError
+from pytest_kcontroller.runtime.platforms import file_name
 
 HELP = "write a new plugin with an entry point, a contract test, a campaign and a CI file"
 
@@ -85,6 +86,8 @@ def _check_name(name: str, kind: str) -> None:
     if len(name) > MAX_NAME or not re.fullmatch(r"[a-z][a-z0-9]*(-[a-z0-9]+)*", name):
         hint = f"join lowercase words with single hyphens, as in rack-sticky2; use at most {MAX_NAME} characters"
         raise UsageError(f"{name!r} is not a valid plugin name", hint=hint)
+    if file_name(name) != name:
+        raise UsageError(f"Windows reserves the directory name {name!r}", hint=f"choose another, such as my-{name}")
     builtin = load_plugins(installed=False)
     offers = builtin.selectors if kind == "selector" else builtin.assignments
     if name in offers.names:

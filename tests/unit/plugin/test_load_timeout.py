@@ -19,7 +19,6 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.hookspecs import hookimpl
 
-
 def at(step):
     if step == {step!r}:
         {does}
