@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import sys
+from functools import cache
 
 if sys.platform == "win32":
     from ctypes.wintypes import DWORD, HANDLE
@@ -13,9 +14,12 @@ if sys.platform == "win32":
     _PROCESS_TERMINATE = 0x1
     _PROCESS_SET_QUOTA = 0x100
 
-    _kernel32 = ctypes.WinDLL("kernel32", use_last_error=True)
-    _kernel32.CreateJobObjectW.restype = HANDLE
-    _kernel32.OpenProcess.restype = HANDLE
+    @cache
+    def _kernel32() -> ctypes.WinDLL:
+        library = ctypes.WinDLL("kernel32", use_last_error=True)
+        library.CreateJobObjectW.restype = HANDLE
+        library.OpenProcess.restype = HANDLE
+        return library
 
     class _Limits(ctypes.Structure):
         """JOBOBJECT_EXTENDED_LIMIT_INFORMATION. Only `flags` is used."""
@@ -35,26 +39,26 @@ if sys.platform == "win32":
         """The children of a process in the job are in the job too."""
 
         def __init__(self) -> None:
-            self._handle = HANDLE(_checked(_kernel32.CreateJobObjectW(None, None)))
+            self._handle = HANDLE(_checked(_kernel32().CreateJobObjectW(None, None)))
             limits = _Limits(flags=_KILL_ON_JOB_CLOSE)
             _checked(
-                _kernel32.SetInformationJobObject(
+                _kernel32().SetInformationJobObject(
                     self._handle, _EXTENDED_LIMIT_INFORMATION, ctypes.byref(limits), ctypes.sizeof(limits)
                 )
             )
 
         def add(self, pid: int) -> None:
-            process = HANDLE(_checked(_kernel32.OpenProcess(_PROCESS_TERMINATE | _PROCESS_SET_QUOTA, False, pid)))
+            process = HANDLE(_checked(_kernel32().OpenProcess(_PROCESS_TERMINATE | _PROCESS_SET_QUOTA, False, pid)))
             try:
-                _checked(_kernel32.AssignProcessToJobObject(self._handle, process))
+                _checked(_kernel32().AssignProcessToJobObject(self._handle, process))
             finally:
-                _kernel32.CloseHandle(process)
+                _kernel32().CloseHandle(process)
 
         def terminate(self) -> None:
-            _kernel32.TerminateJobObject(self._handle, 1)
+            _kernel32().TerminateJobObject(self._handle, 1)
 
         def close(self) -> None:
-            _kernel32.CloseHandle(self._handle)
+            _kernel32().CloseHandle(self._handle)
 
     def _checked(result: int | None) -> int:
         if not result:
