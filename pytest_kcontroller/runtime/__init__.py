@@ -8,6 +8,7 @@ nursery       task groups with a deterministic order
 holds         named points at which a test can suspend a task
 plugin_guard  timeouts and exception containment for plugin code
 own_rule      the rule that a selector or strategy states for its own results
+process_tree  worker processes that never outlive their parent
 tracebacks    the frames of plugin code, as text
 debugger      whether a debugger has stopped a thread
 """
