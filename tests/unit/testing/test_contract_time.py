@@ -91,6 +91,7 @@ def test_a_call_that_waits_for_a_cpu_as_long_as_the_parent_is_within_its_limit(t
         assert not any(progress.calls.timed({}, 1, poll_for_a_minute))
 
 
+@pytest.mark.slow
 def test_a_batch_that_exceeds_its_limit_between_two_polls_stops_the_worker(tmp_path):
     program = """
 import pathlib, sys
