@@ -23,7 +23,7 @@ help:
 	@echo "make demo    set up, run the example selector under session expiry and a partition with seeds $(SEEDS), report"
 	@echo "make test    set up, lint, check types, run the fast tests on the built wheel"
 	@echo "make test-all   make test, then make test-slow"
-	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python"
+	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python, Wine"
 	@echo "make test-releases  the fixture tests and examples of earlier releases, on this tree (SCOPE=sim, local or all)"
 	@echo "make unit    the unit tests and the rules of the code base"
 	@echo "make sim     the tests in simulated time"
@@ -84,8 +84,10 @@ test-slow:
 test-jvm test-sessions: test-%: $(TOX)
 	$(BIN)/tox run -e suite -- $*
 
+# `suite` uses the cores while the user's projects wait for downloads and sessions.
 test-installs: $(TOX) $(INSTALLED)
-	KC_TEST_VENV="$(abspath $(VENV))" $(BIN)/tox run-parallel --parallel 2 --parallel-live -e lowest,newest,editable
+	KC_TEST_VENV="$(abspath $(VENV))" KC_TEST_STEPS=platforms \
+		$(BIN)/tox run-parallel --parallel 3 --parallel-live -e suite,lowest,newest,editable
 
 test-all:
 	$(MAKE) test
