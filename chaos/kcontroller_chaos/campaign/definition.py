@@ -45,7 +45,7 @@ _VARIED_FIELDS = ("duration_s", "cluster", "program", "topics", "workload", "fau
 
 @dataclass(frozen=True, kw_only=True)
 class Campaign:
-    """A validated campaign file. `sha256` is the hash of its bytes, with its layout and plans expanded."""
+    """A validated campaign file. `sha256` is the hash of its text, with its layout and plans expanded."""
 
     name: str
     file: str

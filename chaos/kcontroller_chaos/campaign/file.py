@@ -86,7 +86,7 @@ def parse_campaign(
     """
     text = decode(data, path)
     document = with_current_expected(parse_toml(text, path))
-    sha256 = hashlib.sha256(data).hexdigest()
+    sha256 = hashlib.sha256(text.encode()).hexdigest()  # the same for any encoding and line ending
     catalogue = catalogue or load_catalogue()
     build = partial(_build, catalogue, directory, controllers, file=str(path), sha256=sha256, text=text, stored=stored)
     try:

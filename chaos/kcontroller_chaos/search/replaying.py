@@ -42,7 +42,7 @@ from pytest_kcontroller.model.shapes import (
     record,
 )
 from pytest_kcontroller.model.text import printable_lines
-from pytest_kcontroller.model.text_files import read_bytes, stored_size
+from pytest_kcontroller.model.text_files import read_bytes, read_text, stored_size
 from pytest_kcontroller.plugin.options import decode_choice, with_exact_keys
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
@@ -302,7 +302,8 @@ def _program_directory(metadata: Mapping[str, Any], file: Path, warnings: list[s
 def _schedule_warnings(file: Path, recorded: Mapping[str, Any], actions: int) -> list[str]:
     """Warns if the schedule was edited, which is allowed. Raises UsageError if it lost all its lines."""
     # Hash the file rather than the parsed actions, which gain keys when an older format is upgraded.
-    if not recorded or recorded.get("sha256") == hashlib.sha256(file.read_bytes()).hexdigest():
+    text = read_text(file, max_bytes=stored_size(file))  # git converts line endings on Windows
+    if not recorded or recorded.get("sha256") == hashlib.sha256(text.encode()).hexdigest():
         return []
     original = recorded.get("actions")
     if original and not actions:

@@ -74,7 +74,7 @@ def test_spec_survives_json_without_its_file(encoding: str) -> None:
     Path("tiny.toml").unlink()
     copy = RunSpec.from_json(spec.to_json())
     assert copy == spec and copy.name == "tiny seed 4"
-    assert copy.load_campaign().sha256 == hashlib.sha256(data).hexdigest()
+    assert copy.load_campaign().sha256 == hashlib.sha256(TINY.campaign.encode()).hexdigest()
 
 
 @pytest.mark.parametrize(

@@ -213,6 +213,14 @@ def test_shows_the_recorded_command_first(run: Path, capsys: pytest.CaptureFixtu
     assert capsys.readouterr().err.startswith("run/run.json: the nodes run 'command:/no/broker -v'\n")
 
 
+def test_windows_line_endings_are_no_change(run: Path, stored: Path) -> None:
+    for file in (run / "campaign.toml", *run.rglob("*.json*")):
+        file.write_bytes(file.read_bytes().replace(b"\n", b"\r\n"))
+    converted = StoredRun.load(run)
+    assert converted.warnings == ()
+    assert converted.spec.load_campaign().sha256 == StoredRun.load(stored).spec.load_campaign().sha256
+
+
 def test_warns_if_the_jars_have_changed(run: Path, tmp_path: Path) -> None:
     source, jar = f"jars:{tmp_path}", tmp_path / "kafka_2.13-3.9.1-SNAPSHOT.jar"
     jar.write_text("then")
