@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from itertools import takewhile
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kcontroller_chaos.compat.plain_names import plain_name
@@ -20,21 +22,28 @@ FOOTER = """\
 A mutant replaces functions (seams) in the nodes; the run records how often that changed their behaviour.
 Found: an invariant was violated. Survived: its code ran without a violation. Not reached: its code never ran."""
 
+SHARED_CAMPAIGNS = dict.fromkeys(("KAFKA-1096", "KAFKA-6082", "KAFKA-6082-states"), "builtin:zombie")
+"""The campaign of each built-in mutant that has none under its own name."""
+
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     listing.add_arguments(parser, examples=["kcontroller mutants", "kcontroller mutants KAFKA-7235"])
 
 
 def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.campaign.builtin import builtin_campaigns
     from kcontroller_chaos.catalogue.loading import MUTANTS
     from pytest_kcontroller.plugin.manager import load_plugins
 
     offers = load_plugins((*args.plugin, MUTANTS)).mutants
-    entries = [_entry(offers.get(name), offers, args.plugin) for name in offers.names]
+    campaigns = builtin_campaigns()
+    entries = [_entry(offers.get(name), offers, args.plugin, campaigns) for name in offers.names]
     return listing.show("mutants", entries, args, footer=FOOTER, examples_in_list=False)
 
 
-def _entry(mutant: Mutant, offers: Offers[Mutant], requested: Sequence[str]) -> Entry:
+def _entry(mutant: Mutant, offers: Offers[Mutant], requested: Sequence[str], campaigns: Mapping[str, Path]) -> Entry:
+    from kcontroller_chaos.catalogue.loading import MUTANTS
+
     plugin = offers.plugin_of(mutant.name)
     breaks = ", ".join(map(plain_name, mutant.breaks))
     option = f" --plugin {plugin}" if plugin in requested else ""
@@ -46,6 +55,7 @@ def _entry(mutant: Mutant, offers: Offers[Mutant], requested: Sequence[str]) -> 
         name=mutant.name,
         description=mutant.description,
         facts=(*([("breaks", breaks)] if breaks else []), *facts),
+        details=_trigger(mutant, campaigns) if plugin == MUTANTS else (),
         example=f"kcontroller hunt builtin:explore{option} --mutant {mutant.name}\n",
         data={
             "breaks": list(mutant.breaks),
@@ -55,3 +65,14 @@ def _entry(mutant: Mutant, offers: Offers[Mutant], requested: Sequence[str]) -> 
             "kafkas": mutant.in_kafka,
         },
     )
+
+
+def _trigger(mutant: Mutant, campaigns: Mapping[str, Path]) -> tuple[tuple[str, str], ...]:
+    """Returns rows with the campaign that triggers a built-in mutant, and that campaign's opening comment."""
+    name = SHARED_CAMPAIGNS.get(mutant.name, f"builtin:mutants/{mutant.name}")
+    if name not in campaigns:
+        return (("trigger", "No fault triggers this mutant."),)
+    lines = campaigns[name].read_text(encoding="utf-8").splitlines()
+    comment = takewhile(lambda line: line.startswith("#"), lines)
+    trigger = " ".join(line.removeprefix("#").strip() for line in comment)
+    return (("campaign", name), ("trigger", trigger))

@@ -18,6 +18,7 @@ from kcontroller_chaos.checking import Outcome, plain_name
 from kcontroller_chaos.invariants import named
 from kcontroller_chaos.mutants import kcontroller_mutants
 from kcontroller_chaos.runner.run import Options, run_once
+from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import selector_copies
@@ -165,13 +166,33 @@ def test_kafkas_own_bugs_are_documented() -> None:
         assert (f"`{mutant.name}`" in section) == mutant.in_kafka
 
 
-def test_every_mutant_names_invariants_that_exist_and_is_on_its_page() -> None:
-    page = (CAMPAIGNS.parents[1] / "docs" / "nodes.md").read_text()
+def test_every_mutant_names_invariants_that_exist_and_is_listed(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["mutants"]) == 0
+    entries = {entry.partition("\n")[0]: entry for entry in capsys.readouterr().out.split("\n\n")}
     for mutant in MUTANTS.values():
-        (row,) = [line for line in page.splitlines() if line.startswith(f"| `{mutant.name}` |")]
+        entry = " ".join(entries[mutant.name].split())
+        assert mutant.description in entry
         assert mutant.breaks
         for name in mutant.breaks:
-            assert f"`{plain_name(name)}`" in row
+            assert plain_name(name) in entry.partition(" breaks ")[2]
             assert named(name)
-        if mutant.name in FILES and FILES[mutant.name].stem != mutant.name:
-            assert f"`{mutant.name}`" in page.partition(f"`builtin:{FILES[mutant.name].stem}`")[2].partition("\n\n")[0]
+
+
+def test_the_command_shows_the_campaign_and_trigger_of_every_mutant(capsys: pytest.CaptureFixture[str]) -> None:
+    for name in MUTANTS:
+        assert main(["mutants", name]) == 0
+        shown = " ".join(capsys.readouterr().out.split())
+        if name in WITHOUT_CAMPAIGN:
+            assert "trigger No fault triggers this mutant." in shown
+            continue
+        campaign = FILES[name].relative_to(CAMPAIGNS).with_suffix("").as_posix()
+        comment = FILES[name].read_text().partition("\n\n")[0]
+        trigger = " ".join(comment.replace("#", "").split())
+        assert f"campaign builtin:{campaign} trigger {trigger}" in shown
+
+
+def test_the_page_shows_the_output_of_the_command(capsys: pytest.CaptureFixture[str]) -> None:
+    page = (CAMPAIGNS.parents[1] / "docs" / "nodes.md").read_text()
+    assert main(["mutants", "KAFKA-5083"]) == 0
+    entry = capsys.readouterr().out.partition("\n\n")[0]
+    assert f"$ kcontroller mutants KAFKA-5083\n{entry}\n...\n" in page
