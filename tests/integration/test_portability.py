@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime import platforms
 
 ROOT = Path(__file__).parents[2]
 SMOKE, ZOMBIE = (ROOT / f"chaos/campaigns/{name}.toml" for name in ("smoke", "zombie"))
@@ -150,3 +151,13 @@ def test_on_windows_real_fixtures_and_campaigns_give_that_error_and_other_tests_
     assert "2 passed, 11 errors" in run(*PYTEST, *arguments, status=1, platform="win32")
     errors = (tmp_path / "out.xml").read_text().split("<error ")[1:]
     assert [all(part in error for part in ON_WINDOWS) for error in errors] == [True] * 11
+
+
+def test_windows_rejects_a_real_campaign_item_with_the_error_alone(pytester, monkeypatch):
+    monkeypatch.setattr(platforms, "WINDOWS", True)
+    monkeypatch.setattr(platforms, "LINUX", False)
+    campaign = pytester.makefile(".toml", smoke=SMOKE.read_text())
+    result = pytester.runpytest_inprocess(campaign, "--kc-backend=process", "--kc-seed=1")
+    result.assert_outcomes(errors=1)
+    result.stdout.fnmatch_lines(["the process backend needs Linux*", "  -> use --kc-backend=sim*"], consecutive=True)
+    result.stdout.no_fnmatch_line("to reproduce*")
