@@ -68,13 +68,15 @@ def stable(line):
 
 
 def test_getting_started_gives_the_histories_of_linux(project):
+    shown_by_command = {}  # of a repeated command only the last run, which covers the earlier ones
     for block in blocks(GETTING_STARTED):
-        if block.language != "console":
+        if block.language == "console":
+            command, *shown = block.text.splitlines()
+            shown_by_command[command] = shown
+        else:
             (project.path / block.title).write_text(block.text, newline="\r\n")
-            if block.title == "pyproject.toml":
-                install(project.path, project.site)
-            continue
-        command, *shown = block.text.splitlines()
+    install(project.path, project.site)
+    for command, shown in shown_by_command.items():
         output = project.on_windows(*shlex.split(command)[1:])
         printed = [stable(line) for line in output.splitlines()]
         assert [line for line in shown if line != "..." and stable(line) not in printed] == [], output
