@@ -111,7 +111,12 @@ def _start(job: Job, directory: Path) -> ProcessTree:
     with (directory / _OUTPUT).open("wb") as output:
         return ProcessTree(
             [sys.executable, "-c", _PROGRAM, str(directory), *map(str, sys.path)],
-            env={**os.environ, "PYTHONHASHSEED": str(job.seed), "HYPOTHESIS_STORAGE_DIRECTORY": str(directory)},
+            env={
+                **os.environ,
+                "PYTHONHASHSEED": str(job.seed),
+                "PYTHONIOENCODING": "utf-8:backslashreplace",  # a plugin's `print` must not fail in a code page
+                "HYPOTHESIS_STORAGE_DIRECTORY": str(directory),
+            },
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,

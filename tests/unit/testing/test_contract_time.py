@@ -42,6 +42,11 @@ def exit_at_once():
     os._exit(7)
 
 
+def print_and_exit():
+    print("\u0141\u00f3d\u017a")
+    exit_at_once()
+
+
 class Stalls(OfflineSelector):
     def __init__(self, in_select=int, in_check=int):
         self.in_select = in_select
@@ -105,3 +110,9 @@ for number in range(3):
         subprocess.run([sys.executable, "-c", program, tmp_path / "progress"], check=False)
         assert progress.calls.expired
         assert progress.case() == {"number": 0}
+
+
+def test_a_plugin_can_print_letters_outside_the_code_page(monkeypatch):
+    monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
+    (violation,) = violations(in_select=print_and_exit).values()
+    assert "ended its process with status 7" in violation.problem
