@@ -20,7 +20,13 @@ from tests.tools.exhaustive import names_of, read_entries
 from tests.tools.required import skip_or_fail
 
 pytest_plugins = ["pytester", "tests.tools.kafka_sources", "tests.tools.notes", "tests.tools.steps"]
-pytest.register_assert_rewrite("tests.integration.fixtures.cluster.records_scenarios")
+pytest.register_assert_rewrite(
+    "tests.integration.fixtures.cluster.records_scenarios",
+    "tests.tools.elections",
+    "tests.tools.node_programs",
+    "tests.tools.record_checks",
+    "tests.tools.zookeeper_storm",
+)
 
 # Every run tries the same examples. A deadline or the check for slow generation would only measure the machine's load.
 settings.register_profile("kcontroller", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])

@@ -1,14 +1,11 @@
 """No message or page tells users to install the project by name, because it is not on a package index."""
 
-import re
 from pathlib import Path
+
+from tests.tools.install_hints import BY_NAME
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("pytest_kcontroller", "chaos", "plugins", "reports", "docs", "benchmarks")
-BY_NAME = re.compile(
-    r"""(pip3? install|pipx \w+|uv add|poetry add)( +[-.][^ ]*)* +\\?["']?pytest[-_]kcontroller(?![-\w/])"""
-    r"(?!\S* @ )"  # NAME @ URL does not look the name up
-)
 
 
 def test_no_message_or_page_installs_the_project_by_name():

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
+from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.listing import Examples
 from kcontroller_reports.aggregates.summary import FACTS, SHOWN_FAILURES, Run, Seeds, Summary
 from kcontroller_reports.aggregates.totals import Tally, totals
@@ -46,3 +47,43 @@ def json_of(runs: Sequence[Run], summary: Summary) -> str:
         for run in runs:
             add(run)
     return file.getvalue()
+
+
+HELD: dict[str, str | None] = dict.fromkeys(("injected", "operations", "observed", "invariants", "healed"), "held")
+RUN = Run(
+    campaign="smoke", seed=1, run="r", directory="runs/smoke/r", setup="process", verdict="held", parts=HELD,
+    coverage={}, notes=None, unfinished=False, known=None, reason=None, overloaded=0,
+    backend="process", zookeeper="3.9", kcontroller="0.1", python="3.11", java="17", cpus="4", system="Linux x86_64",
+    selectors=None, assignment="striped", kafka_release=None, kafka_compat=None, program=None, plugins=None,
+    campaign_file="smoke.toml", mutant=None, noop_fault=None, commit="4f2a91c",
+    started="2026-01-02T03:04:05.000Z", ended="2026-01-02T03:04:10.000Z", duration_us=5_000_000,
+)  # fmt: skip
+FAILURE = Failure(
+    setup="process", verdict="violated", cause="no-stale-epoch-write", runs=1, known=0, campaign="smoke",
+    campaign_file="smoke.toml", seed=1,
+    run="r", directory="runs/smoke/r", backend="process", mutant=None, noop_fault=None, expected="", seen="", where="",
+    kind="safety", witness=None, began_us=None, parts=HELD, faults=("kill (node 1)",), consequences=(),
+)  # fmt: skip
+
+
+def summary(runs: tuple[Run, ...] = (RUN,), failures: tuple[Failure, ...] = (), **more: Any) -> Summary:
+    """Every run is at its `directory`."""
+    located = [replace(run, location=run.directory) for run in runs]
+    failures = tuple(replace(failure, location=failure.directory) for failure in failures)
+    return summary_of(located, **{"failures": failures, "failure_faults": {}, **more})
+
+
+def timeline_json(leaders: int = 200) -> dict[str, Any]:
+    rows = [
+        {"topic": f"t{n % 40}", "partition": 0, "leader": n % 3, "leader_epoch": n, "controller_epoch": 1}
+        | {"from_us": n * 10_000, "to_us": (n + 40) * 10_000}
+        for n in range(leaders)
+    ]
+    event = {"t_us": 1_000_000, "writer": "zookeeper", "text": "a write " * 20, "witness": True}
+    window = {"about": "invariant", "name": "cause 1", "at_us": 1_000_000, "from_us": 0, "to_us": 3_000_000}
+    window |= {"partition": None, "nodes": []}
+    controller = {"view": "zookeeper", "node": 1, "epoch": 1, "session": "0xa", "from_us": 0, "to_us": None}
+    return {
+        "schema": 2, "owners": [], "started_us": 0, "ended_us": 3_000_000, "last_us": 3_000_000, "controllers": [controller],
+        "leaders": rows, "sessions": [], "faults": [], "windows": [{**window, "left_out": 7, "events": [event] * 40}],
+    }  # fmt: skip

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
-from tests.unit.cli.test_cli_help import COMMANDS
+from tests.tools.cli_parsers import COMMANDS
 
 pytestmark = pytest.mark.simulated
 

@@ -27,10 +27,9 @@ from pytest_kcontroller.infra.docker import container_supervisor
 from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, Container, ContainerSpec, engine
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
-from tests.integration.chaos.runs.test_campaign_run import campaign, only_run, verdicts
-from tests.integration.infra.test_container_zookeeper import NO_IMAGE
-from tests.integration.system.test_peers import TALK, assert_link_faults_are_observed
-from tests.integration.system.test_system_campaign import ELECT, dual_leadership_us
+from tests.tools.campaign_command import campaign, only_run, verdicts
+from tests.tools.images import NO_IMAGE
+from tests.tools.node_programs import ELECT, TALK, assert_link_faults_are_observed, dual_leadership_us
 from tests.tools.programs import run_in
 
 FILE = """\

@@ -30,10 +30,8 @@ from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.container import ContainerZooKeeper
 from pytest_kcontroller.runtime.timeouts import within
+from tests.tools.images import NO_IMAGE
 from tests.tools.waiting import wait_until, wait_until_async
-
-NO_IMAGE = "127.0.0.1:1/no-such-image:1"
-"""An image in a registry on a closed loopback port, so pulling it fails without using the network."""
 
 OWNER = """
 import asyncio, sys

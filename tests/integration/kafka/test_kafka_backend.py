@@ -10,10 +10,10 @@ from pathlib import Path
 
 from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
-from pytest_kcontroller.infra.timing import VARIABLE, scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.integration.cluster.topology_scenario import FAILOVER
+from tests.tools.backend_runs import PROGRAM, run_on_kafka
 
-HERE = Path(__file__).parents[3]
 TESTS = """
 import json
 
@@ -134,8 +134,6 @@ topic = "orders"
 at_s = 0.2
 """
 
-PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
-
 
 def test_replay_uses_the_release_of_the_original_run(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     """2.8.2 is neither the default release nor the one that the other test uses."""
@@ -155,21 +153,6 @@ def test_replay_uses_the_release_of_the_original_run(kafka_release: KafkaRelease
     again = run_cli("replay", str(run), **{RELEASE_VARIABLE: "3.9.1"})
     assert again != run
     assert [json.loads((one / "run.json").read_text())["versions"]["kafka"] for one in (run, again)] == ["2.8.2"] * 2
-
-
-def run_on_kafka(tests: str, tmp_path: Path, release: str = "3.9.1") -> subprocess.CompletedProcess[str]:
-    (tmp_path / "test_it.py").write_text(tests, encoding="utf-8")
-    excluded = [name for name in os.environ if name.startswith(("PYTEST_", "KC_")) and name != VARIABLE]
-    outside = {name: value for name, value in os.environ.items() if name not in excluded} | {"PYTHONPATH": str(HERE)}
-    command = [sys.executable, "-m", "pytest", "-c", os.devnull, "--rootdir", ".", "-p", "no:cacheprovider", "-ra"]
-    return subprocess.run(
-        [*command, "--kc-backend=kafka", "test_it.py"],
-        cwd=tmp_path,
-        env={**outside, RELEASE_VARIABLE: release},
-        capture_output=True,
-        text=True,
-        timeout=scaled(300),
-    )
 
 
 def test_ids_and_racks(kafka_release: KafkaReleases, tmp_path: Path) -> None:

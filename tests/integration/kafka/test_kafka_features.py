@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 
 from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.infra.timing import scaled
-from tests.integration.kafka.test_kafka_backend import PROGRAM, run_on_kafka
+from tests.tools.backend_runs import PROGRAM, run_on_kafka
 
 FEATURES = """
 import asyncio

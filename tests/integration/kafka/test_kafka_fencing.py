@@ -17,7 +17,7 @@ from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.zookeeper.session import BadVersionError
-from tests.integration.kafka.test_kafka_backend import PROGRAM
+from tests.tools.backend_runs import PROGRAM
 from tests.tools.programs import run_kcontroller
 
 RUN = ("campaign", "run", "builtin:fencing")

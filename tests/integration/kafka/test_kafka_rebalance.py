@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pytest_kcontroller import KafkaReleases
-from tests.integration.kafka.test_kafka_backend import run_on_kafka
+from tests.tools.backend_runs import run_on_kafka
 
 DRAIN = """
 import json

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller import KafkaReleases
-from tests.integration.kafka.test_kafka_backend import run_on_kafka
+from tests.tools.backend_runs import run_on_kafka
 
 TESTS = """
 import pytest

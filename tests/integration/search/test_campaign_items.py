@@ -13,11 +13,11 @@ import psutil
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.campaign_texts import EXPECTED, HEAD, HOLDS, SIM, VIOLATES
 from tests.tools.programs import run_in
 from tests.tools.waiting import wait_until
 
 ROOT = Path(__file__).parents[3]
-SIM = "--kc-backend=sim"
 
 
 @pytest.fixture(autouse=True)
@@ -299,10 +299,6 @@ def test_unsupported_campaign_fails_with_the_reason(pytester: pytest.Pytester) -
     result.stdout.fnmatch_lines(["*x.toml: backend 'process' does not support crash points*"])
 
 
-HEAD = '[campaign]\nname = "x"\nduration_s = 2\n[cluster]\nnodes = 1\n[[topics]]\nname = "t"\n'
-HOLDS = HEAD + '[[faults]]\nkind = "pause"\nat_s = 0.5\nduration_s = 0.1\n'
-VIOLATES = HOLDS + '[[invariants]]\nkind = "exists_after_healing"\npath = "/missing"\n'
-EXPECTED = '[[expected]]\ninvariant = "{}"\nreason = "ISSUE-1"\nuntil = 2099-01-01\n'
 PLUGIN = """
 import os, pathlib, time
 from dataclasses import dataclass

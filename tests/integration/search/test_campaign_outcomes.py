@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.integration.search.test_campaign_items import EXPECTED, HEAD, HOLDS, SIM, VIOLATES
+from tests.tools.campaign_texts import EXPECTED, HEAD, HOLDS, SIM, VIOLATES
 
 pytestmark = pytest.mark.simulated
 MARKED = """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.integration.search.test_campaign_items import HEAD
+from tests.tools.campaign_texts import HEAD
 
 pytestmark = pytest.mark.simulated
 PLAIN = "tests/test_plain.py::test_plain"

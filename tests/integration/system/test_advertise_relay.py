@@ -19,7 +19,7 @@ from pytest_kcontroller.cluster.nodes.program.sources import SourceFinder
 from pytest_kcontroller.cluster.nodes.program.tunnel import LENGTH, PORT
 from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.model.cluster import Address
-from tests.integration.system.test_peers import EchoProgram, exchange, reset_at_close, run_with_timeout
+from tests.tools.echo_program import EchoProgram, exchange, reset_at_close, run_with_timeout
 
 CONNECT = """
 import socket, sys

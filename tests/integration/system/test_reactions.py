@@ -15,7 +15,7 @@ from kcontroller_chaos.faults.session_flap import SessionFlap
 from kcontroller_chaos.faults.zombie_session import ZombieSession
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import ProcessExited
-from tests.integration.chaos.runs.test_campaign_run import campaign
+from tests.tools.campaign_command import campaign
 from tests.tools.noop_faults import observed_without_injection
 
 pytestmark = [pytest.mark.slow, pytest.mark.kcontroller(backends=["process"])]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.chaos.runs.test_campaign_run import campaign, only_run, verdicts
+from tests.tools.campaign_command import campaign, only_run, verdicts
 
 pytestmark = pytest.mark.slow
 

@@ -5,17 +5,16 @@ from __future__ import annotations
 import json
 import sys
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from kcontroller_chaos.history.read import History, read_history
-from pytest_kcontroller.model.history import FaultAsked, ProgramSaid, SessionGranted
-from tests.integration.chaos.runs.test_campaign_run import campaign, only_run, verdicts
+from kcontroller_chaos.history.read import read_history
+from pytest_kcontroller.model.history import FaultAsked, SessionGranted
+from tests.tools.campaign_command import campaign, only_run, verdicts
+from tests.tools.node_programs import ELECT, dual_leadership_us
 
 pytestmark = pytest.mark.slow
 
-ELECT = Path(__file__).parents[2] / "data" / "programs" / "elect.py"
 FILE = f"""\
 [campaign]
 name = "mine"
@@ -150,11 +149,3 @@ def test_unexpected_exit_is_reported_with_the_last_output(tmp_path: Path) -> Non
     assert done.returncode == 1, done.stdout + done.stderr
     assert "nodes-stay-up: node 0 exited with status 1; its last output: " in done.stdout
     assert " | the session has expired (logs/node-0*.log, " in done.stdout, "kazoo logs a line before it"
-
-
-def dual_leadership_us(history: History, frozen: int) -> int:
-    """Returns the time from the other node's leadership claim until the paused node withdrew its own."""
-    messages: list[dict[str, Any]] = [dict(event) for event in history.of(ProgramSaid)]
-    other = next(event for event in messages if event["node"] != frozen and "leads" in event["said"])
-    gave_up = next(event for event in messages if event["node"] == frozen and "follows" in event["said"])
-    return int(gave_up["at_us"]) - int(other["at_us"])

@@ -9,10 +9,10 @@ from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.runner import final_wait
 from kcontroller_chaos.znode_invariants import exists_after_healing, one_owner, owned_after_healing
-from tests.unit.chaos.test_pacing import SERVICE, campaign_of
-from tests.unit.evaluation.test_deadline_invariants import fault, granted, moves
-from tests.unit.evaluation.test_service_excuses import OWNS, PASSES, ends, leads
-from tests.unit.evaluation.test_znode_invariants import LEADER, S
+from tests.tools.campaign_texts import SERVICE, campaign_of
+from tests.tools.histories.events import S
+from tests.tools.histories.service_checks import PASSES
+from tests.tools.histories.service_events import LEADER, OWNS, ends, fault, granted, leads, moves
 
 BEGIN_S = 10
 NEVER_TRUE = exists_after_healing("/missing")
@@ -60,7 +60,7 @@ def test_waits_until_the_session_of_a_dead_owner_expires(timeout_s):
 
 @pytest.mark.parametrize("timeout_s", [30, 60])
 def test_ends_when_a_silent_former_owner_has_no_excuse_left(timeout_s):
-    events = [*PASSES, *fault("pause", 2, 6), leads(0, 1.1, 1), leads(1, 5.2, 2)]
+    events = [*PASSES, *fault(2, 6, "pause"), leads(0, 1.1, 1), leads(1, 5.2, 2)]
     assert end_s(one_owner(LEADER), events, timeout_s) == 9 + timeout_s
 
 
@@ -74,17 +74,17 @@ def test_waits_until_a_failover_ends_or_exceeds_its_threshold(limit_ms, expected
 
 
 def test_does_not_wait_if_nothing_is_open():
-    assert end_s(owned_after_healing(LEADER), [OWNS, *fault("pause", 2, 3, node=1)], 60) == BEGIN_S
+    assert end_s(owned_after_healing(LEADER), [OWNS, *fault(2, 3, "pause", node=1)], 60) == BEGIN_S
 
 
 @pytest.mark.parametrize(
     ("events", "timeout_s", "expected_s"),
     [
         pytest.param([], 60, 20, id="nothing to recover from"),
-        pytest.param(fault("pause", 2, 9), 3, 20, id="short session"),
-        pytest.param(fault("pause", 2, 9), 30, 73, id="long session"),
+        pytest.param(fault(2, 9, "pause"), 3, 20, id="short session"),
+        pytest.param(fault(2, 9, "pause"), 30, 73, id="long session"),
         pytest.param([granted(9, 0, "0xc")], 30, 73, id="abandoned session"),
-        pytest.param(fault("partition:zookeeper", 2, 9), 4, 35, id="backoff after a cut"),
+        pytest.param(fault(2, 9, "partition:zookeeper"), 4, 35, id="backoff after a cut"),
     ],
 )
 def test_gives_up_once_the_nodes_had_the_time_to_recover(events, timeout_s, expected_s):
@@ -93,4 +93,4 @@ def test_gives_up_once_the_nodes_had_the_time_to_recover(events, timeout_s, expe
 
 @pytest.mark.parametrize(("limit_s", "expected_s"), [(40, 40), (0, 20)])
 def test_the_limit_of_the_run_shortens_only_the_extension(limit_s, expected_s):
-    assert end_s(NEVER_TRUE, fault("pause", 2, 9), 60, limit_s * S) == expected_s
+    assert end_s(NEVER_TRUE, fault(2, 9, "pause"), 60, limit_s * S) == expected_s

@@ -1,20 +1,12 @@
 """The generator's default timing follows a service's session timeout."""
 
-from pathlib import Path
-
 import pytest
 
-from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.campaign.pacing import paced
 from kcontroller_chaos.campaign.schedule import build_schedule
+from tests.tools.campaign_texts import SERVICE, campaign_of
 
-SERVICE = '[system]\ncommand = "{python} -m service {zk}"\n'
 GENERATOR = '[generator]\nfaults = ["kill"]\ntargets = ["random"]\n'
-
-
-def campaign_of(duration_s, tables):
-    text = f'[campaign]\nname = "paced"\nduration_s = {duration_s}\n{tables}'
-    return parse_campaign(text.encode(), Path("paced.toml"))
 
 
 @pytest.mark.parametrize(

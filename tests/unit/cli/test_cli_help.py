@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import argparse
 import re
 import shlex
-from collections.abc import Iterator
 
 import pytest
 
@@ -14,20 +12,7 @@ from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from pytest_kcontroller import cli
 from pytest_kcontroller.plugin.manager import load_plugins
-
-
-def leaves(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:
-    """The parsers that have no subcommands."""
-    subparsers = [action for action in parser._actions if isinstance(action, argparse._SubParsersAction)]
-    if not subparsers:
-        yield parser
-    for action in subparsers:
-        for child in action.choices.values():
-            yield from leaves(child)
-
-
-PARSER = cli._parser(cli._commands())
-COMMANDS = {parser.prog: parser for parser in leaves(PARSER)}
+from tests.tools.cli_parsers import COMMANDS, PARSER
 
 
 @pytest.mark.parametrize("name", COMMANDS)

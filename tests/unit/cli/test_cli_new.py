@@ -14,7 +14,7 @@ from kcontroller_chaos.campaign import load_campaign
 from kcontroller_chaos.history.read import read_history
 from pytest_kcontroller import __version__, cli
 from pytest_kcontroller.model.election import ElectionReason
-from tests.meta.test_install_hints import BY_NAME
+from tests.tools.install_hints import BY_NAME
 
 
 @pytest.fixture(autouse=True)

@@ -8,12 +8,11 @@ import re
 from dataclasses import replace
 from importlib.resources import files
 from pathlib import Path
-from typing import Any
 from xml.etree import ElementTree
 
 import pytest
 
-from kcontroller_reports.aggregates.failures import Consequence, Failure
+from kcontroller_reports.aggregates.failures import Consequence
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Service, Writes
 from kcontroller_reports.aggregates.summary import (
@@ -22,7 +21,6 @@ from kcontroller_reports.aggregates.summary import (
     FaultKind,
     Invariant,
     Recovery,
-    Run,
     Summary,
 )
 from kcontroller_reports.formatting import milliseconds, seconds, shorten
@@ -33,52 +31,13 @@ from kcontroller_reports.output.timelines import MAX_SPANS, Timeline, read_timel
 from pytest_kcontroller.infra.markdown import escape
 from pytest_kcontroller.model.text import printable
 from tests.tools import schemas
-from tests.tools.summaries import json_of, junit_of, summary_of
-
-HELD: dict[str, str | None] = dict.fromkeys(("injected", "operations", "observed", "invariants", "healed"), "held")
-RUN = Run(
-    campaign="smoke", seed=1, run="r", directory="runs/smoke/r", setup="process", verdict="held", parts=HELD,
-    coverage={}, notes=None, unfinished=False, known=None, reason=None, overloaded=0,
-    backend="process", zookeeper="3.9", kcontroller="0.1", python="3.11", java="17", cpus="4", system="Linux x86_64",
-    selectors=None, assignment="striped", kafka_release=None, kafka_compat=None, program=None, plugins=None,
-    campaign_file="smoke.toml", mutant=None, noop_fault=None, commit="4f2a91c",
-    started="2026-01-02T03:04:05.000Z", ended="2026-01-02T03:04:10.000Z", duration_us=5_000_000,
-)  # fmt: skip
-FAILURE = Failure(
-    setup="process", verdict="violated", cause="no-stale-epoch-write", runs=1, known=0, campaign="smoke",
-    campaign_file="smoke.toml", seed=1,
-    run="r", directory="runs/smoke/r", backend="process", mutant=None, noop_fault=None, expected="", seen="", where="",
-    kind="safety", witness=None, began_us=None, parts=HELD, faults=("kill (node 1)",), consequences=(),
-)  # fmt: skip
-
-
-def summary(runs: tuple[Run, ...] = (RUN,), failures: tuple[Failure, ...] = (), **more: Any) -> Summary:
-    """Every run is at its `directory`."""
-    located = [replace(run, location=run.directory) for run in runs]
-    failures = tuple(replace(failure, location=failure.directory) for failure in failures)
-    return summary_of(located, **{"failures": failures, "failure_faults": {}, **more})
+from tests.tools.summaries import FAILURE, RUN, json_of, junit_of, summary, timeline_json
 
 
 def test_header_counts_runs_with_mutant() -> None:
     bad = replace(RUN, seed=2, mutant="KAFKA-7235")
     assert "mutant KAFKA-7235 in 1 run" in build_overview(summary((RUN, RUN, bad))).header
     assert "mutant KAFKA-7235" in build_overview(summary((bad, bad))).header
-
-
-def timeline_json(leaders: int = 200) -> dict[str, Any]:
-    rows = [
-        {"topic": f"t{n % 40}", "partition": 0, "leader": n % 3, "leader_epoch": n, "controller_epoch": 1}
-        | {"from_us": n * 10_000, "to_us": (n + 40) * 10_000}
-        for n in range(leaders)
-    ]
-    event = {"t_us": 1_000_000, "writer": "zookeeper", "text": "a write " * 20, "witness": True}
-    window = {"about": "invariant", "name": "cause 1", "at_us": 1_000_000, "from_us": 0, "to_us": 3_000_000}
-    window |= {"partition": None, "nodes": []}
-    controller = {"view": "zookeeper", "node": 1, "epoch": 1, "session": "0xa", "from_us": 0, "to_us": None}
-    return {
-        "schema": 2, "owners": [], "started_us": 0, "ended_us": 3_000_000, "last_us": 3_000_000, "controllers": [controller],
-        "leaders": rows, "sessions": [], "faults": [], "windows": [{**window, "left_out": 7, "events": [event] * 40}],
-    }  # fmt: skip
 
 
 def big(root: Path, long: str = "x" * 400) -> Summary:

@@ -34,9 +34,8 @@ from kcontroller_reports.output.page import MAX_BYTES, page_html
 from kcontroller_reports.output.sections import Section
 from kcontroller_reports.output.table import text_table
 from tests.tools import schemas
-from tests.tools.summaries import json_of, summary_of
-from tests.unit.cli.test_cli_help import PARSER
-from tests.unit.reports.test_report_outputs import FAILURE, RUN, summary, timeline_json
+from tests.tools.cli_parsers import PARSER
+from tests.tools.summaries import FAILURE, RUN, json_of, summary, summary_of, timeline_json
 
 
 def night(number: int, verdict: str = "held") -> Run:

@@ -16,7 +16,7 @@ from kcontroller_reports.output.overview import build_overview
 from kcontroller_reports.output.page import page_html
 from kcontroller_reports.output.sections import MAX_COLUMNS, MAX_ROWS, MAX_SECTIONS, check_plugins, collect
 from pytest_kcontroller.errors import UsageError
-from tests.unit.reports.test_report_outputs import summary
+from tests.tools.summaries import summary
 
 Plugin = Callable[[str], str]
 HEAD = """

@@ -18,7 +18,7 @@ from kcontroller_reports.output.history import SHOWN_TRENDS, coverage_table
 from kcontroller_reports.output.history_text import RULE, history_lines, origin_label, origin_text
 from kcontroller_reports.output.overview import build_overview
 from kcontroller_reports.output.page import page_html
-from tests.unit.reports.test_report_outputs import summary
+from tests.tools.summaries import summary
 
 HOSTILE = "<script>$x$</script>"
 

@@ -465,7 +465,7 @@ def test_results_are_independent_of_the_hash_seed() -> None:
     program = (
         "import hashlib\n"
         "from tests.tools.zookeeper_programs import program, silent_program, simulated\n"
-        "from tests.unit.sim.test_sim_zookeeper_faults import storm\n"
+        "from tests.tools.zookeeper_storm import storm\n"
         "for seed in range(1, 4):\n"
         "    server, clients = storm(seed)\n"
         "    said = [*simulated(program(seed)), *simulated(silent_program(seed))]\n"

@@ -6,7 +6,7 @@ from kcontroller_chaos.faults.lagging_follower import LaggingFollower
 from kcontroller_chaos.faults.zookeeper_isolate_server import IsolateServer
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPER_LINKS, ZOOKEEPERS
 from pytest_kcontroller.errors import EnvironmentFailure
-from tests.integration.chaos.faults.test_zookeeper_faults import is_healthy, leader, modes
+from tests.tools.ensemble_states import is_healthy, leader, modes
 from tests.tools.waiting import wait_until, wait_until_async
 
 pytestmark = [

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -37,62 +35,17 @@ from pytest_kcontroller.controller.events.topic_deletion import TopicDeletion
 from pytest_kcontroller.controller.events.zk_partition_reassignment import ZkPartitionReassignment
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
+from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, Bug, admin, fault, skipped
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
-Bug = Callable[[pytest.MonkeyPatch], None]
 
-CAMPAIGN = """
-[campaign]
-name = "duties"
-duration_s = 14
-
-[cluster]
-nodes = 4
-session_timeout_ms = 1000
-{cluster}
-
-[[topics]]
-name = "orders"
-replicas = [[1, 2], [2, 1]]
-
-[[topics]]
-name = "other"
-replicas = [[3, 0]]
-"""
-REBALANCE = 'config = { "auto.leader.rebalance.enable" = true, "leader.imbalance.check.interval.seconds" = %d }'
 TWO_DIRS = 'log_dirs = 2\nconfig = { "replica.high.watermark.checkpoint.interval.ms" = 100 }'
 
 
-def fault(kind: str, target: str, at_s: float, duration_s: float | None = None) -> str:
-    duration = "" if duration_s is None else f"duration_s = {duration_s}\n"
-    return f'[[faults]]\nkind = "{kind}"\ntarget = "{target}"\nat_s = {at_s}\n{duration}'
-
-
-def admin(action: str, keys: str = "", topic: str = "orders") -> str:
-    return f'[[workload]]\nkind = "admin"\naction = "{action}"\nat_s = 6\ntopic = "{topic}"\n{keys}\n'
-
-
-FAILOVERS = fault("depose", "controller", 0.5) + fault("depose", "controller", 12)
 BOUNCE = fault("kill", "node:1", 1, 2)
 DEAD_ISR = fault("kill", "node:1", 1, 3.5) + fault("kill", "node:2", 3, 8)
 """Node 1 is back at 4.5 s, but only the dead node 2 is in sync."""
-
-
-def skipped(owner: object, name: str = "process", result: Callable[..., Any] = lambda *_: None) -> Bug:
-    """Returns a bug that skips an async function from the first of the FAILOVERS to the last."""
-
-    def inject(monkeypatch: pytest.MonkeyPatch) -> None:
-        original = getattr(owner, name)
-
-        async def buggy(*args: Any, **keywords: Any) -> Any:
-            term = next(one for one in args if isinstance(one, Term))
-            stopped = term.context.epoch > 1 and term.runtime.clock.now_us() < 12_000_000
-            return result(*args) if stopped else await original(*args, **keywords)
-
-        monkeypatch.setattr(owner, name, buggy)
-
-    return inject
 
 
 @dataclass(frozen=True)

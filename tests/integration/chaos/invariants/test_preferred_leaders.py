@@ -14,7 +14,7 @@ from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election
     AutoPreferredReplicaLeaderElection,
 )
 from pytest_kcontroller.controller.machines import partitions
-from tests.integration.chaos.invariants.test_duties import CAMPAIGN, FAILOVERS, REBALANCE, admin, fault, skipped
+from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, admin, fault, skipped
 
 pytestmark = pytest.mark.simulated
 

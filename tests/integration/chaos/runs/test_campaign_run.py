@@ -9,33 +9,18 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any
 
 import psutil
 import pytest
 
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.campaign_command import campaign, only_run, verdicts
 from tests.tools.programs import run_kcontroller
 from tests.tools.waiting import wait_until
 
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
-
-
-def campaign(*arguments: object, out: Path) -> subprocess.CompletedProcess[str]:
-    command = ["campaign", "run", *map(str, arguments), "--out", out.name]  # a relative path, as users pass it
-    return run_kcontroller(*command, timeout=scaled(120), cwd=out.parent)
-
-
-def only_run(out: Path) -> Path:
-    (run,) = out.glob("*/*")
-    return run
-
-
-def verdicts(run: Path) -> dict[str, Any]:
-    value: dict[str, Any] = json.loads((run / "verdicts.json").read_text())
-    return value
 
 
 def fencing(run: Path) -> str:

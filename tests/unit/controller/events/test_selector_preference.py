@@ -8,7 +8,7 @@ from pytest_kcontroller.model.cluster import LeaderAndIsr
 from pytest_kcontroller.model.election import ElectionReason, ElectionType, LeaderChoice
 from pytest_kcontroller.plugin.manager import load_plugins
 from tests.tools.controller_box import ControllerBox
-from tests.unit.controller.events.test_replica_leader_election import elect, errors, led_by_second
+from tests.tools.elections import elect, errors, led_by_second
 
 REBALANCE = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 1}
 
