@@ -18,10 +18,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.conformance import deliberate
-from kcontroller_chaos.history import formats
 from pytest_kcontroller.broker.clients import CONTROLLER_ONLY_APIS
 from pytest_kcontroller.broker.handlers import MIN_VERSIONS
 from pytest_kcontroller.infra.kafka import broker, releases
@@ -29,7 +27,14 @@ from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.wire.generate.modules import modules
 from pytest_kcontroller.wire.generate.schema import load_schemas
 from pytest_kcontroller.wire.messages import APIS, ApiKey
-from tests.tools import controller_tables, fault_table, fidelity_tables, reference_tables
+from tests.tools import (
+    campaign_reference,
+    controller_tables,
+    fault_table,
+    fidelity_tables,
+    history_tables,
+    reference_tables,
+)
 
 ROOT = Path(__file__).parents[2]
 
@@ -84,7 +89,7 @@ def _summary_schema() -> str:
 
 
 def _campaign_schema() -> str:
-    return _json(reference.json_schema(load_catalogue(installed=False)))
+    return _json(campaign_reference.json_schema(load_catalogue(installed=False)))
 
 
 def _served_versions() -> str:
@@ -105,14 +110,14 @@ FILES = (
     Generated("docs/campaign.schema.json", _campaign_schema),
     Generated("reports/kcontroller_reports/summary.schema.json", _summary_schema),
     Generated("docs/summary.schema.json", _summary_schema),
-    Generated("docs/campaigns.md", reference.actions_table, part="admin-actions"),
-    Generated("docs/invariants.md", reference.invariants_table, part="znode-invariants"),
-    Generated("docs/services.md", reference.placeholders_table, part="placeholders"),
+    Generated("docs/campaigns.md", campaign_reference.actions_table, part="admin-actions"),
+    Generated("docs/invariants.md", campaign_reference.invariants_table, part="znode-invariants"),
+    Generated("docs/services.md", campaign_reference.placeholders_table, part="placeholders"),
     Generated("docs/kafka.md", broker.defaults_table, part="kafka-defaults"),
     Generated("docs/nodes.md", kafka_config.docs_table, part="kafka-settings"),
     Generated("docs/nodes.md", controller_tables.selectors_table, part="stock-selectors"),
     *(Generated(f"docs/{page}.md", text, part) for page, part, text in reference_tables.parts()),
-    Generated("docs/api/history.md", formats.docs_tables, part="history-kinds"),
+    Generated("docs/api/history.md", history_tables.docs_tables, part="history-kinds"),
     Generated("docs/protocols.md", _served_versions, part="versions"),
     Generated("docs/protocols.md", deliberate.docs_table, part="controller-differences"),
     Generated("docs/kafka.md", releases.docs_table, part="releases"),

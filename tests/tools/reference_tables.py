@@ -14,7 +14,6 @@ from pathlib import Path
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.backends import NAMES, with_capabilities
-from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.kind import Kind
 from kcontroller_chaos.checking import plain_name
@@ -24,6 +23,7 @@ from pytest_kcontroller import Chaos, KCluster, KHistory, KSystem, TestZooKeeper
 from pytest_kcontroller.fixtures.cluster.chaos import InjectedFault
 from pytest_kcontroller.fixtures.cluster.net import Net
 from pytest_kcontroller.fixtures.options import OPTIONS
+from tests.tools import campaign_reference
 
 MAX_HELP = 160
 """A table shows only the first clause of a longer help text."""
@@ -106,17 +106,17 @@ def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
     catalogue = load_catalogue(installed=False)
     for page, names in SECTIONS.items():
         for name in names.split():
-            yield page, f"keys-{name}", partial(reference.section_table, catalogue, name)
+            yield page, f"keys-{name}", partial(campaign_reference.section_table, catalogue, name)
     yield "campaigns", "keys-thresholds", partial(_thresholds, catalogue)
     yield (
         "campaigns",
         "keys-clients",
-        partial(reference.workloads_table, catalogue, "produce", "consume", "probe", "admin_client"),
+        partial(campaign_reference.workloads_table, catalogue, "produce", "consume", "probe", "admin_client"),
     )
-    yield "services", "keys-command", partial(reference.workloads_table, catalogue, "command")
+    yield "services", "keys-command", partial(campaign_reference.workloads_table, catalogue, "command")
     kinds = list(catalogue.kinds.values())
     yield "faults", "index", partial(_fault_index, kinds)
-    yield "faults", "shared-keys", partial(reference.shared_parameters_table, catalogue)
+    yield "faults", "shared-keys", partial(campaign_reference.shared_parameters_table, catalogue)
     yield "faults", "backends", partial(_fault_backends, kinds)
     for kind in kinds:
         yield "faults", f"fault-{kind.name}", partial(_fault, catalogue, kind)
@@ -227,7 +227,7 @@ def _command_options(command: str) -> str:
 
 def _thresholds(catalogue: Catalogue) -> str:
     """Returns the table of the lower limits, and only the names of the upper ones, whose figures another page defines."""
-    lines = reference.section_table(catalogue, "thresholds").splitlines()
+    lines = campaign_reference.section_table(catalogue, "thresholds").splitlines()
     limits = [line.split("`")[1] for line in lines if line.startswith("| `max_")]
     table = "\n".join(line for line in lines if not line.startswith("| `max_"))
     return f"{table}\n\nThe [upper limits](#upper-limits) are {_code(limits)}."
@@ -262,7 +262,7 @@ def _fault(catalogue: Catalogue, kind: Kind) -> str:
             rows.append((name, kind.mode_help[str(fault.mode)].removesuffix(".")))
         sections.append(_table(("Mode", "Description"), rows))
     if kind.keys:
-        sections.append(reference.parameters_list(catalogue, kind))
+        sections.append(campaign_reference.parameters_list(catalogue, kind))
     sections += [text for text in _paragraphs(kind.classes[0]) if text.startswith("Evidence: ")]
     return "\n\n".join(sections)
 

@@ -13,7 +13,6 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.network.connections import established
 from pytest_kcontroller.cluster.network.links import ZOOKEEPER, Links
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
@@ -23,6 +22,7 @@ from pytest_kcontroller.infra.zk_proxy.proxies import Proxies
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import RESET_PEER, STREAMS, Toxic, slow_toxics
 from pytest_kcontroller.runtime.timeouts import within
+from tests.tools.connections import established
 
 LIMIT_S = 10
 UPSTREAM = Address("127.0.0.1", 1)

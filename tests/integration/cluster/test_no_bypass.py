@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.network.connections import established
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.connections import established
 
 
 @pytest.mark.slow

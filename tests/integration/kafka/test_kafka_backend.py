@@ -21,7 +21,7 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.catalogue import load_catalogue
-from pytest_kcontroller.cluster.network.connections import established
+from tests.tools.connections import established
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.model.cluster import TopicPartition

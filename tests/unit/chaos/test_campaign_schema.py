@@ -12,10 +12,10 @@ import jsonschema
 import pytest
 
 from kcontroller_chaos.campaign.keys import faults_section
-from kcontroller_chaos.campaign.reference import json_schema
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.key import parameters
 from kcontroller_chaos.catalogue.kind import Kind
+from tests.tools.campaign_reference import json_schema
 
 BUILTIN = load_catalogue(installed=False)
 SCHEMA = jsonschema.Draft202012Validator(json_schema(BUILTIN))

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos import invariants
-from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.catalogue import load_catalogue
@@ -22,6 +21,7 @@ from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools import campaign_reference
 
 SMOKE = Path(__file__).parents[3] / "chaos/campaigns/smoke.toml"
 Write = Callable[[str], str]
@@ -161,7 +161,7 @@ def test_plugin_appears_in_schema_listings_and_noop_fault(
 ) -> None:
     campaign = loaded(FLOOD)
     check(campaign, Options(noop_fault="flood:slow", backend="sim"))
-    keys = reference.json_schema(campaign.catalogue)["properties"]["faults"]["items"]["properties"]
+    keys = campaign_reference.json_schema(campaign.catalogue)["properties"]["faults"]["items"]["properties"]
     assert "flood" in keys["kind"]["enum"]
     assert keys["depth_m"] == {
         "description": "for flood: how deep (m)", "type": "number", "minimum": 0.1, "maximum": 10, "default": 1.5,

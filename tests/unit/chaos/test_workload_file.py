@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign
-from kcontroller_chaos.campaign.reference import json_schema
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.campaign.toml_writer import campaign_text
 from kcontroller_chaos.catalogue import load_catalogue
@@ -20,6 +19,7 @@ from kcontroller_chaos.workloads.produce import Produce
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from tests.tools import schemas
+from tests.tools.campaign_reference import json_schema
 
 HEAD = '[campaign]\nname = "c"\nduration_s = 5\n'
 TOPICS = '[[topics]]\nname = "a"\npartitions = 3\n[[topics]]\nname = "b"\n'
