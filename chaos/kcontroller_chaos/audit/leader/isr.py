@@ -1,5 +1,12 @@
 """The rules for the requests that a leader sends: AlterPartition (KIP-497) and BeginQuorumEpoch.
 
+An ISR change has three steps in the model (see the package's docstring):
+
+1. A follower's fetches give cause for it (`follower_fetched`). The change becomes allowed, and then due.
+2. The leader requests it (`sent`). The change must be allowed (`_problems`) and in time (`check_due`). It is now pending.
+3. The controller responds (`received`). The leader adopts the new ISR, drops the change, or waits for a new leader epoch.
+   After any other result, or none, it owes a retry (`abandoned`).
+
 Source: kafka.cluster.Partition (maybeExpandIsr, maybeShrinkIsr, handleAlterPartitionError), 3.9.
 """
 
@@ -11,7 +18,7 @@ from weakref import WeakKeyDictionary
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.audit.exchanges import Exchange
 from kcontroller_chaos.audit.leader.brokers import Brokers
-from kcontroller_chaos.audit.leader.partition import Broker, Led, Proposal
+from kcontroller_chaos.audit.leader.partition import Broker, Led, Owed, Proposal
 from kcontroller_chaos.audit.leader.report import IN_TIME, ISR, NEEDS_CONTROLLER, NEEDS_FOLLOWER, Report, stale_config
 from kcontroller_chaos.audit.leader.responses import Rules
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -31,7 +38,9 @@ _OUTDATED = (
 )
 """An earlier attempt may have been applied, so the change stays in the maximal ISR until the next leader epoch."""
 _WITHDRAWN = (ErrorCode.INELIGIBLE_REPLICA, ErrorCode.OPERATION_NOT_ATTEMPTED)
+"""The change was certainly not applied, so the leader returns to the confirmed ISR."""
 _ALTER = (ApiKey.ALTER_PARTITION, None)
+"""The key in `Broker.requests`."""
 _RETRY = "isr-change-not-retried"
 
 
@@ -46,38 +55,41 @@ class IsrRules(Rules):
         """The changes in each request. Those of an abandoned one stay, because its response may still be received."""
 
     def follower_fetched(self, led: Led, follower: int, offset: int) -> None:
-        """Under constant load a follower never reaches the current log end, so the one at its last fetch counts too."""
+        """Updates the follower's position, and notes the ISR change that its fetch allows or makes due."""
         now_us = self.now_us()
-        at = led.followers[follower]
+        position = led.followers[follower]
         broker = led.broker
         led.raise_ceiling(now_us)
         self.check_announced(led, follower, now_us)
         lagged_us = led.lagging_since(follower) if follower in led.isr else FOREVER
         if offset >= led.end:
-            at.caught_up_us = now_us
-            at.is_assumed = False
-        elif offset >= at.leader_end:
-            at.caught_up_us = at.fetched_us
-            at.is_assumed = False
-        if at.end == led.end:
-            at.behind_us = now_us
-        at.end = offset
-        at.highest = max(at.highest, offset)
-        at.fetched_us = now_us
-        at.leader_end = led.end
-        at.silent_us = now_us + self._silence_us
-        if lagged_us < now_us:
+            position.caught_up_us = now_us
+            position.is_assumed = False
+        elif offset >= position.leader_end:  # under constant load, a follower only ever reaches an earlier log end
+            position.caught_up_us = position.fetched_us
+            position.is_assumed = False
+        if position.end == led.end:
+            position.behind_us = now_us
+        position.end = offset
+        position.highest = max(position.highest, offset)
+        position.fetched_us = now_us
+        position.leader_end = led.end
+        position.silent_us = now_us + self._silence_us
+        if lagged_us < now_us:  # the leader may have decided on the removal before this fetch
             led.may_leave.add(follower)
-            if led.lagging_since(follower) >= now_us:
+            if led.lagging_since(follower) >= now_us:  # the lag is over, so the removal ceases to be due
                 self._check_removed(led, follower, lagged_us, now_us)
         if follower not in led.isr and led.pending is None and broker.was_live(follower, FOREVER):
+            # The addition is allowed if the follower may have reached the high watermark, and due if it certainly has.
             if offset >= max(led.reported, led.epoch_start):
                 led.may_join.add(follower)
             if offset >= max(led.ceiling, led.epoch_start) and broker.live is not None and led.owed is None:
-                led.owed = now_us, "follower-not-added", f"the addition of follower {follower}, which had caught up"
+                description = f"the addition of follower {follower}, which had caught up"
+                led.owed = Owed(now_us, "follower-not-added", description)
         led.step(now_us)
 
     def sent(self, exchange: Exchange, broker: Broker) -> None:
+        """Checks each change in an AlterPartition request, and makes it pending."""
         now_us = self.now_us()
         carried: list[tuple[Led, Proposal]] = []
         for led, proposal in _proposals(exchange, broker):
@@ -95,6 +107,7 @@ class IsrRules(Rules):
         broker.requests[_ALTER] = None
 
     def _problems(self, led: Led, proposal: Proposal) -> Iterator[tuple[str, str]]:
+        """Yields the rule and the description of each reason why the leader may not request this ISR."""
         broker = led.broker
         isr = proposal.isr
         if led.pending is not None:
@@ -129,6 +142,7 @@ class IsrRules(Rules):
                 yield "removal", f"follower {removed} has not lagged for replica.lag.time.max.ms: it {caught_up}"
 
     def received(self, exchange: Exchange, broker: Broker) -> None:
+        """Applies the controller's result to each change that is still pending."""
         now_us = self.now_us()
         response = exchange.response
         results = {
@@ -151,11 +165,12 @@ class IsrRules(Rules):
         self.abandoned(exchange, broker)
 
     def abandoned(self, exchange: Exchange, broker: Broker) -> None:
+        """Ends the request. The leader owes a retry of each change that is still pending."""
         if (carried := self._carried.get(exchange)) is not None:
             broker.requests[_ALTER] = self.now_us()
             for led, proposal in carried:
                 if led.pending == proposal:
-                    led.owed = self.now_us(), _RETRY, f"the retry of its change to {list(proposal.isr)}"
+                    led.owed = Owed(self.now_us(), _RETRY, f"the retry of its change to {list(proposal.isr)}")
 
     def check_due(self, led: Led, now_us: int, *, announcements: bool = True) -> None:
         """Checks how long the leader's requests have been due. Call it when they cease to be."""
@@ -179,6 +194,7 @@ class IsrRules(Rules):
             self._check_sent(led, "follower-not-removed", what, max(lagged_us, led.settled_us), now_us, bound_us)
 
     def _check_sent(self, led: Led, rule: str, what: str, due_us: int, now_us: int, bound_us: int) -> None:
+        """Reports a request that has been due for over `bound_us`, counted from the end of the previous request."""
         broker = led.broker
         if led.outdated or led.topic_id == ZERO_TOPIC_ID or (free_us := broker.requests.get(_ALTER, 0)) is None:
             return
@@ -189,6 +205,7 @@ class IsrRules(Rules):
             self.report.late(rule, seen, broker, led.tp, span, bound_us, NEEDS_CONTROLLER, **excuses)
 
     def check_announced(self, led: Led, follower: int, now_us: int) -> None:
+        """Reports a live follower that has been silent for too long without a BeginQuorumEpoch request."""
         broker = led.broker
         silent_us = led.followers[follower].silent_us
         if now_us - silent_us <= SEND_US or led.log is None or follower not in (live := broker.live or {}):
@@ -229,8 +246,8 @@ class AnnouncementRules(Rules):
                 led = broker.led.get(TopicPartition(topic.topic_name, entry.partition_index))
                 if led is not None and entry.leader_epoch == led.epoch and exchange.server in led.followers:
                     self._isr.check_announced(led, exchange.server, self.now_us())
-                    at = led.followers[exchange.server]
-                    at.silent_us = max(at.silent_us, self.now_us())
+                    position = led.followers[exchange.server]
+                    position.silent_us = max(position.silent_us, self.now_us())
         broker.requests[exchange.api, exchange.server] = None
 
     def received(self, exchange: Exchange, broker: Broker) -> None:

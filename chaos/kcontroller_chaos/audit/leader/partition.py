@@ -54,13 +54,20 @@ class Position:
     """A follower in one leader epoch (kafka.cluster.Replica)."""
 
     caught_up_us: int
+    """The last time at which it is known to have had the leader's whole log. Its lag is measured from then."""
     behind_us: int
-    """Since when it has lacked records, if it does."""
+    """When it fell behind the leader's log end, usually by an append. Meaningless while it is at the log end.
+
+    A follower at the log end does not lag, however old `caught_up_us` is. So its removal is not due before this time.
+    """
     silent_us: int
-    """From when it needs an announcement."""
+    """When its next fetch is overdue. The leader must then send it a BeginQuorumEpoch request."""
     end: int = -1
+    """The offset of its last fetch, which is its log end offset. -1 before the first fetch."""
     highest: int = 0
+    """The highest offset at which it has fetched."""
     fetched_us: int = -FOREVER
+    """The time of its last fetch."""
     leader_end: int = FOREVER
     """The leader's log end offset at the last fetch."""
     is_assumed: bool = False
@@ -68,9 +75,19 @@ class Position:
 
 
 class Proposal(NamedTuple):
+    """The ISR that an AlterPartition request proposes, with the epochs of the state that it replaces."""
+
     leader_epoch: int
     partition_epoch: int
     isr: tuple[int, ...]
+
+
+class Owed(NamedTuple):
+    """An AlterPartition request that the leader must send. `rule` and `description` go into the finding if it does not."""
+
+    due_us: int
+    rule: str
+    description: str
 
 
 @dataclass(slots=True, eq=False)
@@ -80,6 +97,7 @@ class Wait:
     ready_us: int = FOREVER
     reason: str = ""
     led: list[Led] = field(default_factory=list)
+    """The partitions on which it waits."""
 
     def make_ready(self, now_us: int, reason: str) -> None:
         if now_us < self.ready_us:
@@ -99,17 +117,23 @@ class Awaited(NamedTuple):
     fenced: bool = False
     """Whether a new leader epoch ends the wait."""
     produced: bool = False
+    """Whether it is a Produce request. Its wait also ends if the leader resigns or the ISR becomes too small."""
 
 
 class Led:
-    """Lives for as long as the broker leads the partition without interruption. An idle partition has no `log`."""
+    """The model of a partition that a broker leads. The package's docstring has an example.
+
+    It lives for as long as the broker leads the partition without interruption. An idle partition has no `log`.
+    """
 
     def __init__(self, broker: Broker, tp: TopicPartition, log: StoredLog | None, now_us: int) -> None:
         self.broker = broker
         self.tp = tp
         self.resigned = False
         self.waits: dict[Wait, Awaited] = {}
+        """The waiting requests, each with the offset that it waits for."""
         self.isr: tuple[int, ...] = ()
+        """The ISR that the controller last confirmed to the leader."""
         self.small_isr_us: dict[int, int] = {}
         """ISR size -> when the ISR last had it, for the sizes in the past."""
         self.set_log(log, now_us)
@@ -117,10 +141,21 @@ class Led:
     def set_log(self, log: StoredLog | None, now_us: int) -> None:
         self.log = log
         self.end = 0 if log is None else log.end_offset
+        """The leader's log end offset."""
         self.reported = 0
+        """The high watermark that the leader has shown, by reporting it or by acknowledging a batch with acks=all."""
         self.reported_us = now_us
+        """When a response last contained the high watermark."""
         self.floor = 0
+        """The lowest valid high watermark: the leader must have committed the records below it.
+
+        It assumes the slowest correct leader, which waits for every follower that may be joining the ISR.
+        """
         self.ceiling = self.end
+        """The highest valid high watermark: the leader cannot have committed a record at or above it.
+
+        It assumes the fastest correct leader, which waits only for the maximal ISR and the caught-up live followers.
+        """
         self.producers: dict[int, list[BatchHeader]] | None = None
         if log is not None:
             self.broker.config_needed_us.setdefault(self.tp.topic, now_us)
@@ -137,7 +172,9 @@ class Led:
     def reset_followers(self, now_us: int) -> None:
         """Each ISR member gets the full lag time for its first fetch."""
         self.epoch_start = self.end
+        """The log end offset at the start of the leader epoch. A follower must reach it to join the ISR."""
         self.stepped_us = now_us
+        """When the leader last had to recompute its high watermark (`step`)."""
         members = self.maximal_isr
         self.followers = {
             replica: Position(now_us if replica in members or replica in self.may_join else -FOREVER, now_us, now_us)
@@ -154,12 +191,15 @@ class Led:
         self.isr = isr
         self.partition_epoch = partition_epoch
         self.settled_us = now_us
+        """When the leader adopted this state."""
         self.pending: Proposal | None = None
+        """The change that the leader has requested, and that the controller may have applied."""
         self.may_join: set[int] = set()
+        """The followers that have fetched far enough to join the ISR. The leader may have decided to add them."""
         self.may_leave: set[int] = set()
-        """The followers that have given cause for a change since this state."""
-        self.owed: tuple[int, str, str] | None = None
-        """Since when an AlterPartition request is due, its rule and its description."""
+        """The members that lagged for too long, and have fetched since. The leader may have decided to remove them."""
+        self.owed: Owed | None = None
+        """The addition or the retry that the leader must request next. For a removal, see `lagging_since`."""
 
     @property
     def batches(self) -> Sequence[BatchHeader]:
@@ -187,7 +227,7 @@ class Led:
         return max(position.caught_up_us + self.broker.max_lag_us, position.behind_us - 1)
 
     def raise_ceiling(self, now_us: int) -> None:
-        """Call it before each change, and before reading `ceiling`."""
+        """Raises `ceiling` to what the leader may have committed. Call it before each change, and before reading it."""
         if self.ceiling < self.end and not self.resigned and len(self.isr) >= self.min_isr(self.stepped_us)[0]:
             live = self.broker.live or ()
             since_us = now_us - self.broker.max_lag_us
@@ -208,6 +248,7 @@ class Led:
         self.raise_floor(now_us)
 
     def raise_floor(self, now_us: int) -> None:
+        """Raises `floor` to what the leader must have committed, and marks the requests whose response is now due."""
         broker = self.broker
         topic = self.tp.topic
         if self.floor < self.end:

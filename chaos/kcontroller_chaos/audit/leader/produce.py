@@ -1,4 +1,12 @@
-"""The rules for Produce, and for the batches that a leader appends (KIP-32, KIP-98, KIP-360, KIP-966)."""
+"""The rules for Produce, and for the batches that a leader appends (KIP-32, KIP-98, KIP-360, KIP-966).
+
+A batch passes three steps in the model (see the package's docstring):
+
+1. The broker reads the request (`handled`). The batch is noted as not yet appended.
+2. The broker writes to its log (`appended`). The write must match a noted batch that the topic's config allows.
+3. The broker responds (`answered`). An error needs a cause. A success needs the batch in the log, and with acks=all below
+   `Led.ceiling`. With acks=all, the response is due once `Led.floor` has passed the batch.
+"""
 
 from __future__ import annotations
 
@@ -48,12 +56,15 @@ class _Batch:
     """None if the batch is malformed."""
     acks: int
     led: Led | None
+    """The partition's model when the request arrived, or None if the broker did not lead it."""
     log_end: int
-    """The leader and its log end offset when the request arrived."""
+    """The log end offset when the request arrived."""
     wait: Wait | None = None
+    """The request's wait, if it has acks=all and only this batch."""
     stored: BatchHeader | None = None
     """The batch in the log, if it was appended as soon as the request arrived."""
     causes: set[int] = field(default_factory=set)
+    """The errors that had a cause when the request arrived. Kept only for a request with several batches."""
 
 
 @dataclass(slots=True)
@@ -71,8 +82,10 @@ class ProduceRules(Rules):
         super().__init__(brokers, report)
         self._requests = WeakKeyDictionary[Exchange, _Request]()
         self._unappended: dict[tuple[object, ...], list[_Batch]] = {}
+        """(broker, partition, fingerprint) -> the requested batches that the broker may still append."""
 
     def handled(self, exchange: Exchange, broker: Broker) -> None:
+        """Notes the request's batches, before the broker acts on them."""
         request = exchange.request
         batches: list[_Batch] = []
         for topic in request.topic_data:
@@ -97,11 +110,13 @@ class ProduceRules(Rules):
         elif batches and request.acks == ACKS_ALL:
             (batch,) = batches
             batch.wait = state.wait
+            # A retry of an idempotent producer is not appended again. It waits for the original batch.
             if configured and batch.led and batch.header and (original := original_of(batch.led, batch.header)):
                 self._await(batch.led, state.wait, original)
                 batch.led.raise_floor(self.now_us())
 
     def _await(self, led: Led, wait: Wait, stored: BatchHeader) -> None:
+        """Makes the response due when the batch is certainly committed."""
         wait.led.append(led)
         led.waits[wait] = Awaited(stored.next_offset, committed=True, produced=True)
 
@@ -136,7 +151,7 @@ class ProduceRules(Rules):
             self.report.add(RESPONSES, "unrequested-append", f"{seen} that no request contained", broker, tp)
         else:
             batch = waiting.pop()
-            if not waiting:
+            if not waiting:  # no other request has an equal batch, so the write belongs to this one
                 del self._unappended[key]
                 if batch.led is led:
                     batch.stored = stored
@@ -149,13 +164,14 @@ class ProduceRules(Rules):
                 self.report.add(RESPONSES, "append", f"{seen}, but {problem} ({led.describe()})", broker, tp, **excuses)
         led.raise_ceiling(now_us)
         note_producer(led, stored)
-        for at in led.followers.values():
-            if at.end == led.end:
-                at.behind_us = now_us
+        for position in led.followers.values():
+            if position.end == led.end:  # it had the whole log until this append
+                position.behind_us = now_us
         led.end = stored.next_offset
         led.step(now_us)
 
     def _against_config(self, led: Led, batch: _Batch, stored: BatchHeader) -> str:
+        """Describes what is wrong with an append, unless one of the configs that the broker may be using allows it."""
         broker = led.broker
         wall_ms = self._wall_ms(led.broker)
         problem = ""
@@ -169,17 +185,20 @@ class ProduceRules(Rules):
         return problem
 
     def abandoned(self, exchange: Exchange, broker: Broker) -> None:
-        """The state is kept, because the broker may still respond."""
+        """Checks that the response is not overdue. The state is kept, because the broker may still respond."""
         if (state := self._requests.get(exchange)) is not None and exchange.request.acks != 0:
             timeout_us = max(0, exchange.request.timeout_ms) * 1000
             config_us = 0 if state.configured else max(timeout_us, _CONFIG_WAIT_US)
-            self.check_wait(exchange, broker, state.wait, config_us + timeout_us * (exchange.request.acks == ACKS_ALL))
+            replication_us = timeout_us if exchange.request.acks == ACKS_ALL else 0
+            self.check_wait(exchange, broker, state.wait, config_us + replication_us)
 
     def answered(self, exchange: Exchange, broker: Broker) -> None:
+        """Checks the time of the response, and its result for each batch."""
         self.abandoned(exchange, broker)
         state = self._requests.pop(exchange)
         results = [result for topic in exchange.response.responses for result in topic.partition_responses]
         is_single = len(results) == 1
+        # An error can be checked only if the model knows the state in which the broker decided on the batch.
         is_exact = is_single or (state.configured and len({batch.tp for batch in state.batches}) == len(results))
         for batch, result in zip(state.batches, results, strict=True):
             if batch.header is not None and state.configured:
@@ -202,6 +221,7 @@ class ProduceRules(Rules):
                 self._check_failure(exchange, broker, batch, result.error_code, configured=state.configured)
 
     def _check_failure(self, exchange: Exchange, broker: Broker, batch: _Batch, code: int, *, configured: bool) -> None:
+        """Checks that the error had a cause when the request arrived, while it waited, or now."""
         tp = batch.tp
         since_us = exchange.handled_us or 0
         now_us = self.now_us()
@@ -227,6 +247,7 @@ class ProduceRules(Rules):
     def _check_success(
         self, exchange: Exchange, broker: Broker, batch: _Batch, result: PartitionProduceResponse, *, is_single: bool
     ) -> None:
+        """Checks that the acknowledged batch is in the log, and with acks=all that it can be committed."""
         tp = batch.tp
         now_us = self.now_us()
         led = broker.led.get(batch.tp)
@@ -260,6 +281,7 @@ class ProduceRules(Rules):
         if problem:
             excuses = {} if has_resigned else stale_config(broker, tp.topic, since_us)
             self.report.add(RESPONSES, "acks-all", f"{seen}, but {problem} ({led.describe()})", broker, tp, **excuses)
+        # The acknowledgement shows that the high watermark has passed the batch.
         led.reported = max(led.reported, stored.next_offset)
         led.floor = max(led.floor, led.reported)
         led.ceiling = max(led.ceiling, led.reported)
