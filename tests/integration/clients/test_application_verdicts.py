@@ -20,7 +20,7 @@ from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.process import OperationRecorder
 from pytest_kcontroller.errors import InvariantError
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.expected_messages import evaluate, violated_checks
+from tests.tools.histories.record_expectations import evaluate, violated_checks
 from tests.tools.kafka_python import KafkaProducer
 from tests.tools.leaked_sockets import IGNORED
 

@@ -28,7 +28,7 @@ from kcontroller_reports.store.rows import STORED_ROWS
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import store_writers, stored_runs, stored_stores
-from tests.tools.service_runs import Service
+from tests.tools.histories.service_runs import Service
 
 pytestmark = pytest.mark.slow
 
@@ -321,7 +321,7 @@ def test_the_columns_of_the_current_format_keep_their_names_and_types(spark: Spa
 
 def test_a_released_store_takes_the_figures_of_a_service(spark: SparkSession, tmp_path: Path) -> None:
     def service(successor_s: float | None) -> Service:
-        run = Service().fault(1, "latency", 0, until_s=2).fault(8, "kill", 0, until_s=12).loses(9, 0).exits(5, 2, 3)
+        run = Service().fault(1, 2, "latency", node=0).fault(8, 12, "kill", node=0).loses(9, 0).exits(5, 2, 3)
         run.write(1, 0, "ok").write(2, 0, "ok").write(8, 0, "info", takes_s=2)
         return run if successor_s is None else run.owns(successor_s, 1).exits(10, 2, 3).final_read([0, 0])
 

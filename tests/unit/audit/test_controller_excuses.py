@@ -6,7 +6,7 @@ import pytest
 
 from pytest_kcontroller.wire import messages as m
 from pytest_kcontroller.wire.errors import ErrorCode as E
-from tests.tools.audit_script import TOPIC_ID, Script
+from tests.tools.histories.audit_script import TOPIC_ID, Script
 
 MESSAGES, FOLLOW = "controller-messages-valid", "brokers-follow-controller"
 STATE = {"controller_epoch": 1, "leader": 1, "version": 1, "leader_epoch": 0, "isr": [1, 2]}

@@ -10,7 +10,7 @@ from kcontroller_chaos.effects import Halt, LinkCut, LogDirOffline, Pause
 from pytest_kcontroller.wire import messages as m
 from pytest_kcontroller.wire.errors import ErrorCode as E
 from pytest_kcontroller.wire.records import with_max_timestamp
-from tests.tools.audit_script import TOPIC_ID, Script, batch, fetched
+from tests.tools.histories.audit_script import TOPIC_ID, Script, batch, fetched
 
 IDEMPOTENT = {"producer_id": 1, "producer_epoch": 0, "base_sequence": 0}
 DAMAGED = "1 replica (t-0 on broker 1), because a power failure had damaged the log's metadata file"
@@ -106,7 +106,7 @@ def test_without_timed_invariants_only_findings_that_depend_on_time_are_dropped(
 )
 def test_a_storage_error_needs_a_fault_on_that_disk(node, effect, version, error, violated):
     script = leading()
-    script.fault(node, effect)
+    script.fault(effect, node=node)
     script.fetch(None, version=version).respond(fetched(error))
     script.at(2)
     assert script.breaks(ERRORS, rule_of(error)) == violated
@@ -115,7 +115,7 @@ def test_a_storage_error_needs_a_fault_on_that_disk(node, effect, version, error
 @pytest.mark.parametrize("healed", [False, True])
 def test_a_disk_fault_excuses_a_new_process_only_until_its_healing(healed):
     script = Script()
-    script.fault(1, Halt())
+    script.fault(Halt(), node=1)
     if healed:
         script.heal(1)
     script.start(1)
@@ -192,7 +192,7 @@ def test_an_earlier_config_explains_its_errors_until_the_broker_could_read_the_n
     script.configure({"max.message.bytes": "10"})
     script.at(3)
     if cut:
-        script.fault(cut, LinkCut(link="zookeeper"))
+        script.fault(LinkCut(link="zookeeper"), node=cut)
     script.configure({})
     script.at(at_s)
     produce(script).respond(produced(error))
@@ -213,7 +213,7 @@ def test_a_corrupt_config_does_not_replace_the_earlier_one(later, violated):
 @pytest.mark.parametrize(("fields", "violated"), [({}, False), (IDEMPOTENT, True)])
 def test_an_unread_config_explains_an_oversized_append_but_no_duplicate(fields, violated):
     script = leading()
-    script.fault(1, LinkCut(link="zookeeper"))
+    script.fault(LinkCut(link="zookeeper"), node=1)
     script.configure({"max.message.bytes": "10"})
     script.at(9)
     for offset in (0, 1):
@@ -224,7 +224,7 @@ def test_an_unread_config_explains_an_oversized_append_but_no_duplicate(fields, 
 @pytest.mark.parametrize("resigned", [False, True])
 def test_an_unread_config_explains_no_acknowledgement_after_a_lost_leadership(resigned):
     script = leading()
-    script.fault(1, LinkCut(link="zookeeper"))
+    script.fault(LinkCut(link="zookeeper"), node=1)
     script.configure({"min.insync.replicas": "2"})
     call = write(script)
     if resigned:
@@ -238,7 +238,7 @@ def test_an_unread_config_explains_no_acknowledgement_after_a_lost_leadership(re
 def test_a_clock_jump_excuses_the_append_times_of_its_broker(node, violated):
     script = leading()
     script.configure({"message.timestamp.type": "LogAppendTime"})
-    script.fault(node, kind="clock_jump")
+    script.fault(node=node, kind="clock_jump")
     script.at(9)
     produce(script)
     script.append(1, with_max_timestamp(batch(0, 1), 5, log_append_time=True))
@@ -278,7 +278,7 @@ def test_errors_for_several_partitions_are_checked_once_the_broker_has_the_confi
 def test_only_its_own_pause_delays_a_brokers_response(paused, responded_s, violated):
     script = leading()
     call = script.fetch(None)
-    script.fault(paused, Pause())
+    script.fault(Pause(), node=paused)
     script.at(min(3, responded_s))
     script.heal(paused)
     script.at(responded_s)
@@ -303,7 +303,7 @@ def test_only_its_own_pause_delays_a_brokers_response(paused, responded_s, viola
 def test_a_leaders_request_is_due_while_its_link_works(rule, node, link, ended_s, violated):
     script = leading(config={"replica.lag.time.max.ms": 1000})
     script.event("broker.metadata", 1, brokers=[1, 2, 3])
-    script.fault(node, LinkCut(link=link))
+    script.fault(LinkCut(link=link), node=node)
     script.at(ended_s)
     assert script.breaks(IN_TIME, rule) == violated
 

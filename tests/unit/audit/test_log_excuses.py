@@ -8,7 +8,7 @@ from kcontroller_chaos.effects import Exit, Halt, LinkCut, LinkDelay, Pause
 from pytest_kcontroller.broker.log.layout import SEGMENT
 from pytest_kcontroller.broker.log_dir import CHECKPOINT
 from pytest_kcontroller.wire.errors import ErrorCode as E
-from tests.tools.audit_script import Script, batch, fetched
+from tests.tools.histories.audit_script import Script, batch, fetched
 
 APPENDS, TRUNCATIONS, FETCHES = "appends-are-valid", "truncations-are-exact", "followers-fetch-in-time"
 FLUSHES, CHECKPOINTS = "flushes-in-time", "checkpoints-are-valid"
@@ -23,7 +23,7 @@ def following(**settings):
 
 
 def during(script, node, effect, until_s):
-    script.fault(node, effect)
+    script.fault(effect, node=node)
     script.at(until_s)
     script.heal(node)
 

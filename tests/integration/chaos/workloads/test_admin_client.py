@@ -11,7 +11,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import named
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, RunSummary, run
 from pytest_kcontroller.broker.clients import create_partitions, metadata
-from tests.tools.histories import GOOD, write
+from tests.tools.histories.cluster_zxids import GOOD, write
 
 pytestmark = pytest.mark.simulated
 

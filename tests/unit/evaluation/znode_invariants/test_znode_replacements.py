@@ -1,0 +1,91 @@
+"""Which new znode `ephemeral_back_within` accepts in place of a lost one."""
+
+import pytest
+
+from kcontroller_chaos.znode_invariants import ephemeral_back_within
+from tests.tools.histories.events import HELD, IDLE, VIOLATED, S
+from tests.tools.histories.service_events import (
+    LEADER,
+    OWNS,
+    candidate,
+    closed,
+    create,
+    delete,
+    directory,
+    exited,
+    expired,
+    fault,
+    granted,
+    run_of,
+)
+
+(BACK,) = ephemeral_back_within("/my/*", "3s")
+RENAMED = "/my/renamed"
+LOST = [OWNS, expired(5, "0xa")]
+
+
+def evaluate(*events):
+    return BACK.evaluate(run_of(granted(0.2, 0, "0xc"), *events))
+
+
+REPLACEMENTS = {
+    "a persistent znode": ([*LOST, create(6, "0xc", LEADER, ephemeral=False)], VIOLATED),
+    "a new name from the same node": ([*LOST, create(6, "0xc", RENAMED)], HELD),
+    "a new name from another node": ([*LOST, create(6, "0xb", RENAMED)], VIOLATED),
+    "a new name, if no node is known": (
+        [create(1, "0xf", LEADER), expired(5, "0xf"), create(6, "0xe", RENAMED)],
+        VIOLATED,
+    ),
+    "a znode that is deleted later": ([*LOST, create(6, "0xc", LEADER), delete(9, "0xc", LEADER)], HELD),
+    "a predecessor": ([create(0.3, "0xc", LEADER), delete(0.5, "0xc", LEADER), *LOST], VIOLATED),
+    "a znode from a faulty connection": ([*LOST, *fault(2, 4, "latency:zookeeper"), create(3, "0xc", RENAMED)], HELD),
+    "a fault on clients disrupts no session": (
+        [*LOST, *fault(2, 4, "partition:client"), create(3, "0xc", RENAMED)],
+        VIOLATED,
+    ),
+    "an early replacement that is gone": (
+        [*LOST, *fault(2, 2.5, "pause"), create(3, "0xc", RENAMED), delete(4, "0xc", RENAMED)],
+        VIOLATED,
+    ),
+    "a newer znode before a close": ([OWNS, create(2, "0xc", RENAMED), closed(5, "0xa")], HELD),
+    "an older znode before a close": ([create(0.5, "0xc", RENAMED), OWNS, closed(5, "0xa")], VIOLATED),
+    "one candidate for two of a retry": (
+        [
+            candidate(1, "0xa", 0, "/my"),
+            candidate(2, "0xa", 1, "/my"),
+            expired(5, "0xa"),
+            candidate(6, "0xc", 2, "/my"),
+        ],
+        HELD,
+    ),
+}
+
+
+@pytest.mark.parametrize(("events", "verdict"), REPLACEMENTS.values(), ids=REPLACEMENTS)
+def test_replacements(events, verdict):
+    assert evaluate(*events)["verdict"] == verdict
+
+
+def test_a_late_znode_is_reported_with_its_times():
+    result = evaluate(*LOST, *fault(6, 7, "pause"), create(10, "0xc", LEADER))
+    assert "ended at 5.000 s, was recreated after 4.000 s without faults" in result["seen"]
+    assert result["witness"]["back_us"] == 10 * S
+
+
+def test_only_a_znode_that_is_still_missing_is_unchecked():
+    result = evaluate(*LOST, create(6, "0xc", LEADER), create(2, "0xb", "/my/other"), expired(19, "0xb"))
+    assert result["unchecked"] == ["/my/other (the run ended, or the node was down)"]
+
+
+REASONS = {
+    "the run is too short": ([OWNS, expired(19, "0xa")], "wait longer in the test"),
+    "the node is down": ([*LOST, exited(4, 0)], "before a znode had to be recreated"),
+    "the znode is persistent": ([directory(LEADER)], "no ephemeral znode /my/* was created"),
+}
+
+
+@pytest.mark.parametrize(("events", "ending"), REASONS.values(), ids=REASONS)
+def test_why_nothing_was_checked(events, ending):
+    result = evaluate(*events)
+    assert result["verdict"] == IDLE
+    assert result["seen"].endswith(ending)
