@@ -31,7 +31,7 @@ replicas = [[3, 0]]
 REBALANCE = 'config = { "auto.leader.rebalance.enable" = true, "leader.imbalance.check.interval.seconds" = %d }'
 
 
-def fault(kind: str, target: str, at_s: float, duration_s: float | None = None) -> str:
+def fault_section(kind: str, target: str, at_s: float, duration_s: float | None = None) -> str:
     duration = "" if duration_s is None else f"duration_s = {duration_s}\n"
     return f'[[faults]]\nkind = "{kind}"\ntarget = "{target}"\nat_s = {at_s}\n{duration}'
 
@@ -40,7 +40,7 @@ def admin(action: str, keys: str = "", topic: str = "orders") -> str:
     return f'[[workload]]\nkind = "admin"\naction = "{action}"\nat_s = 6\ntopic = "{topic}"\n{keys}\n'
 
 
-FAILOVERS = fault("depose", "controller", 0.5) + fault("depose", "controller", 12)
+FAILOVERS = fault_section("depose", "controller", 0.5) + fault_section("depose", "controller", 12)
 
 
 def skipped(owner: object, name: str = "process", result: Callable[..., Any] = lambda *_: None) -> Bug:

@@ -254,13 +254,13 @@ def test_limits_keep_the_latest_and_count_the_rest(rows: Rows) -> None:
 
 
 def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> None:
-    def fault(kind: str, *state: str) -> Run:
+    def applied_fault(kind: str, *state: str) -> Run:
         return {"kind": kind, "applied_us": 1, "state": state or None}
 
     faults: list[list[Run] | None] = [
-        [fault("kill", "steady"), fault("kill", "broker down", "another fault"), {"kind": "skipped"}],
-        [fault("kill", "broker down")],
-        [fault("kill"), fault("pause"), fault("pause")],
+        [applied_fault("kill", "steady"), applied_fault("kill", "broker down", "another fault"), {"kind": "skipped"}],
+        [applied_fault("kill", "broker down")],
+        [applied_fault("kill"), applied_fault("pause"), applied_fault("pause")],
         None,
     ]
     assert coverage_matrix(rows({"result": {"faults": one}} for one in faults)) == Coverage(

@@ -17,7 +17,7 @@ LETTER_IN = 0.068
 RUN_US = 10_000_000
 
 
-def fault(number: int, from_us: int, lasts_us: int, name: str) -> Fault:
+def healed_kill(number: int, from_us: int, lasts_us: int, name: str) -> Fault:
     return Fault(from_us, min(from_us + lasts_us, RUN_US), f"{name}-{number}", "kill", "", number, "healed", None)
 
 
@@ -27,7 +27,7 @@ def fault(number: int, from_us: int, lasts_us: int, name: str) -> Fault:
     )
 )
 def test_labels_and_bars_do_not_overlap(specs: list[tuple[int, int, str]]) -> None:
-    faults = [fault(number, *one) for number, one in enumerate(sorted(specs))]
+    faults = [healed_kill(number, *one) for number, one in enumerate(sorted(specs))]
     places = FaultLayout(0, RUN_US)
     shown = []
     for one, (row, named) in zip(faults, places.place(faults), strict=True):
@@ -44,9 +44,9 @@ def test_labels_and_bars_do_not_overlap(specs: list[tuple[int, int, str]]) -> No
 
 def test_label_goes_where_it_fits() -> None:
     places = FaultLayout(0, RUN_US)
-    assert places.label(fault(1, 0, RUN_US, "whole")) == ("whole-1, kill (node 1)", "inside")
-    assert places.label(fault(1, 0, 1, "brief")) == ("brief-1, kill (node 1)", "right")
-    assert places.label(fault(1, RUN_US - 1, 1, "late")) == ("late-1, kill (node 1)", "left")
+    assert places.label(healed_kill(1, 0, RUN_US, "whole")) == ("whole-1, kill (node 1)", "inside")
+    assert places.label(healed_kill(1, 0, 1, "brief")) == ("brief-1, kill (node 1)", "right")
+    assert places.label(healed_kill(1, RUN_US - 1, 1, "late")) == ("late-1, kill (node 1)", "left")
 
 
 def test_aria_label_has_no_control_characters() -> None:

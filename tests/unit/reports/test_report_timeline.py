@@ -45,7 +45,7 @@ def state(t_us: int, session: str, epoch: int, leader: int, leader_epoch: int) -
     return txn(t_us, session, **{"/brokers/topics/t/partitions/0/state": value})
 
 
-def fault(step: str, t_us: int, name: str = "f", kind: str = "kill", **fields: Any) -> dict[str, Any]:
+def fault_event(step: str, t_us: int, name: str = "f", kind: str = "kill", **fields: Any) -> dict[str, Any]:
     asked = {"nodes": [1], "sessions": ["0xa"], "zxid": t_us} if step == "asked" else {}
     common = {"fault": name, "fault_kind": kind, "mode": None, "node": 1, "session": "0xa"}
     return event(t_us, f"fault.{step}", **{**common, **asked, **fields})
@@ -122,7 +122,7 @@ def test_violation_window_marks_witness_and_drops_low_rank_events() -> None:
         for n in range(3 * MAX_EVENTS)
     ]
     far = event(5_000_000, "controller.resigned", "node-2", epoch=2, reason="far away")
-    (window,) = timeline_of(*ZOMBIE, *answers, fault("asked", 900_000), state(1_000_001, "0xa", 1, 1, 3), far)[
+    (window,) = timeline_of(*ZOMBIE, *answers, fault_event("asked", 900_000), state(1_000_001, "0xa", 1, 1, 3), far)[
         "windows"
     ][:1]
 
@@ -142,8 +142,12 @@ def test_violation_window_marks_witness_and_drops_low_rank_events() -> None:
 
 
 def test_unobserved_fault_has_window_and_reason() -> None:
-    unseen = (fault("asked", 70), fault("applied", 71), fault("not-observed", 90, why="not within 5 s"))
-    result = timeline_of(*ZOMBIE, *unseen, fault("healed", 95))
+    unseen = (
+        fault_event("asked", 70),
+        fault_event("applied", 71),
+        fault_event("not-observed", 90, why="not within 5 s"),
+    )
+    result = timeline_of(*ZOMBIE, *unseen, fault_event("healed", 95))
     (window,) = [w for w in result["windows"] if w["about"] == "fault"]
     assert (window["name"], window["at_us"]) == ("f", 90)
     (witness,) = [e["text"] for e in window["events"] if e["witness"]]
@@ -188,13 +192,17 @@ END = (
 
 
 def test_election_before_observation_is_attributed_to_its_fault() -> None:
-    first = [fault("asked", 1, "first"), fault("applied", 2, "first"), fault("observed", 3, "first", evidence={})]
+    first = [
+        fault_event("asked", 1, "first"),
+        fault_event("applied", 2, "first"),
+        fault_event("observed", 3, "first", evidence={}),
+    ]
     second = [
-        fault("asked", 100, "second"), fault("applied", 110, "second"),
-        fault("observed", 150, "second", evidence={"t_us": 120}),
+        fault_event("asked", 100, "second"), fault_event("applied", 110, "second"),
+        fault_event("observed", 150, "second", evidence={"t_us": 120}),
     ]  # fmt: skip
     failover = event(141, "controller.failover", "node-2", epoch=2)
-    healed = [fault("healed", 200, name) for name in ("first", "second")]
+    healed = [fault_event("healed", 200, name) for name in ("first", "second")]
 
     result = recoveries(*first, *second, elected(130, "0xb", 2, 2), failover, *healed, *END)
 
@@ -214,9 +222,9 @@ def moved(t_us: int, epoch: int, reason: str = "offline") -> list[dict[str, Any]
 
 def injected(name: str, at_us: int, observed_us: int, session: str = "0xa", **evidence: Any) -> list[dict[str, Any]]:
     return [
-        fault("asked", at_us, name, sessions=[session]),
-        fault("applied", at_us + 1, name),
-        fault("observed", observed_us, name, evidence=evidence),
+        fault_event("asked", at_us, name, sessions=[session]),
+        fault_event("applied", at_us + 1, name),
+        fault_event("observed", observed_us, name, evidence=evidence),
     ]
 
 
@@ -259,7 +267,7 @@ def test_recovery_ends_when_last_leader_responds() -> None:
 
 
 def test_distinguishes_unfinished_recovery_from_nothing_to_recover() -> None:
-    seen = [fault("asked", 1), fault("applied", 2), fault("observed", 3, evidence={})]
+    seen = [fault_event("asked", 1), fault_event("applied", 2), fault_event("observed", 3, evidence={})]
     assert recoveries(*seen, *END) == {"f": ("nothing to recover", None)}
     assert recoveries(*seen) == {"f": ("no", None)}, "the run was killed before it converged"
     assert recoveries(*seen, elected(10, "0xb", 2, 2), *END) == {"f": ("no", None)}, "no failover was seen"
@@ -287,9 +295,9 @@ SPLIT_BRAIN = build_history(
         txn(1, "0xa", "create-session"), event(1, "session.granted", node=1, session="0xa", timeout_ms=9),
         txn(2, "0xb", "create-session"), event(2, "session.granted", node=2, session="0xb", timeout_ms=9),
         owning(5, "0xa"), program_output(6, 1, leads="/my/leader"),
-        fault("asked", 10, kind="pause"), fault("applied", 10, kind="pause"),
+        fault_event("asked", 10, kind="pause"), fault_event("applied", 10, kind="pause"),
         txn(20, "0xa", "close-session", cxid=0), owning(21, "0xb"), program_output(22, 2, leads="/my/leader", epoch=2),
-        fault("healed", 30, kind="pause"), program_output(40, 1, follows="/my/leader"), event(50, "run.ended"),
+        fault_event("healed", 30, kind="pause"), program_output(40, 1, follows="/my/leader"), event(50, "run.ended"),
     ]
 )  # fmt: skip
 

@@ -35,7 +35,7 @@ from pytest_kcontroller.controller.events.topic_deletion import TopicDeletion
 from pytest_kcontroller.controller.events.zk_partition_reassignment import ZkPartitionReassignment
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
-from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, Bug, admin, fault, skipped
+from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, Bug, admin, fault_section, skipped
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
@@ -43,8 +43,8 @@ pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 TWO_DIRS = 'log_dirs = 2\nconfig = { "replica.high.watermark.checkpoint.interval.ms" = 100 }'
 
 
-BOUNCE = fault("kill", "node:1", 1, 2)
-DEAD_ISR = fault("kill", "node:1", 1, 3.5) + fault("kill", "node:2", 3, 8)
+BOUNCE = fault_section("kill", "node:1", 1, 2)
+DEAD_ISR = fault_section("kill", "node:1", 1, 3.5) + fault_section("kill", "node:2", 3, 8)
 """Node 1 is back at 4.5 s, but only the dead node 2 is in sync."""
 
 
@@ -105,19 +105,19 @@ CASES = {
     "notification": Case(
         "request_znodes",
         skipped(notifications, "_delete"),
-        fault("log_dir_failure", "leader-of:orders-0", 3, 3),
+        fault_section("log_dir_failure", "leader-of:orders-0", 3, 3),
         TWO_DIRS,
     ),
     "failed log directory": Case(
         "failed_log_dirs",
         skipped(LeaderAndIsrResponseReceived),
-        fault("log_dir_failure", "leader-of:orders-0", 3, 3),
+        fault_section("log_dir_failure", "leader-of:orders-0", 3, 3),
         TWO_DIRS,
     ),
     "controlled shutdown": Case(
         "controlled_shutdowns",
         skipped(ControlledShutdown, "_move_partitions", lambda *_: []),
-        fault("graceful_stop", "node:1", 4, 1),
+        fault_section("graceful_stop", "node:1", 4, 1),
     ),
 }
 
@@ -143,7 +143,7 @@ def test_work_that_stops_after_a_failover_is_found(tmp_path: Path, monkeypatch: 
 
 
 def test_a_replica_added_to_an_offline_partition_need_not_be_elected(tmp_path: Path) -> None:
-    all_dead = fault("kill", "node:1", 1, 9) + fault("kill", "node:2", 3, 7)
+    all_dead = fault_section("kill", "node:1", 1, 9) + fault_section("kill", "node:2", 3, 7)
     unclean = 'config = { "unclean.leader.election.enable" = true }'
     assert run(tmp_path, all_dead + admin("reassign", MOVE), unclean) == {}
 
@@ -156,7 +156,9 @@ def test_a_client_that_is_not_served_is_found(tmp_path: Path, monkeypatch: pytes
 
 
 def test_a_lagging_follower_that_stays_in_the_isr_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    actions = fault("partition", "node:0", 2, 5) + 'mode = "data"\n[[workload]]\nkind = "produce"\ntopic = "other"\n'
+    actions = (
+        fault_section("partition", "node:0", 2, 5) + 'mode = "data"\n[[workload]]\nkind = "produce"\ntopic = "other"\n'
+    )
     lag = 'config = { "replica.lag.time.max.ms" = 1000 }'
     assert run(tmp_path, actions, lag) == {}
     monkeypatch.setattr(Leader, "shrunk_isr", lambda *_: None)
@@ -195,9 +197,9 @@ def test_a_follower_need_not_catch_up_only_while_its_disk_is_full(
 ) -> None:
     produce = '[[workload]]\nkind = "produce"\ntopic = "other"\nrate = 5\n'
     lag = 'config = { "replica.lag.time.max.ms" = 1000, "replica.fetch.backoff.ms" = 250 }'
-    assert run(tmp_path, fault("disk_full", "node:0", 0.5, 6) + produce, lag) == {}
+    assert run(tmp_path, fault_section("disk_full", "node:0", 0.5, 6) + produce, lag) == {}
     monkeypatch.setattr(IsrSender, "wake", lambda _: None)
-    violated = run(tmp_path, BOUNCE + fault("disk_full", "node:1", 3.5, 0.5) + produce, lag)
+    violated = run(tmp_path, BOUNCE + fault_section("disk_full", "node:1", 3.5, 0.5) + produce, lag)
     assert (violated["due-work-is-done"]["witness"] or {})["duty"] == "isr_expansions"
 
 
@@ -206,7 +208,7 @@ def test_a_rate_limit_excuses_only_a_follower_with_records_to_copy(
     topic: str, found: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The leaders request no ISR change, so node 1 stays out of the ISRs of `orders` once it is back."""
-    throttle = fault("bandwidth", "node:2", 0.3, 9) + 'mode = "data"\nrate_kb_s = 100\n'
+    throttle = fault_section("bandwidth", "node:2", 0.3, 9) + 'mode = "data"\nrate_kb_s = 100\n'
     produce = f'[[workload]]\nkind = "produce"\ntopic = "{topic}"\nrate = 2\n'
     monkeypatch.setattr(IsrSender, "wake", lambda _: None)
     witness = run(tmp_path, BOUNCE + throttle + produce)["due-work-is-done"]["witness"] or {}
@@ -215,7 +217,7 @@ def test_a_rate_limit_excuses_only_a_follower_with_records_to_copy(
 
 def test_waived_work_is_counted_by_fault_and_shown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (file := tmp_path / "c.toml").write_text(
-        CAMPAIGN.format(cluster="") + fault("pause", "node:1", 1, 4) + 'id = "nap"\n'
+        CAMPAIGN.format(cluster="") + fault_section("pause", "node:1", 1, 4) + 'id = "nap"\n'
     )
     assert main(["campaign", "run", str(file), "--backend", "sim", "-v", "--out", str(tmp_path)]) == 0
     entries = json.loads(next(tmp_path.rglob("verdicts.json")).read_text())["invariants"]
@@ -226,7 +228,7 @@ def test_waived_work_is_counted_by_fault_and_shown(tmp_path: Path, capsys: pytes
 
 
 def test_a_cluster_without_due_work_does_not_exercise_the_invariant(tmp_path: Path) -> None:
-    (file := tmp_path / "c.toml").write_text(CAMPAIGN.format(cluster="") + fault("depose", "controller", 1))
+    (file := tmp_path / "c.toml").write_text(CAMPAIGN.format(cluster="") + fault_section("depose", "controller", 1))
     result = asyncio.run(run_once(load_campaign(file), 1, Options(out=tmp_path, backend=backends.simulated().name)))
     verdicts = {entry["name"]: entry["verdict"] for entry in result.details["invariants"]}
     assert (verdicts["due-work-is-done"], verdicts["controller-in-time"]) == ("never exercised", "held")

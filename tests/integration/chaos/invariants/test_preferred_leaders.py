@@ -14,13 +14,13 @@ from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election
     AutoPreferredReplicaLeaderElection,
 )
 from pytest_kcontroller.controller.machines import partitions
-from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, admin, fault, skipped
+from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, admin, fault_section, skipped
 
 pytestmark = pytest.mark.simulated
 
 EXAMPLE = Path(__file__).parents[4] / "docs" / "examples" / "demote"
 DEMOTE = 'selectors.preferred = { name = "demote", brokers = [1] }\n'
-BOUNCE = fault("kill", "node:2", 1, 2)
+BOUNCE = fault_section("kill", "node:2", 1, 2)
 """Leaves the demoted broker as the leader of `orders`."""
 
 
@@ -91,7 +91,7 @@ def test_not_needed_is_true_only_if_the_selector_keeps_the_leader(tmp_path, monk
 
 
 def test_a_partition_without_a_leader_has_no_preferred_leader_available(tmp_path, monkeypatch):
-    offline = fault("kill", "node:3", 3.5, 5) + fault("kill", "node:0", 3.6, 5)
+    offline = fault_section("kill", "node:3", 3.5, 5) + fault_section("kill", "node:0", 3.6, 5)
     actions = offline + admin("request_elect_preferred", topic="other")
     actions += admin("create_topic", topic="new")  # a run holds only if an operation succeeds
     assert violations(tmp_path / "correct", actions) == {}

@@ -40,15 +40,15 @@ replicas = [[1, 2], [2, 1]]
 """
 
 
-def fault(kind: str, node: int, at_s: float = 1, **keys: object) -> str:
+def node_fault(kind: str, node: int, at_s: float = 1, **keys: object) -> str:
     lines = [
         f"{key} = {value!r}" for key, value in {"kind": kind, "target": f"node:{node}", "at_s": at_s, **keys}.items()
     ]
     return "\n".join(("[[faults]]", *lines, ""))
 
 
-KILL_LEADER = fault("kill", 1, duration_s=3)
-FAILOVER = fault("session_expiry", 0, 7, mode="server")
+KILL_LEADER = node_fault("kill", 1, duration_s=3)
+FAILOVER = node_fault("session_expiry", 0, 7, mode="server")
 """Node 0 is the first controller. Its successor repairs whatever it has left undone."""
 
 
@@ -102,7 +102,7 @@ def test_correct_nodes_meet_every_deadline(run):
 
 def test_no_election_until_a_node_restarts(run, monkeypatch):
     skip(monkeypatch, Reelect, "handle", lambda *_: True)
-    assert_found_only_in_time(run(fault("kill", 0, duration_s=3)), "controller-in-time", "there is no controller")
+    assert_found_only_in_time(run(node_fault("kill", 0, duration_s=3)), "controller-in-time", "there is no controller")
 
 
 def test_slow_failover(run, monkeypatch):
@@ -113,7 +113,7 @@ def test_slow_failover(run, monkeypatch):
 def test_deposed_controller_stays_until_its_session_ends(run, monkeypatch):
     skip(monkeypatch, Controller, "resign_if_moved", lambda controller: controller.active, "other")
     assert_found_only_in_time(
-        run(fault("depose", 0), FAILOVER), "deposed-resign-in-time", "node 0 has lost /controller"
+        run(node_fault("depose", 0), FAILOVER), "deposed-resign-in-time", "node 0 has lost /controller"
     )
 
 
@@ -130,9 +130,9 @@ def lose_elections(monkeypatch) -> None:
     "other",
     [
         "",
-        fault("partition", 3, 0.5, mode="all", duration_s=5),
-        fault("partition", 0, 0.5, mode="control", duration_s=5),
-        fault("latency", 2, 0.5, mode="zookeeper", delay_ms=100, duration_s=5),
+        node_fault("partition", 3, 0.5, mode="all", duration_s=5),
+        node_fault("partition", 0, 0.5, mode="control", duration_s=5),
+        node_fault("latency", 2, 0.5, mode="zookeeper", delay_ms=100, duration_s=5),
     ],
     ids=["alone", "another node is cut off", "the controller reaches no broker", "another node is slow"],
 )
@@ -145,7 +145,7 @@ def test_missing_election_is_found_beside_unrelated_faults(run, monkeypatch, oth
 
 def test_missing_unclean_election(run, monkeypatch):
     skip(monkeypatch, Configs, "unclean", lambda *_: True, {"orders": False})
-    faults = KILL_LEADER, fault("kill", 2, 3, duration_s=4)
+    faults = KILL_LEADER, node_fault("kill", 2, 3, duration_s=4)
     assert violated(run(*faults)) == set()
     entries = run(*faults, topic='config = { "unclean.leader.election.enable" = "true" }')
     assert_found_only_in_time(entries, "leaders-in-time", "allows unclean election and has the live replica 1")
@@ -158,13 +158,13 @@ def test_dead_follower_stays_in_the_isr(run, monkeypatch):
 
 def test_brokers_do_not_learn_that_a_broker_without_replicas_died(run, monkeypatch):
     skip(monkeypatch, broker_change, "on_replicas_become_offline", lambda *_: True)
-    entries = run(fault("kill", 3, duration_s=3), FAILOVER)
+    entries = run(node_fault("kill", 3, duration_s=3), FAILOVER)
     assert_found_only_in_time(entries, "metadata-in-time", "has [0, 1, 2, 3] as the brokers")
 
 
 def test_restarted_broker_gets_no_full_update(run, monkeypatch):
     skip(monkeypatch, Requests, "update_metadata", lambda requests, brokers, *partitions: brokers == [3] and partitions)
-    entries = run(fault("kill", 3, duration_s=3), FAILOVER)
+    entries = run(node_fault("kill", 3, duration_s=3), FAILOVER)
     assert_found_only_in_time(entries, "metadata-in-time", "node 3 has nothing as the")
 
 
@@ -182,12 +182,12 @@ def test_follower_ignores_a_new_leader_epoch(run, monkeypatch):
 @pytest.mark.parametrize(
     "cause",
     [
-        fault("stall", 0, 0.5, mode="controller-events", duration_s=4),
-        fault("stall", 0, 0.5, mode="sender", duration_s=4),
-        fault("hold_request", 2, 0.5, duration_s=4),
-        fault("latency", 0, 0.5, mode="zookeeper", delay_ms=150, duration_s=4),
-        fault("latency", 2, 0.5, mode="control", delay_ms=900, duration_s=4),
-        fault("partition", 2, 0.5, mode="inbound", duration_s=4),
+        node_fault("stall", 0, 0.5, mode="controller-events", duration_s=4),
+        node_fault("stall", 0, 0.5, mode="sender", duration_s=4),
+        node_fault("hold_request", 2, 0.5, duration_s=4),
+        node_fault("latency", 0, 0.5, mode="zookeeper", delay_ms=150, duration_s=4),
+        node_fault("latency", 2, 0.5, mode="control", delay_ms=900, duration_s=4),
+        node_fault("partition", 2, 0.5, mode="inbound", duration_s=4),
     ],
     ids=["stalled events", "stalled sender", "held request", "slow ZooKeeper", "slow broker", "unreachable broker"],
 )
@@ -202,7 +202,7 @@ def test_switched_off(run, monkeypatch):
 
 
 def test_a_failed_log_directory_excuses_only_its_own_replicas(run, monkeypatch):
-    faults = fault("log_dir_failure", 2, directory=0, duration_s=9), fault("kill", 1, 7, duration_s=2)
+    faults = node_fault("log_dir_failure", 2, directory=0, duration_s=9), node_fault("kill", 1, 7, duration_s=2)
     cluster = 'log_dirs = 2\nconfig = { "replica.high.watermark.checkpoint.interval.ms" = 500 }'
     assert not violated(run(*faults, cluster=cluster))
     lead_or_follow = Replicas.lead_or_follow

@@ -62,7 +62,7 @@ def kcontroller_faults():
     return [Freeze, Drift]
 
 
-def fault(kind, node, at_s, duration_s, more=""):
+def lasting_fault(kind, node, at_s, duration_s, more=""):
     return f'[[faults]]\nkind = "{kind}"\ntarget = "node:{node}"\nat_s = {at_s}\nduration_s = {duration_s}\n{more}\n'
 
 
@@ -78,15 +78,15 @@ def run(tmp_path):
 
 @pytest.mark.parametrize(("declares", "verdict"), [("none", "held"), ("pause", "held"), ("harmless", "violated")])
 def test_only_a_declared_pause_or_no_declaration_excuses_a_late_node(run, declares, verdict):
-    stop = fault("graceful_stop", 1, 2, 1)  # the frozen node misses the new leader
-    found = run(fault("freeze", 2, 1, 3, f'declares = "{declares}"'), stop)
+    stop = lasting_fault("graceful_stop", 1, 2, 1)  # the frozen node misses the new leader
+    found = run(lasting_fault("freeze", 2, 1, 3, f'declares = "{declares}"'), stop)
     assert found["overall"] == verdict
     suspended = [note for note in found["notes"] if note.startswith("the fault freeze declares no effects")]
     assert ["metadata-in-time" in note for note in suspended] == [True] * (declares == "none")
 
 
 def test_an_invalid_declaration_is_not_applied(run):
-    found = run(fault("freeze", 2, 1, 1, 'declares = "invalid"'))
+    found = run(lasting_fault("freeze", 2, 1, 1, 'declares = "invalid"'))
     assert found["overall"] == "environment"
     assert (
         "declared_effects() raised TypeError: a str is not one of the effects" in found["parts"]["injected"]["detail"]
@@ -94,9 +94,11 @@ def test_an_invalid_declaration_is_not_applied(run):
 
 
 def test_another_kind_of_fault_does_not_inherit_the_declaration_of_a_builtin_one(run):
-    assert any(note.startswith("the fault drift declares no effects") for note in run(fault("drift", 2, 1, 1))["notes"])
+    assert any(
+        note.startswith("the fault drift declares no effects") for note in run(lasting_fault("drift", 2, 1, 1))["notes"]
+    )
 
 
 def test_an_expiry_without_a_stall_is_left_to_the_invariants(run):
-    found = run(fault("freeze", 1, 1, 3), session_ms=1000)
+    found = run(lasting_fault("freeze", 1, 1, 3), session_ms=1000)
     assert (found["overall"], found["overloaded"]) == ("held", [])

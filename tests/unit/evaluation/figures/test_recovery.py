@@ -39,7 +39,7 @@ replicas = [2, 3]
 """
 
 
-def fault_section(kind, target, at_s, duration_s, more=""):
+def named_fault(kind, target, at_s, duration_s, more=""):
     keys = f'id = "{kind}"\nkind = "{kind}"\ntarget = "{target}"\nat_s = {at_s}\nduration_s = {duration_s}'
     return f"[[faults]]\n{keys}\n{more}\n"
 
@@ -52,7 +52,7 @@ def simulate(*sections, replicas=3):
 
 
 def test_preferred_elections_and_reassignments_are_not_part_of_a_recovery():
-    details = simulate(fault_section("graceful_stop", "node:1", 1, 1), PLANNED)
+    details = simulate(named_fault("graceful_stop", "node:1", 1, 1), PLANNED)
     assert details["figures"]["replicas_moved"] > 0
     assert 0 < details["figures"]["recovery_ms"] < 100
 
@@ -61,7 +61,7 @@ def test_preferred_elections_and_reassignments_are_not_part_of_a_recovery():
 def outage():
     """The partitions of node 1 are offline for seconds. Meanwhile, a harmless fault affects another node."""
     return simulate(
-        fault_section("kill", "node:1", 1, 6), fault_section("latency", "node:2", 4, 1, "delay_ms = 20"), replicas=1
+        named_fault("kill", "node:1", 1, 6), named_fault("latency", "node:2", 4, 1, "delay_ms = 20"), replicas=1
     )
 
 
@@ -94,7 +94,7 @@ def test_a_leader_whose_response_the_stopping_controller_missed_has_recovered(tm
 def overlapping(*faults, replicas="[[3, 2]]", nodes=4):
     """Each fault is (kind, target, at_s, duration_s), optionally with more keys. Returns the run's `recovery_ms`."""
     head = HEAD.replace("partitions = 8\nreplication_factor", "replicas").replace("nodes = 4", f"nodes = {nodes}")
-    sections = (fault_section(*one).replace('id = "', f'id = "f{number}-') for number, one in enumerate(faults))
+    sections = (named_fault(*one).replace('id = "', f'id = "f{number}-') for number, one in enumerate(faults))
     spec = RunSpec(campaign=head.format(replicas=replicas) + "".join(sections), backend="sim", keep=False)
     (run,) = InProcessExecutor().run([spec])
     assert run.verdict == "held"
