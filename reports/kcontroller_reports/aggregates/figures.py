@@ -37,13 +37,14 @@ def fault_kind_rows(faults: DataFrame) -> DataFrame:
     recovered = "if(start_us IS NULL, NULL, coalesce(recovered, if(recovery_us IS NULL, 'no', 'yes')))"
     took = """CASE WHEN recovered = 'yes' AND recovery_us IS NOT NULL THEN double(recovery_us)
         WHEN recovered != 'nothing to recover' THEN double('inf') END"""
+    incomplete = f"(applied_us IS NULL OR observed_us IS NULL OR healed_us IS NULL) AND NOT status <=> '{SKIPPED}'"
     delays = {"apply": "applied_us - asked_us", "observe": "observed_us - applied_us"}
     median = "bigint(percentile_disc(0.5) WITHIN GROUP (ORDER BY {}))"
     kinds = aggregate(
         faults.withColumns({"fault": F.expr(FAULT_NAME), "recovered": F.expr(recovered)}).groupBy("setup", "fault"),
         asked="count(*)",
         skipped=f"count_if(status = '{SKIPPED}')",
-        failed=f"count_if({_FAILED})",
+        failed=f"count_if(({_FAILED}) OR ({incomplete}))",
         **{step: f"count({step}_us)" for step in ("applied", "observed", "healed")},
         **{f"{name}_p50_us": median.format(delay) for name, delay in delays.items()},
         **{f"{name}_max_us": f"max({delay})" for name, delay in delays.items()},

@@ -160,10 +160,7 @@ class FaultKind:
     apply_max_us: int | None
     observe_p50_us: int | None
     observe_max_us: int | None
-
-    @property
-    def failed(self) -> int:
-        return self.asked - self.skipped - min(self.applied, self.observed, self.healed)
+    failed: int = 0  # the number of faults that failed or never reached a step, other than skipped ones
 
 
 @dataclass(frozen=True, slots=True)

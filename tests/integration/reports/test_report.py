@@ -337,9 +337,7 @@ def test_counts_faults_by_step_and_failures_by_reason(spark: SparkSession, tmp_p
 
     (setup,) = (setup.name for setup in summary.setups)
     assert summary.fault_kinds == (
-        FaultKind(
-            setup, "kill", 4, 2, 2, 0, 2, apply_p50_us=10, apply_max_us=10, observe_p50_us=None, observe_max_us=None
-        ),
+        FaultKind(setup, "kill", 4, 2, 2, 0, 2, 10, 10, observe_p50_us=None, observe_max_us=None, failed=2),
         FaultKind(
             setup, "pause", 2, 0, 2, 2, 2, apply_p50_us=10, apply_max_us=10, observe_p50_us=10, observe_max_us=10
         ),

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
 import sys
+from contextlib import nullcontext, redirect_stdout
 from html.parser import HTMLParser
 from importlib.resources import files
 from pathlib import Path
@@ -15,12 +14,14 @@ from xml.etree import ElementTree
 
 import jsonschema
 import pytest
+from pyspark.sql import SparkSession
 
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
-from pytest_kcontroller.infra.timing import scaled
+from kcontroller_reports.spark import session
+from pytest_kcontroller.cli import main
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -96,8 +97,11 @@ def hostile_run(out: Path) -> Path:
 
 
 @pytest.fixture(scope="module")
-def report_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The report of a hostile run and of a run that was killed before it was evaluated."""
+def report_dir(spark: SparkSession, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The report of a hostile run and of a run that was killed before it was evaluated.
+
+    The command uses this folder's Spark session, so that the fast tier starts Spark only once.
+    """
     root = tmp_path_factory.mktemp("report")
     hostile_run(root / "runs")
     RunDirectory.create(
@@ -106,14 +110,13 @@ def report_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (root / "campaign_table.py").write_text(PLUGIN)
     summary = root / "step-summary.md"
     summary.write_text("output of another step\n")
-    program = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
-    done = subprocess.run(
-        [sys.executable, "-c", program, "report", "runs", "-o", "out", "--json", "--plugin", "campaign_table"],
-        cwd=root, capture_output=True, text=True,
-        timeout=scaled(240), env={**os.environ, "GITHUB_STEP_SUMMARY": str(summary)},
-    )  # fmt: skip
-    assert done.returncode == 0, done.stderr
-    (root / "output.json").write_text(done.stdout)
+    with pytest.MonkeyPatch.context() as patch, (root / "output.json").open("w") as output, redirect_stdout(output):
+        patch.setattr(session, "spark_session", lambda **_: nullcontext(spark))
+        patch.setenv("GITHUB_STEP_SUMMARY", str(summary))
+        patch.syspath_prepend(root)
+        patch.chdir(root)
+        assert main(["report", "runs", "-o", "out", "--json", "--plugin", "campaign_table"]) == 0
+    del sys.modules["campaign_table"]
     return root / "out"
 
 

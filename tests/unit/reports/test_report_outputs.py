@@ -57,7 +57,7 @@ def big(root: Path, long: str = "x" * 400) -> Summary:
                 FAILURE, cause=f"cause {number}", seen=long * 5, seed=number, run=folder.name, directory=str(folder)
             )
         )
-    kind = FaultKind("process", "kill", 4000, 0, 4000, 4000, 0, 1, 2, 3, 4)
+    kind = FaultKind("process", "kill", 4000, 0, 4000, 4000, 0, 1, 2, 3, 4, failed=4000)
     fault_failures = tuple(FaultFailure("process", "kill", f"reason {n}", 1, "d") for n in range(300))
     recovery = Recovery(
         "process", "kill", 4000, 1, 0, 1e5, 2e5, 3e5, math.inf, (*(float(n) for n in range(300)), math.inf)
@@ -383,7 +383,7 @@ def test_skipped_faults_are_summarised_in_one_line() -> None:
         failure_faults={FAILURE.directory: (skipped, applied)},
         fault_kinds=kinds,
     )
-    assert (skipped.failed, kinds[0].failed) == (False, 0)
+    assert not skipped.failed
     page = page_html(content, build_overview(content))
     assert "Skipped for lack of a target or trigger: kill (1)." in page
     assert 'data-label="skipped">7<' in page
