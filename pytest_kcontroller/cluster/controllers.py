@@ -25,12 +25,7 @@ _UNSUPPORTED_CONFIG = {
     "remote.log.storage.system.enable": "the built-in controller does not support tiered storage",
 }
 """The broker settings that need Kafka's own controller, each with the reason."""
-_REPLICATION_FACTORS = (
-    "default.replication.factor",
-    "offsets.topic.replication.factor",
-    "transaction.state.log.replication.factor",
-)
-"""The settings for the topics that a Kafka broker creates itself."""
+_INTERNAL_FACTORS = ("offsets.topic.replication.factor", "transaction.state.log.replication.factor")
 
 
 def check_controllers(settings: ClusterSettings, *, on_kafka: bool, where: str = "") -> None:
@@ -46,6 +41,7 @@ def check_controllers(settings: ClusterSettings, *, on_kafka: bool, where: str =
 def _find_problem(settings: ClusterSettings, on_kafka: bool) -> tuple[str, str] | None:
     from pytest_kcontroller.infra.kafka import RELEASE
     from pytest_kcontroller.infra.kafka.sources import selected_source
+    from pytest_kcontroller.model.kafka_config import DEFAULT_REPLICATION_FACTOR
 
     if settings.program is not None:
         return "does not apply to your own program", "remove `controllers`"
@@ -62,11 +58,12 @@ def _find_problem(settings: ClusterSettings, on_kafka: bool) -> tuple[str, str] 
     if settings.timed_invariants:
         what = "does not work with `timed_invariants`: their deadlines need events that Kafka's brokers do not record"
         return what, "remove `timed_invariants`"
+    factors = (DEFAULT_REPLICATION_FACTOR.name, *_INTERNAL_FACTORS)  # of the topics that a Kafka broker creates itself
     for name, value in settings.config.items():
         if name in _UNSUPPORTED_CONFIG:
             what = f"does not work with the Kafka setting {name!r}: {_UNSUPPORTED_CONFIG[name]}"
             return what, "remove the setting, or `controllers`"
-        if name in _REPLICATION_FACTORS and str(value).isdecimal() and int(str(value)) > settings.nodes:
+        if name in factors and str(value).isdecimal() and int(str(value)) > settings.nodes:
             why = "Kafka counts the controllers as brokers, so it would create topics that it otherwise refuses"
             return f"does not work with {name}={value}: {why}", f"use at most {settings.nodes}, or more `nodes`"
     return None
