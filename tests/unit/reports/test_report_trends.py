@@ -13,7 +13,17 @@ from markupsafe import Markup
 from kcontroller_chaos.evaluation.cluster_states import STATES
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage
 from kcontroller_reports.aggregates.history_types import Absence, Flaky, History, Origin, Revision
-from kcontroller_reports.aggregates.trends import MIN_SEEDS, Baseline, Change, Level, Point, Sample, Trend, p_higher
+from kcontroller_reports.aggregates.trends import (
+    MIN_SEEDS,
+    Baseline,
+    Change,
+    Level,
+    Point,
+    Sample,
+    Trend,
+    _levels,
+    p_higher,
+)
 from kcontroller_reports.output.history import SHOWN_TRENDS, coverage_table
 from kcontroller_reports.output.history_text import RULE, history_lines, origin_label, origin_text
 from kcontroller_reports.output.overview import build_overview
@@ -70,6 +80,29 @@ def test_too_few_seeds_are_neither_flagged_nor_a_baseline() -> None:
 def test_a_figure_that_was_always_zero_can_rise() -> None:
     zero = dict.fromkeys(range(12), 0.0)
     assert changes([zero, zero, dict.fromkeys(range(20, 32), 0.5)]) == ["not compared", "none", "higher"]
+
+
+def revision_row(campaign_file: str, recovery_s: float) -> dict[str, object]:
+    """A point of `trend_rows` at which every seed takes the same time to recover."""
+    return {
+        "files": [campaign_file],
+        "seeds": range(MIN_SEEDS),
+        "recovery_s": [recovery_s] * MIN_SEEDS,
+        "recovery_s_n": MIN_SEEDS,
+        "recovery_s_q": [recovery_s] * 3,
+    }
+
+
+def test_each_edit_of_the_campaign_file_starts_one_new_baseline() -> None:
+    revisions = [
+        ("original", 1, "not compared"),
+        ("edited", 3, "not compared"),
+        ("edited", 3, "none"),
+        ("edited", 9, "higher"),
+        ("original", 1, "not compared"),
+    ]
+    levels = _levels([revision_row(file, recovery_s) for file, recovery_s, _ in revisions], "recovery_s")
+    assert [level.change for level in levels] == [change for _, _, change in revisions]
 
 
 def test_p_values_agree_with_scipy() -> None:
