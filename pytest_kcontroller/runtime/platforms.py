@@ -74,7 +74,7 @@ def waking() -> AbstractContextManager[Callable[[], None]]:
 def _waking_by_sigurg() -> Iterator[Callable[[], None]]:
     """Uses SIGURG, which a process without a handler ignores."""
     if sys.platform == "win32":
-        raise NotImplementedError
+        raise OSError("Windows has no SIGURG")  # `waking` uses SIGINT there
     thread = threading.get_ident()
 
     def wake() -> None:

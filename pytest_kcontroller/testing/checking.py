@@ -95,11 +95,14 @@ def _run(job: Job, limit_s: float) -> Findings:
             rule = TIME
             problem = f"the limit of {limit_s:g} s for {job.rules.batch:,} consecutive calls expired at this input"
         elif expired is progress.own_rule:
-            rule, problem = OWN_RULE, f"{METHOD}: {TIMED_OUT} {own_rule_limit_s:g} s"
+            rule = OWN_RULE
+            problem = f"{METHOD}: {TIMED_OUT} {own_rule_limit_s:g} s"
         elif progress.calls.in_call:
-            rule, problem = EXCEPTIONS, f"the call ended its process with status {status}"
+            rule = EXCEPTIONS
+            problem = f"the call ended its process with status {status}"
         elif progress.own_rule.in_call:
-            rule, problem = OWN_RULE, f"{METHOD} ended its process with status {status}"
+            rule = OWN_RULE
+            problem = f"{METHOD} ended its process with status {status}"
         else:
             tail = (directory / _OUTPUT).read_bytes()[-2000:].decode(errors="replace")
             raise EnvironmentFailure(f"the contract's worker process exited with status {status}\n{tail}")

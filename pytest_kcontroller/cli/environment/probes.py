@@ -216,7 +216,7 @@ def _loopback(name: str) -> Finding:
 
 def _descriptors(name: str) -> Finding:
     if sys.platform == "win32":
-        raise NotImplementedError
+        return Finding(name, MISSING, "needs Linux")
     import resource
 
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -229,7 +229,7 @@ def _descriptors(name: str) -> Finding:
 def _temporary(name: str) -> Finding:
     """Checks that a directory, a file and a Unix socket can be created, as a node does."""
     if sys.platform == "win32":
-        raise NotImplementedError
+        return Finding(name, MISSING, "needs Linux")
     from pytest_kcontroller.cluster.hosts.local import short_temp_dir
     from pytest_kcontroller.infra.supervision.directories import temporary_name
 

@@ -68,7 +68,9 @@ def check_topic(
 
 def check_replicas(topic: str, assignment: object, controllers: Collection[int]) -> None:
     """Raises UsageError if an assignment names a controller. Other checks report one of the wrong shape."""
-    for replicas in assignment.values() if isinstance(assignment, Mapping) else ():
+    if not isinstance(assignment, Mapping):
+        return
+    for replicas in assignment.values():
         for node in controllers:
             if isinstance(replicas, list | tuple) and node in replicas:
                 what = f"node {node} only controls, so it cannot hold a replica of the topic {topic!r}"

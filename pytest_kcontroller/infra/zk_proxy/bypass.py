@@ -167,7 +167,7 @@ class _Connection(NamedTuple):
 def _connections() -> list[_Connection]:
     """Returns the TCP connections of all visible processes."""
     try:
-        found = [_Connection(each.pid or 0, each.laddr, each.raddr) for each in psutil.net_connections("tcp")]
+        found = [_Connection(entry.pid or 0, entry.laddr, entry.raddr) for entry in psutil.net_connections("tcp")]
     except psutil.Error:  # on macOS, only root may list all connections at once
         found = _connections_by_process()
     return [connection for connection in found if connection.laddr and connection.raddr and connection.pid]
@@ -177,7 +177,7 @@ def _connections_by_process() -> list[_Connection]:
     found = []
     for process in psutil.process_iter():
         with contextlib.suppress(psutil.Error):  # the process belongs to another user, or has exited
-            found += [_Connection(process.pid, each.laddr, each.raddr) for each in process.net_connections("tcp")]
+            found += [_Connection(process.pid, entry.laddr, entry.raddr) for entry in process.net_connections("tcp")]
     return found
 
 
