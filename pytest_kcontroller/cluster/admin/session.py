@@ -1,4 +1,4 @@
-"""The harness's admin session. It connects directly to ZooKeeper, bypassing all links, and is renewed if it expires."""
+"""The harness's admin session. It bypasses all links, and is renewed if it expires."""
 
 from __future__ import annotations
 

@@ -65,7 +65,12 @@ async def serve(zookeeper: list[Address], nodes: list[int], file: Path, host: st
 
         def new_relay(node: int, server: Address) -> Relay:
             emit_for_server = partial(emit, server=zookeeper.index(server) + 1)
-            return Relay(server, lambda: SessionObserver(emit_for_server, node, next(connections)), host=host)
+            return Relay(
+                server,
+                lambda: SessionObserver(emit_for_server, node, next(connections)),
+                host=host,
+                standalone=len(zookeeper) == 1,
+            )
 
         relays = [[new_relay(node, server) for server in zookeeper] for node in nodes]
         emit(listening=[[str(await relay.start()) for relay in node_relays] for node_relays in relays])

@@ -22,9 +22,10 @@ MAX_PAUSE_S = 5.0
 class ZooKeeperServers(ZooKeepers):
     """Controls the ZooKeeper servers and owns the admin session.
 
-    The session's timeout is long, so it would wait a long time for a paused server. It therefore reaches an ensemble through
-    relays. The relay of a paused server rejects connections, which makes the client try another server. So does the
-    relay of an isolated or lagging server, whose data may be stale.
+    The session's timeout is long, so it would wait a long time for a server that does not respond. It therefore connects
+    through relays, which keep it off a starting server. In an ensemble, the relay of a paused server rejects
+    connections, which makes the client try another server. So does the relay of an isolated or lagging server, whose
+    data may be stale.
     """
 
     def __init__(self, host: Host) -> None:
@@ -37,15 +38,16 @@ class ZooKeeperServers(ZooKeepers):
         """The number of wipes before the admin session was opened."""
 
     async def open_admin(self) -> None:
-        zookeeper = self._host.zookeeper
-        servers = zookeeper.connect_string
-        if len(zookeeper.servers) > 1:
-            self._relays = {number: Relay(server.address) for number, server in zookeeper.servers.items()}
-            servers = ",".join([str(await relay.start()) for relay in self._relays.values()])
-        self.admin = await AdminSession.open(servers, SUPERUSER)
+        servers = self._host.zookeeper.servers
+        standalone = len(servers) == 1
+        self._relays = {number: Relay(server.address, standalone=standalone) for number, server in servers.items()}
+        addresses = [str(await relay.start()) for relay in self._relays.values()]
+        self.admin = await AdminSession.open(",".join(addresses), SUPERUSER)
 
     def route_admin(self) -> None:
         """Keeps the admin session on servers that respond and are up to date. Call it when a fault begins or ends."""
+        if len(self._relays) == 1:
+            return
         for number, relay in self._relays.items():
             if number in self._paused or self._is_stale(number):
                 relay.reject_connections()

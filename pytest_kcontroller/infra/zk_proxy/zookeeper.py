@@ -83,7 +83,8 @@ class ProxiedZooKeeper:
         self = cls(target.access, view, traffic, proxies, BypassDetector(traffic, view, chroot, addresses, exempt))
         try:
             for server in target.members:
-                relay = Relay(server, partial(traffic.observer, server), access=self._tracked_access)
+                observer = partial(traffic.observer, server)
+                relay = Relay(server, observer, access=self._tracked_access, standalone=len(target.members) == 1)
                 self._relays.append(relay)
                 relay_address = await relay.start()
                 addresses.append(await proxies.add(relay_address))

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pytest_kcontroller.model.cluster import Address
 
 NOT_ALLOWED = "is not executed because it is not in the whitelist"
+NOT_SERVING = b"This ZooKeeper instance is not currently serving requests\n"
 _SESSION = re.compile(r"0x([0-9a-f]+)")
 
 

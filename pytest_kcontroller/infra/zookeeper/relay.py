@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access
+from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access, Streams
+from pytest_kcontroller.infra.zookeeper.four_letter_words import NOT_SERVING
 from pytest_kcontroller.model.cluster import Address
 
 LOOPBACK = "127.0.0.1"
@@ -35,7 +36,7 @@ class Relay:
     """Listens on a free port of `host` and forwards connections to `target`.
 
     `observer` creates an observer for each connection. If `access` has TLS, the relay adds it; clients connect in plain
-    text.
+    text. `standalone` means that `target` is not in an ensemble.
     """
 
     def __init__(
@@ -45,7 +46,9 @@ class Relay:
         *,
         access: Access = PLAIN,
         host: str = LOOPBACK,
+        standalone: bool = False,
     ) -> None:
+        self._standalone = standalone
         self._host = host
         self._target = target
         self._observer = observer
@@ -53,6 +56,7 @@ class Relay:
         self._open = asyncio.Event()
         self._open.set()
         self._rejecting = False
+        self._target_down = False
         self._server: asyncio.Server | None = None
         self._connections: list[asyncio.Task[None]] = []
 
@@ -95,7 +99,7 @@ class Relay:
         try:
             await self._open.wait()
             try:
-                target_reader, target_writer = await self._access.open(self._target)
+                target_reader, target_writer = await self._connect()
             except OSError:
                 return
             pumps = [
@@ -116,6 +120,30 @@ class Relay:
             self._connections.remove(task)
             writer.close()
             observer.end()
+
+    async def _connect(self) -> Streams:
+        """Connects to the server. Raises OSError if it is down, or is standalone and has not finished restarting.
+
+        A starting server closes its clients' connections. For a few milliseconds, a standalone one fails to do so, and
+        never responds on them either (ZOOKEEPER-5051). Such a client would wait until its session has expired.
+        """
+        try:
+            if self._standalone and self._target_down:
+                await self._check_serving()
+            self._target_down = False
+            return await self._access.open(self._target)
+        except OSError:
+            self._target_down = True
+            raise
+
+    async def _check_serving(self) -> None:
+        reader, writer = await self._access.open(self._target)
+        try:
+            writer.write(b"srvr")
+            if await reader.readline() == NOT_SERVING:
+                raise ConnectionRefusedError(f"{self._target} does not serve clients yet")
+        finally:
+            writer.close()
 
     async def _pump(
         self,

@@ -17,7 +17,12 @@ from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access
-from pytest_kcontroller.infra.zookeeper.four_letter_words import ServerStatus, read_connections, read_status
+from pytest_kcontroller.infra.zookeeper.four_letter_words import (
+    NOT_SERVING,
+    ServerStatus,
+    read_connections,
+    read_status,
+)
 from pytest_kcontroller.infra.zookeeper.wipes import ARCHIVE_PREFIX, TIME_FILE, wipe_files
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -246,11 +251,20 @@ async def four_letter_word(
             reader, writer = await access.open(address)
             try:
                 writer.write(word.encode())
-                return (await reader.read(-1)).decode(errors="replace")
+                response = await _read_response(reader)
+                return response.decode(errors="replace")
             finally:
                 writer.close()
     except (OSError, TimeoutError):
         return ""
+
+
+async def _read_response(reader: asyncio.StreamReader) -> bytes:
+    """Reads until the server closes the connection, which a starting server may fail to do (ZOOKEEPER-5051)."""
+    response = await reader.read(len(NOT_SERVING))
+    if response == NOT_SERVING:
+        return response
+    return response + await reader.read()
 
 
 async def mode_of(address: Address, timeout_s: float = RESPONSE_TIMEOUT_S, access: Access = PLAIN) -> str | None:
