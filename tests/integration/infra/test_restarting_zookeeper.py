@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -16,6 +16,7 @@ from pytest_kcontroller.infra.zookeeper.access import frame
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
 from pytest_kcontroller.infra.zookeeper.relay import Relay
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.runtime.timeouts import within
 from tests.tools.waiting import wait_until_async
 
 LIMIT_S = 20
@@ -53,8 +54,9 @@ async def gets_session(address: Address) -> bool:
     reader, writer = await asyncio.open_connection(address.host, address.port)
     try:
         writer.write(NEW_SESSION)
-        with suppress(ConnectionResetError):
-            return bool(await asyncio.wait_for(reader.read(1), scaled(LIMIT_S)))
+        async with within(scaled(LIMIT_S)):
+            return bool(await reader.read(1))
+    except ConnectionResetError:
         return False
     finally:
         writer.close()
