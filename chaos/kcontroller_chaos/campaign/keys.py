@@ -285,7 +285,7 @@ THRESHOLDS = Section(
         Key(
             "choices_differed",
             "integer",
-            "choices that must differ from the built-in rule's, if a selector is chosen",
+            "chosen leaders that must differ from the built-in rule's, if a selector is chosen",
             0,
             minimum=0,
         ),

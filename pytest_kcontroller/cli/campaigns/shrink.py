@@ -32,7 +32,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("-o", "--output", type=arguments.nonempty_path, metavar="FILE", help=text)
     text = "runs without the violation before a candidate is rejected (default: 1 in simulation, 3 on real nodes)"
     add("--tries", "--plays", type=int, metavar="K", help=text)
-    add("--max-runs", type=int, default=500, metavar="N", help="stop after N runs (default: %(default)s)")
+    add(
+        "--max-runs",
+        type=int,
+        default=500,
+        metavar="N",
+        help="stop after N runs, then verify the written files (default: %(default)s)",
+    )
     text = "stop shrinking after S seconds (default: no limit in simulation, 1800 on real nodes)"
     add("--max-seconds", type=float, metavar="S", help=text)
     arguments.add_output(parser, "--out")  # -o names the campaign file
