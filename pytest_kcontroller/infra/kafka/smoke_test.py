@@ -41,7 +41,10 @@ async def try_release(version: str) -> tuple[float, Path]:
             try:
                 await broker.start()
                 await _until_controller(str(zookeeper.address))
-                return asyncio.get_running_loop().time() - began, jars
+                elapsed_s = asyncio.get_running_loop().time() - began
+                if settings.classes.write_timeout_s:
+                    await broker.stop()  # caches its classes, which a cluster's brokers only read
+                return elapsed_s, jars
             finally:
                 await broker.kill()
         finally:
