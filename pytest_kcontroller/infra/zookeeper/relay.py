@@ -36,7 +36,7 @@ class Relay:
     """Listens on a free port of `host` and forwards connections to `target`.
 
     `observer` creates an observer for each connection. If `access` has TLS, the relay adds it; clients connect in plain
-    text. `standalone` means that `target` is not in an ensemble.
+    text. `standalone` means that `target` is the only server; clients are then kept off it while it restarts.
     """
 
     def __init__(
@@ -126,6 +126,7 @@ class Relay:
 
         A starting server closes its clients' connections. For a few milliseconds, a standalone one fails to do so, and
         never responds on them either (ZOOKEEPER-5051). Such a client would wait until its session has expired.
+        A restart is noticed only if a connection failed while the server was down.
         """
         try:
             if self._standalone and self._target_down:
