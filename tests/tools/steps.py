@@ -1,8 +1,8 @@
 """A pytest plugin that splits a tier into two steps, so that no ZooKeeper session expires because of another test.
 
 `-m "not sessions"` selects the tests that keep a core busy: those marked `jvm` and `simulated`, and the unit tests. With
-`--dist loadgroup`, one worker starts with the tests of Spark and the other with the remaining `jvm` tests, so two Kafka
-clusters never run at once. The simulated tests then keep both workers busy until the end.
+`--dist loadgroup`, one worker starts with the tests of Spark and another with the remaining `jvm` tests, so two Kafka
+clusters never run at once. The simulated tests keep every other worker busy until the end.
 `-m sessions` selects the rest. These tests use real ZooKeeper sessions and mostly wait, so many workers can share two cores.
 """
 
