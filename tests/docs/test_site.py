@@ -53,6 +53,7 @@ def test_search_works_from_a_folder_without_network_requests(site: Path, browser
 def test_no_table_and_no_page_is_wider_than_the_screen(site: Path, browser: Any) -> None:
     """Each page is opened once and then resized, because opening is the slow part."""
     page = browser.new_page()
+    page.route("**/search_index.js", lambda route: route.abort())  # each page would index the whole site
     wide = {}
     for file in sorted(site.rglob("*.html")):
         page.set_viewport_size({"width": 1400, "height": 900})

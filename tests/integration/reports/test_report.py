@@ -26,6 +26,7 @@ from kcontroller_reports.output.overview import overview_text
 from kcontroller_reports.report import Report, check_output, write_report
 from kcontroller_reports.spark.session import ARCHIVE_AFTER_REPORTS, spark_jars
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.cache import cache_directory, copy_atomically
 from pytest_kcontroller.infra.jvm.class_data import ClassData
 from pytest_kcontroller.infra.jvm.java import find_java, shares_classes, spark_requirement
 from pytest_kcontroller.infra.timing import scaled
@@ -760,6 +761,7 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
     (other / "python3").write_text("#!/bin/sh\nexit 1\n")  # Spark's workers must not use the python3 on PATH
     (other / "python3").chmod(0o755)
     foreign = {"PATH": f"{other}:{os.environ['PATH']}", "PYSPARK_PYTHON": "/nonexistent", "GITHUB_STEP_SUMMARY": "/"}
+    shared_cache = cache_directory()
     monkeypatch.setenv("KCONTROLLER_CACHE", str(tmp_path / "cache"))
     java = find_java(spark_requirement())
     keeps = shares_classes(java)  # not with a Java that has no base class archive
@@ -792,6 +794,9 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
     ]  # fmt: skip
     assert (tmp_path / "out" / "report.html").is_file()
     assert list(temporary.iterdir()) == []
+
+    if now.cached and shared_cache:  # later tests start Spark sooner, and none has to write the archive again
+        copy_atomically(now.cached, shared_cache / "classes" / now.cached.name)
 
 
 @pytest.mark.slow
