@@ -2,7 +2,7 @@
 
 `-m "not sessions"` selects the tests that keep a core busy: those marked `jvm` and `simulated`, and the unit tests. With
 `--dist loadgroup`, one worker starts with the tests of Spark and another with the remaining `jvm` tests, so two Kafka
-clusters never run at once. The simulated tests keep every other worker busy until the end.
+clusters never run at once. The simulated tests fill the workers' remaining time.
 `-m sessions` selects the rest. These tests use real ZooKeeper sessions and mostly wait, so many workers can share two cores.
 """
 

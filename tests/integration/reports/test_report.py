@@ -8,6 +8,7 @@ import json
 import os
 import subprocess
 import sys
+from contextlib import suppress
 from html.parser import HTMLParser
 from importlib.resources import files
 from pathlib import Path
@@ -796,7 +797,8 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
     assert list(temporary.iterdir()) == []
 
     if now.cached and shared_cache:  # later tests start Spark sooner, and none has to write the archive again
-        copy_atomically(now.cached, shared_cache / "classes" / now.cached.name)
+        with suppress(OSError):  # a read-only cache only costs time
+            copy_atomically(now.cached, shared_cache / "classes" / now.cached.name)
 
 
 @pytest.mark.slow
