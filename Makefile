@@ -10,20 +10,24 @@ RUNS ?= runs
 REPORT ?= report
 RANGES ?= 1
 SCOPE ?= local
+MARKERS ?= not fast
 BIN := $(VENV)/bin
 # Most modules of the dependencies are never imported, and compiling them all takes longer than the install.
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile
 INSTALLED := $(VENV)/.kcontroller-installed
 DEV_TOOLS := $(VENV)/.kcontroller-dev-tools
-TOX := $(VENV)/.kcontroller-tox
+BENCH_TOOLS := $(VENV)/.kcontroller-bench-tools
+SUITE := $(BIN)/tox run -e suite -- tests --no-loadscope-reorder --durations=10
+# Without cached bytecode, each process would compile the whole package.
+unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help setup demo test test-slow test-jvm test-sessions test-installs test-all test-releases tox unit sim twin hunt lint docs bench generated sim-proof clean
 
 help:
 	@echo "make demo    set up, run the example selector under session expiry and a partition with seeds $(SEEDS), report"
-	@echo "make test    set up, lint, check types, run the fast tests on the built wheel"
-	@echo "make test-all   make test, then make test-slow"
-	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python, Wine"
+	@echo "make test    set up, check the style, run the fast tests"
+	@echo "make test-all   make test, make lint, then make test-slow"
+	@echo "make test-slow  all other tests, on the wheel: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python, Wine"
 	@echo "make test-releases  the fixture tests and examples of earlier releases, on this tree (SCOPE=sim, local or all)"
 	@echo "make unit    the unit tests and the rules of the code base"
 	@echo "make sim     the tests in simulated time"
@@ -33,13 +37,11 @@ help:
 	@echo "make sim-proof  check that simulation is deterministic and runs the real controller code"
 	@echo "make setup   only the environment, in $(VENV)"
 	@echo "make hunt    hunt for every mutant with explore.toml, and print the schedules needed"
-	@echo "make lint    only the style and the types"
+	@echo "make lint    the style, the import layers and the types"
 	@echo "make docs    the documentation as a site, in site/"
 	@echo "make clean   remove $(RUNS)/, $(REPORT)/ and caches (not $(VENV))"
 
-setup: $(INSTALLED)
-
-tox: $(TOX)
+setup tox: $(DEV_TOOLS)
 
 $(BIN)/python:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { \
@@ -53,18 +55,17 @@ $(BIN)/python:
 # A stamp is newer than pyproject.toml when the environment already holds what pyproject.toml asks for.
 $(INSTALLED): pyproject.toml | $(BIN)/python
 	@echo "installing everything into $(VENV) (Spark is 400 MB: this can take some minutes the first time)"
+	$(PIP) "pip>=25.1"
 	$(PIP) -e ".[all]"
 	@touch $@
 
 # The test dependencies, installed beside the editable package.
 $(DEV_TOOLS): $(INSTALLED)
-	$(PIP) "pip>=25.1"
-	$(PIP) --group test --group lint --group benchmark
+	$(PIP) --group dev
 	@touch $@
 
-# tox creates its own environments.
-$(TOX): | $(BIN)/python
-	$(PIP) "tox>=4.25"
+$(BENCH_TOOLS): $(DEV_TOOLS)
+	$(PIP) --group benchmark
 	@touch $@
 
 demo: $(INSTALLED)
@@ -74,29 +75,35 @@ demo: $(INSTALLED)
 	$(BIN)/kcontroller report $(RUNS)/demo -o $(REPORT)
 	@echo "the report is $(abspath $(REPORT))/report.html"
 
-# The short environments use the second core while `suite` installs and checks types.
-test: $(TOX)
-	$(BIN)/tox run-parallel --parallel all --parallel-live
+test: $(DEV_TOOLS)
+	$(BIN)/ruff check
+	$(BIN)/ruff format --check
+	$(BIN)/pytest -q -n 2 --dist loadfile --no-loadscope-reorder
 
 test-slow:
 	$(MAKE) --keep-going test-jvm test-sessions test-installs
 
-test-jvm test-sessions: test-%: $(TOX)
-	$(BIN)/tox run -e suite -- $*
+# Two steps, so that no JVM or simulation starves a ZooKeeper session (tests/tools/steps.py).
+# The third worker runs simulations while the tests of Kafka wait.
+test-jvm: $(DEV_TOOLS)
+	$(SUITE) -m "($(MARKERS)) and not sessions" --dist loadgroup -n 3
 
-# `suite` uses the cores while the user's projects wait for downloads and sessions.
-test-installs: $(TOX) $(INSTALLED)
-	KC_TEST_VENV="$(abspath $(VENV))" KC_TEST_STEPS=platforms \
-		$(BIN)/tox run-parallel --parallel 3 --parallel-live -e suite,lowest,newest,editable
+test-sessions: $(DEV_TOOLS)
+	$(SUITE) -m "($(MARKERS)) and sessions" --dist loadfile -n $${KC_TEST_WORKERS:-5} --ignore tests/unit
+
+test-installs: $(DEV_TOOLS)
+	$(BIN)/tox run-parallel --parallel 2 --parallel-live -e lowest,newest,platform-types,bare
 
 test-all:
 	$(MAKE) test
+	$(MAKE) lint
 	$(MAKE) test-slow
 
 test-releases: $(DEV_TOOLS)
+	$(PIP) --group ci
 	$(BIN)/python -m tests.tools.release_tests --scope $(SCOPE)
 
-# For quick feedback: one environment, no wheel and no Java.
+# For quick feedback, without Java.
 unit: $(DEV_TOOLS)
 	$(BIN)/pytest tests/unit tests/meta -m "not slow" -q -n 2 --dist loadfile
 
@@ -109,7 +116,7 @@ hunt: $(DEV_TOOLS)
 twin: $(DEV_TOOLS)
 	$(BIN)/pytest tests/fidelity --kc-scenarios chaos/kcontroller_chaos/conformance/data -q -n 2
 
-bench: $(DEV_TOOLS)
+bench: $(BENCH_TOOLS)
 	@failed=; for benchmark in benchmarks/*.py; do \
 	  echo "== $$benchmark"; $(BIN)/python "$$benchmark" || failed+=" $$benchmark"; done; \
 	  test -z "$$failed" || { echo "not measured, for the reasons above:$$failed" >&2; exit 1; }
@@ -117,13 +124,13 @@ bench: $(DEV_TOOLS)
 generated: $(INSTALLED)
 	$(BIN)/python tests/tools/generated.py
 
-lint: $(TOX)
-	$(BIN)/tox run -e lint,suite -- types
+lint: $(DEV_TOOLS)
+	$(BIN)/tox run -e lint,types
 
-docs: $(TOX)
+docs: $(DEV_TOOLS)
 	$(BIN)/tox run -e docs
 
-sim-proof: $(TOX)
+sim-proof: $(DEV_TOOLS)
 	$(BIN)/tox run -e sim-proof
 
 clean:

@@ -1,4 +1,4 @@
-"""Measures how many random mutations of the verdict code the fast tests catch.
+"""Measures how many random mutations of the verdict code the related tests catch.
 
     python benchmarks/verdict_mutations.py [NUMBER ...] [--count 40] [--seed 1] [--tests PATH ...] [--limit-s 60]
         [--jobs 1] [--state DIRECTORY] [--json]
@@ -75,7 +75,8 @@ TESTS = (
     "tests/integration/cli",
 )
 """The folders and files that test that code."""
-FAST = "not slow and not jvm"
+MARKERS = "not exhaustive and not jvm"
+"""Outside the unit tests, `slow` ones are left out too."""
 PACKAGE_PARENTS = ("plugins", "chaos", "reports")
 PRODUCT = package_directory().parent
 QUICK_S = 0.5
@@ -110,7 +111,9 @@ class Result:
 
 
 def parse_arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description="measure how many mutations of the verdict code the fast tests catch")
+    parser = argparse.ArgumentParser(
+        description="measure how many mutations of the verdict code the related tests catch"
+    )
     parser.add_argument("numbers", nargs="*", type=int, metavar="NUMBER", help="default: all")
     parser.add_argument("--count", type=int, default=40, help="mutations to draw (default: %(default)s)")
     parser.add_argument("--seed", type=int, default=1, help="of the draw (default: %(default)s)")
@@ -184,10 +187,14 @@ def probe(sources: Mapping[str, str], path: str, state: Path) -> Session:
     stored = state / f"probe-{path.replace('/', '-')}.json"
     if stored.exists():
         return Session(**json.loads(stored.read_text()))
-    markers = f"{FAST} and not sessions" if Path(path).is_dir() else FAST
+    markers = MARKERS
+    if not path.startswith("tests/unit/"):
+        markers += " and not slow"
+    if Path(path).is_dir():
+        markers += " and not sessions"
     session = run_pytest(sources, ["-m", markers, path])
     if session.status not in (0, 1) or not session.passed:
-        sys.exit(f"the fast tests in {path} do not run:\n{session.output}")
+        sys.exit(f"the related tests in {path} do not run:\n{session.output}")
     for test in session.failed:
         print(f"left out, because it fails without a mutation: {test}", file=sys.stderr)
     stored.write_text(json.dumps(asdict(session)))
@@ -261,7 +268,7 @@ def run_pytest(
 
         import_path = [copy, *(copy / folder for folder in PACKAGE_PARENTS), Path.cwd()]
         environment = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, import_path)), DIRECTORY_VARIABLE: scratch}
-        command = [sys.executable, "-P", "-m", "pytest", "-p", "mutation_plugin", "-q", "--tb=line", "-m", FAST]
+        command = [sys.executable, "-P", "-m", "pytest", "-p", "mutation_plugin", "-q", "--tb=line", "-m", MARKERS]
         command += [f"--basetemp={copy / 'tmp'}", "-o", f"cache_dir={copy / 'cache'}", *arguments]
         with subprocess.Popen(command, env=environment, stdout=output, stderr=output, process_group=0) as process:
             _, status, usage = os.wait4(process.pid, 0)

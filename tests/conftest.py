@@ -12,14 +12,18 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, settings
 
-from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.runner.provenance import COMMIT_VARIABLE, MARKERS
 from pytest_kcontroller.infra.cache import CACHE_VARIABLE, cache_directory
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.exhaustive import names_of, read_entries
-from tests.tools.required import skip_or_fail
+from tests.tools.required import import_from_ci_group, skip_or_fail
 
-pytest_plugins = ["pytester", "tests.tools.kafka_sources", "tests.tools.notes", "tests.tools.steps"]
+pytest_plugins = [
+    "pytester",
+    "tests.tools.kafka_sources",
+    "tests.tools.notes",
+    "tests.tools.steps",
+    "tests.tools.tiers",
+]
 pytest.register_assert_rewrite(
     "tests.integration.fixtures.cluster.records_scenarios",
     "tests.tools.elections",
@@ -40,29 +44,19 @@ if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
 for variable in (COMMIT_VARIABLE, *MARKERS):
     os.environ.pop(variable, None)
 
+# Options such as `-k` are not meant for the pytest sessions that tests start.
+os.environ.pop("PYTEST_ADDOPTS", None)
+# Without cached bytecode, each process that a test starts would compile the whole package.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+
 CACHE_DIRECTORY = str(cache_directory() or "")
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")
-SLOW_FIXTURES = frozenset({"browser", "in_containers", "kafka_release", "shared_kafka_release", "zookeeper_image"})
-"""Fixtures that need more than Python and Java."""
-EXHAUSTIVE = frozenset(read_entries())
 
 
 @pytest.hookimpl(tryfirst=True)  # before pytest-timeout reads its option
 def pytest_configure(config: pytest.Config) -> None:
     if config.option.timeout is None:
         config.option.timeout = scaled(float(config.getini("timeout")))
-
-
-@pytest.hookimpl(tryfirst=True)  # before `-m` selects
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Marks a test `slow` if it needs Docker, a Kafka release or a browser, and marks the `exhaustive` ones."""
-    for item in items:
-        parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
-        on_slow_backend = any(isinstance(value, Backend) and value.requirement for value in parameters)
-        if on_slow_backend or SLOW_FIXTURES.intersection(getattr(item, "fixturenames", ())):
-            item.add_marker(pytest.mark.slow)
-        if EXHAUSTIVE & names_of(item.nodeid) and item.get_closest_marker("slow"):
-            item.add_marker(pytest.mark.exhaustive)
 
 
 @pytest.fixture
@@ -79,7 +73,7 @@ def browser() -> Iterator[Any]:
     program = next((found for name in BROWSERS if (found := shutil.which(name))), None)
     if program is None:
         skip_or_fail("chromium", f"none of {', '.join(BROWSERS)} is on the path")
-    sync_api = pytest.importorskip("playwright.sync_api")
+    sync_api = import_from_ci_group("playwright.sync_api")
     with sync_api.sync_playwright() as playwright:
         started = playwright.chromium.launch(executable_path=program, args=["--no-sandbox"])
         yield started

@@ -12,7 +12,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import duckdb
 import pytest
 from examples import OF_TESTS, of, passed
 from pages import PAGES, ROOT, Block, Command, blocks, commands
@@ -21,6 +20,7 @@ from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller import cli
 from pytest_kcontroller.fixtures.options import OPTIONS
 from tests.tools.programs import run_pytest
+from tests.tools.required import import_from_ci_group
 
 PARSER = cli._parser(cli._commands())
 
@@ -31,7 +31,7 @@ def named(found: Block | Command) -> str:
 
 @pytest.mark.slow
 def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
-    """The README's example runs as a walk-through, in test_fixture_examples.py."""
+    """The README's example runs in tests/acceptance."""
     examples = [block for block in of("python") if block.page != ROOT / "README.md"]
     assert len({block.page for block in examples}) > 3
     written = sum(len(re.findall(r"(?m)^ *def test_", block.text)) for block in examples)
@@ -90,7 +90,8 @@ def test_make_targets_in_the_readme_exist(tmp_path: Path) -> None:
     )
     assert ran.returncode == 0, ran.stderr
     assert re.search(r"kcontroller campaign run \S*demote\.toml", ran.stdout)
-    assert "tox run" in ran.stdout
+    assert f"{tmp_path}/venv/bin/pytest" in ran.stdout
+    assert ran.stdout.count(".[all]") == 1, "both commands share one install of Spark"
 
 
 def test_every_kind_of_block_is_known() -> None:
@@ -100,6 +101,7 @@ def test_every_kind_of_block_is_known() -> None:
 
 
 def test_the_store_query_counts_the_stored_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    duckdb = import_from_ci_group("duckdb")
     (query,) = (block.text for block in blocks() if block.language == "sql")
     (tmp_path / "store").symlink_to(ROOT / "tests/data/stored_stores/format-1")
     monkeypatch.chdir(tmp_path)

@@ -1,4 +1,4 @@
-"""Executes the examples of the README, Getting started, three guides, and the fixture reference."""
+"""Executes the examples of Getting started, three guides, and the fixture reference."""
 
 from __future__ import annotations
 
@@ -14,6 +14,9 @@ from pages import ROOT, blocks, commands
 
 from tests.tools.projects import install
 
+KAFKA_GUIDE = blocks(ROOT / "docs/guides/kafka.md")
+WRITE = "            write_invoice(servers, invoices, order)\n"
+
 
 @pytest.mark.slow
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
@@ -24,13 +27,8 @@ def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     passed(ran, tests=12)
 
 
-@pytest.mark.parametrize(
-    ("page", "statuses"),
-    [("README.md", [0]), ("docs/guides/cluster.md", [1, 0])],
-    ids=["readme", "guide"],
-)
-def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], page: str, statuses: list[int]) -> None:
-    assert walk_through(docs_project([]), ROOT / page) == statuses
+def test_the_cluster_guide_prints_what_it_shows(docs_project: Callable[..., Any]) -> None:
+    assert walk_through(docs_project([]), ROOT / "docs/guides/cluster.md") == [1, 0]
 
 
 @pytest.mark.slow
@@ -79,33 +77,41 @@ def walk_through(project: Any, page: Path) -> list[int]:
     return seen
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.jvm
 def test_the_kafka_guide_finds_the_loss_and_fixes_it(docs_project: Callable[..., Any]) -> None:
-    """Its test fails for a service that commits first, ignores a delivery error or bills twice."""
-    page = blocks(ROOT / "docs/guides/kafka.md")
-    project = docs_project([block for block in page if block.title])
-    (first, *shown), (second, _) = (block.text.splitlines() for block in page if block.language == "console")
+    project = docs_project([block for block in KAFKA_GUIDE if block.title])
+    (first, *shown), (second, _) = (block.text.splitlines() for block in KAFKA_GUIDE if block.language == "console")
 
     ran = project.pytest(*first.split()[2:])
     printed = without_numbers(_stable(ran.stdout))
     assert [line for line in shown if line != "..." and without_numbers(_stable(line)) not in printed] == [], ran.stdout
 
-    (diff,) = (block.text.splitlines(keepends=True) for block in page if block.language == "diff")
-    before, after = ("".join(line[1:] for line in diff if line[0] != other) for other in "+-")
-    file = project.path / "billing.py"
-    file.write_text(fixed := file.read_text().replace(before, after))
+    (project.path / "billing.py").write_text(fixed_billing())
     passed(project.pytest(*second.split()[2:]), tests=2)
 
-    write = "            write_invoice(servers, invoices, order)\n"
-    for correct, bug, check in (
-        ("raise KafkaException(errors[0])", "print(errors[0])", "nothing-lost"),
-        (write, write * 2, "no-duplicates"),
-    ):
-        file.write_text(fixed.replace(correct, bug))
-        ran = project.pytest("--tb=short", "-k", "cut-off", "test_billing.py")
-        assert re.findall(r"^E .*violated: (\S+)\nE +b'first' ", ran.stdout, re.MULTILINE) == [check], ran.stdout
-        assert ran.stdout.count("\nE   violated: ") == 0, ran.stdout
+
+@pytest.mark.exhaustive
+@pytest.mark.jvm
+@pytest.mark.parametrize(
+    ("correct", "bug", "check"),
+    [("raise KafkaException(errors[0])", "print(errors[0])", "nothing-lost"), (WRITE, WRITE * 2, "no-duplicates")],
+    ids=["ignores-a-delivery-error", "bills-twice"],
+)
+def test_the_kafka_guide_finds_other_bugs(docs_project, correct, bug, check):
+    project = docs_project([block for block in KAFKA_GUIDE if block.title])
+    (project.path / "billing.py").write_text(fixed_billing().replace(correct, bug))
+    ran = project.pytest("--tb=short", "-k", "cut-off", "test_billing.py")
+    assert re.findall(r"^E .*violated: (\S+)\nE +b'first' ", ran.stdout, re.MULTILINE) == [check], ran.stdout
+    assert ran.stdout.count("\nE   violated: ") == 0, ran.stdout
+
+
+def fixed_billing() -> str:
+    """The service of the Kafka guide, after the guide's diff."""
+    (service,) = (block.text for block in KAFKA_GUIDE if block.title == "billing.py")
+    (diff,) = (block.text.splitlines(keepends=True) for block in KAFKA_GUIDE if block.language == "diff")
+    before, after = ("".join(line[1:] for line in diff if line[0] != other) for other in "+-")
+    return service.replace(before, after)
 
 
 @pytest.mark.slow
@@ -116,7 +122,7 @@ def test_the_sasl_example_passes(docs_project):
 
 
 def test_the_test_of_the_kafka_guide_is_short() -> None:
-    (test,) = (block for block in blocks(ROOT / "docs/guides/kafka.md") if block.title == "test_billing.py")
+    (test,) = (block for block in KAFKA_GUIDE if block.title == "test_billing.py")
     assert len(test.text.splitlines()) <= 25
 
 

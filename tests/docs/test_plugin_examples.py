@@ -61,7 +61,7 @@ def without_figures(text: str) -> str:
     return " ".join(re.sub(r"\d[\d.]*", "N", text).split())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callable[..., Any]) -> None:
     new, generated, failing, fixed, campaign, comparison, *_ = [
@@ -104,7 +104,7 @@ def test_the_guides_strategy_passes_its_test(docs_project: Callable[..., Any]) -
     passed(project.pytest(), tests=1)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_the_guide_drains_a_broker_and_compares_two_plans(docs_project: Callable[..., Any]) -> None:
     page = blocks(ROOT / "docs/guides/draining.md")

@@ -33,12 +33,12 @@ def test_the_guides_failover_test_passes(docs_project: Callable[..., Any]) -> No
     passed(run_as_shown(docs_project(FILES), CONSOLE[0], status=0), tests=1)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_guides_campaign_finds_a_split_brain(docs_project: Callable[..., Any]) -> None:
     run_as_shown(docs_project(FILES), CONSOLE[1], status=1)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_guides_campaign_holds_with_an_epoch(docs_project: Callable[..., Any]) -> None:
     project = docs_project(FILES)
     (fix,) = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
@@ -47,7 +47,7 @@ def test_the_guides_campaign_holds_with_an_epoch(docs_project: Callable[..., Any
     run_as_shown(project, CONSOLE[2], status=0)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_partition_between_nodes_gives_two_leaders(docs_project: Callable[..., Any]) -> None:
     (console,) = [block for block in blocks(REFERENCE) if block.language == "console"]
     run_as_shown(docs_project([block for block in blocks(REFERENCE) if block.title]), console, status=1)

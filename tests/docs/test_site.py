@@ -12,6 +12,7 @@ import pytest
 from pages import ROOT
 
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.required import import_from_ci_group
 
 pytestmark = pytest.mark.simulated
 
@@ -23,7 +24,7 @@ TOO_WIDE = """() => [...document.querySelectorAll('.md-typeset table')].filter(
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    pytest.importorskip("material")
+    import_from_ci_group("material")
     out = tmp_path_factory.mktemp("site")
     build = [sys.executable, "-m", "mkdocs", "build", "--strict", "--quiet", "--site-dir", str(out)]
     result = subprocess.run(
@@ -38,6 +39,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return out
 
 
+@pytest.mark.exhaustive
 def test_search_works_from_a_folder_without_network_requests(site: Path, browser: Any) -> None:
     page = browser.new_page(viewport={"width": 1400, "height": 900})
     requests: list[str] = []
@@ -50,6 +52,7 @@ def test_search_works_from_a_folder_without_network_requests(site: Path, browser
     assert [url for url in requests if not url.startswith(("file:", "data:"))] == []
 
 
+@pytest.mark.exhaustive
 def test_no_table_and_no_page_is_wider_than_the_screen(site: Path, browser: Any) -> None:
     """Each page is opened once and then resized, because opening is the slow part."""
     page = browser.new_page()

@@ -95,7 +95,7 @@ def test_every_shell_step_runs_as_written(tmp_path):
     assert "held" in (tmp_path / "report/summary.md").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_failing_test_fails_its_job(tmp_path):
     pytest.importorskip("pip", reason="the workflow needs pip")
     (tmp_path / "test_service.py").write_text("def test_zookeeper(zk):\n    assert zk.create('/a') == '/b'\n")

@@ -14,12 +14,14 @@ from kcontroller_chaos.conformance.recordings import Recording, builtin_recordin
 from pytest_kcontroller.errors import UsageError
 from tests.fidelity.evaluation import why_not_run
 from tests.fidelity.vectors import Vector, VectorFileError, load, shared
+from tests.tools.tiers import exhaustive
 
 VECTORS = pytest.StashKey[list[Vector]]()
 SCENARIOS = pytest.StashKey[list[Recording]]()
 
 REAL_RECORDS = ("1006", "1029", "cancellations")
 """The recordings that also run with real processes, at several seconds each. `make twin` runs all of them."""
+REAL_IN_CI = "cancellations"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -66,9 +68,11 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if "vector" in names:
         run = [vector for vector in _vectors(config) if why_not_run(vector) is None]
         metafunc.parametrize("vector", [pytest.param(vector, id=vector.id) for vector in run])
-    for name, records in (("simulated", _simulated), ("real", _real)):
-        if name in names:
-            metafunc.parametrize(name, [pytest.param(record, id=record.name) for record in records(config)])
+    if "simulated" in names:
+        metafunc.parametrize("simulated", _simulated(config), ids=lambda record: record.name)
+    if "real" in names:
+        cases = [record if record.name == REAL_IN_CI else exhaustive(record) for record in _real(config)]
+        metafunc.parametrize("real", cases, ids=lambda record: record.name)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

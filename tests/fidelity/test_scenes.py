@@ -34,7 +34,7 @@ async def _run_scenes(testbed: Testbed, vectors: Sequence[Vector]) -> dict[str, 
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("config", [{}, REBALANCING], ids=["plain", "rebalancing"])
 def test_scenes_on_a_real_zookeeper(config: Mapping[str, Any], tmp_path: Path) -> None:
     scenes = [v for v in shared() if why_not_run(v) is None and scene_of(v) is not None and config_of(v) == config]

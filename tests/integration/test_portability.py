@@ -58,12 +58,12 @@ def test_the_calls_are_really_removed(run):
     assert run("-c", check) == ""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_simulated_campaign_runs(run):
     assert "held" in run(*KCONTROLLER, "campaign", "run", SMOKE, "--backend", "sim", "--seeds", "1")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.jvm
 def test_a_bug_is_hunted_replayed_shrunk_and_reported(run, tmp_path):
     pytest.importorskip("pyspark", reason="the report needs the extra [reports]")
@@ -76,7 +76,7 @@ def test_a_bug_is_hunted_replayed_shrunk_and_reported(run, tmp_path):
     assert json.loads((tmp_path / "report/summary.json").read_text())["runs"]["violated"] == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_simulated_fixtures_and_campaign_items_run(run, tmp_path):
     (tmp_path / "test_it.py").write_text(
         "def test_failover(kcluster, zk):\n"
@@ -89,7 +89,7 @@ def test_simulated_fixtures_and_campaign_items_run(run, tmp_path):
     assert "2 passed" in run(*PYTEST, "test_it.py", "smoke.toml", "--kc-backend=sim", "--kc-seed=1")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_plugin_tools_run(run, tmp_path):
     (tmp_path / "mine.py").write_text(PLUGIN)
     (tmp_path / "view.json").write_text('{"assignment": {"replicas": [7]}, "isr": [7], "brokers": [{"id": 7}]}')

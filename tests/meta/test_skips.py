@@ -32,7 +32,7 @@ REASONS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_skip_reasons_name_the_missing_tool(tmp_path: Path) -> None:
     bare_machine = {"PATH": str(tmp_path), "HOME": str(tmp_path), "DOCKER_HOST": f"unix://{tmp_path}/docker.sock"}
     bare_machine["KCONTROLLER_KAFKA_JARS"] = str(tmp_path / "no-jars")  # jgo could download them

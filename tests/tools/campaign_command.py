@@ -10,6 +10,8 @@ from typing import Any
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
+SMOKE = Path(__file__).parents[1] / "data/campaigns/smoke_for_busy_hosts.toml"
+
 
 def campaign(*arguments: object, out: Path) -> subprocess.CompletedProcess[str]:
     command = ["campaign", "run", *map(str, arguments), "--out", out.name]  # a relative path, as users pass it

@@ -1,6 +1,6 @@
 """A pytest plugin that keeps a passing run free of notes: a test that provokes a note calls `take_notes`.
 
-Any other note fails a test of the fast tier. That of a slow test, which may be due to its tools, stays in the summary.
+Any other note fails the test. That of a `slow` test, which may be due to its tools, only stays in the summary.
 """
 
 from __future__ import annotations

@@ -4,7 +4,9 @@ prerequisite.
 
 from __future__ import annotations
 
+import importlib
 import os
+from types import ModuleType
 from typing import NoReturn
 
 import pytest
@@ -15,3 +17,11 @@ def skip_or_fail(name: str, reason: str) -> NoReturn:
     if name in os.environ.get("KC_TEST_REQUIRE", "").split(","):
         pytest.fail(f"{reason}; KC_TEST_REQUIRE requires {name}")
     pytest.skip(reason)
+
+
+def import_from_ci_group(module: str) -> ModuleType:
+    """Imports one of the large packages that tox installs and `make setup` does not."""
+    try:
+        return importlib.import_module(module)
+    except ModuleNotFoundError:
+        skip_or_fail("ci-group", f"{module} is not installed: use tox, or run `pip install --group ci`")

@@ -1,4 +1,4 @@
-"""A pytest plugin that splits a tier into two steps, so that no ZooKeeper session expires because of another test.
+"""A pytest plugin that splits the suite into two steps, so that no ZooKeeper session expires because of another test.
 
 `-m "not sessions"` selects the tests that keep a core busy: those marked `jvm` and `simulated`, and the unit tests. With
 `--dist loadgroup`, one worker starts with the tests of Spark and another with the remaining `jvm` tests, so two Kafka
@@ -8,9 +8,8 @@ clusters never run at once. The simulated tests fill the workers' remaining time
 
 from __future__ import annotations
 
-import math
 from collections import Counter
-from pathlib import Path
+from collections.abc import Generator
 
 import pytest
 
@@ -19,8 +18,6 @@ from pytest_kcontroller.infra.jvm.java import JAVA_VARIABLE
 
 pytest_plugins = ["tests.tools.garbage"]
 
-DURATIONS = Path(__file__).parents[1] / "data" / "durations.tsv"
-"""Seconds, group and file for the slow tier. Long files start first, so that the workers finish together."""
 JVM, SIMULATED, SESSIONS = "jvm", "simulated", "sessions"
 JVM_FIXTURES = frozenset({"kafka_release", "shared_kafka_release", "spark", "spark_cluster", "hdfs"})
 SPARK_FOLDERS = ("tests/integration/reports/", "tests/integration/spark/")
@@ -51,30 +48,28 @@ def worker_group(item: pytest.Item) -> str:
     return "spark" if item.nodeid.startswith(SPARK_FOLDERS) else JVM
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--store-durations", type=Path, metavar="FILE", help="record each file's duration in this table")
+def start_long_files_first(items: list[pytest.Item]) -> None:
+    """Lets the workers finish together. A file is long if a test raises its timeout, or if many tests are slow."""
+    with_timeout = {item.path for item in items if item.get_closest_marker("timeout")}
+    slow_tests = Counter(item.path for item in items if item.get_closest_marker("slow"))
+
+    def priority(item: pytest.Item) -> tuple[int, ...]:
+        if item.stash[GROUP] == JVM:
+            return (1,)  # these keep their order, because the files of a folder share a Spark session
+        return (0, item.path in with_timeout, slow_tests[item.path])
+
+    items.sort(key=priority, reverse=True)
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    if (path := config.option.store_durations) and not hasattr(config, "workerinput"):
-        config.pluginmanager.register(Recorder(path))
-
-
-@pytest.hookimpl(tryfirst=True)  # before `-m` selects, and before xdist reads its marker
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+@pytest.hookimpl(wrapper=True)  # marks before `-m` selects, and before xdist reads its marker
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None]:
     for item in items:
-        group = item.stash[GROUP] = group_of(item)
-        item.add_marker(group)
+        item.stash[GROUP] = group_of(item)
+        item.add_marker(item.stash[GROUP])
         item.add_marker(pytest.mark.xdist_group(worker_group(item)))
-        item.user_properties.append(("group", group))
+    yield
     if hasattr(config, "workerinput"):
-        known = read_durations(DURATIONS)
-
-        def expected_s(item: pytest.Item) -> float:
-            group = item.stash[GROUP]
-            return math.inf if group == JVM else known[group, item.nodeid.partition("::")[0]]
-
-        items.sort(key=expected_s, reverse=True)
+        start_long_files_first(items)
 
 
 @pytest.fixture(autouse=True)
@@ -82,23 +77,3 @@ def simulated_tests_start_no_server(request: pytest.FixtureRequest) -> None:
     """Makes a test fail at once if it is marked `simulated` but needs a real ZooKeeper."""
     if request.node.stash[GROUP] == SIMULATED and not request.node.nodeid.startswith(WITHOUT_SERVERS):
         request.getfixturevalue("monkeypatch").setenv(JAVA_VARIABLE, "/mark-this-test-sessions-or-jvm")
-
-
-def read_durations(path: Path) -> Counter[tuple[str, str]]:
-    rows = [line.split("\t") for line in path.read_text().splitlines()] if path.exists() else []
-    return Counter({(group, file): float(seconds) for seconds, group, file in rows})
-
-
-class Recorder:
-    """Replaces the durations of the files that ran, and keeps the others."""
-
-    def __init__(self, path: Path) -> None:
-        self._path, self._seconds = path, Counter[tuple[str, str]]()
-
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if group := dict(report.user_properties).get("group"):  # the report of a crashed worker has none
-            self._seconds[group, report.nodeid.partition("::")[0]] += report.duration
-
-    def pytest_sessionfinish(self) -> None:
-        merged = Counter({**read_durations(self._path), **self._seconds})
-        self._path.write_text("".join(f"{s:.0f}\t{group}\t{file}\n" for (group, file), s in merged.most_common()))

@@ -1,4 +1,4 @@
-"""A plugin author's steps on CPython for Windows, under Wine. `make test-installs` runs them."""
+"""A plugin author's steps on CPython for Windows, under Wine."""
 
 import os
 import re
@@ -6,12 +6,13 @@ import shlex
 
 import pytest
 
+from pytest_kcontroller.infra.timing import scaled
 from tests.docs.pages import ROOT, blocks, commands
 from tests.tools.programs import run_kcontroller
 from tests.tools.projects import install
 from tests.tools.wine import running_wine
 
-pytestmark = [pytest.mark.slow, pytest.mark.simulated]
+pytestmark = [pytest.mark.slow, pytest.mark.simulated, pytest.mark.timeout(scaled(600))]
 
 GETTING_STARTED = ROOT / "docs/index.md"
 
@@ -90,6 +91,7 @@ def test_getting_started_gives_the_histories_of_linux(project):
     assert project.histories("builtin-windows") == project.histories("builtin-linux")
 
 
+@pytest.mark.exhaustive
 def test_a_new_plugin_passes_until_it_is_broken_and_the_failure_replays(project):
     project.on_windows("kcontroller", "plugins", "new", "sticky")
     project.path /= "sticky"
@@ -113,6 +115,7 @@ def test_a_new_plugin_passes_until_it_is_broken_and_the_failure_replays(project)
         assert project.histories(folder) == project.histories("linux"), folder
 
 
+@pytest.mark.exhaustive
 def test_a_real_backend_names_the_alternatives(project):
     (project.path / "test_cluster.py").write_text("def test_cluster(kcluster): pass\ndef test_other(): pass\n")
     output = project.on_windows("pytest", "-q", status=1)

@@ -41,7 +41,7 @@ def test_help_names_no_file_of_the_checkout(name: str) -> None:
     assert not re.search(r"chaos/campaigns|docs/examples", COMMANDS[name].format_help())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "name",
     [

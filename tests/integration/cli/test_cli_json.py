@@ -98,7 +98,7 @@ def test_replay_counts_reproductions(first_failure: tuple[Path, dict[str, Any]])
     assert (again["came_back"], again["original"]["verdict"], again["differences"]) == (2, "violated", [])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hunt_reports_its_finding_and_next_seed(tmp_path: Path) -> None:
     value = document("hunt", ZOMBIE, "--mutant", "KAFKA-6082", "--from-seed", 7, folder=tmp_path)
     assert (value["status"], value["counted"], value["next_seed"]) == (1, {"violated": 1}, 8)

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 
@@ -60,7 +61,7 @@ def kcontroller(directory: Path, arguments: str) -> tuple[int, str]:
     return done.returncode, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize(("backend", "plugin"), [("sim", "plugins.inner"), ("process", "mine")])
+@pytest.mark.parametrize(("backend", "plugin"), [("sim", "plugins.inner"), exhaustive("process", "mine")])
 def test_run_and_replay(project: Path, backend: str, plugin: str) -> None:
     status, output = kcontroller(project, f"campaign run short.toml --backend {backend} --plugin {plugin}")
     assert status == UNKNOWN, output

@@ -14,7 +14,7 @@ from tests.tools.programs import run_kcontroller, run_pytest
 from tests.tools.projects import install
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", ["selector", "strategy"])
 def test_it_passes_as_generated(kind: str, tmp_path: Path) -> None:
     assert run_kcontroller("plugins", "new", "my-rule", "--kind", kind, cwd=tmp_path).returncode == 0

@@ -19,6 +19,7 @@ import pytest
 
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
@@ -98,7 +99,7 @@ def test_reports_events_and_stops_on_ctrl_c(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGKILL])
+@pytest.mark.parametrize("number", [signal.SIGTERM, exhaustive(signal.SIGHUP), exhaustive(signal.SIGKILL)])
 @pytest.mark.usefixtures("hangups")
 def test_other_signals_clean_up(number: signal.Signals, tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1", "--json") as cluster:
@@ -117,7 +118,7 @@ def test_other_signals_clean_up(number: signal.Signals, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("form", ["text", "json"])
+@pytest.mark.parametrize("form", ["text", exhaustive("json")])
 def test_stops_when_stdout_is_closed(form: str, tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1", *(["--json"] if form == "json" else [])) as cluster:
         cluster.until(r'"event": "up"' if form == "json" else r"^  node 0")
@@ -175,7 +176,7 @@ def test_zookeeper_exit_gives_status_6(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["kept"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("form", ["text", "json"])
 def test_reports_ids_and_racks(form: str, tmp_path: Path) -> None:
     arguments = ("--nodes", "1001,1002", "--racks", "1001=a", "--topic", "orders:2:2")
@@ -191,7 +192,7 @@ def test_reports_ids_and_racks(form: str, tmp_path: Path) -> None:
         assert cluster.process.wait() == 130
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_keep_preserves_the_files(tmp_path: Path) -> None:
     kept = tmp_path / "kept"
     with up(tmp_path, "--nodes", "1", "--keep", str(kept)) as cluster:

@@ -74,6 +74,7 @@ def test_own_and_built_in_workloads_share_a_topic(tmp_path: Path) -> None:
     assert [verdicts["figures"][f"records_{name}"] for name in ("lost", "duplicated", "skipped")] == [0, 0, 0]
 
 
+@pytest.mark.exhaustive
 def test_a_group_that_commits_first_skips_and_one_that_commits_last_repeats(
     kafka_release: KafkaReleases, tmp_path: Path
 ) -> None:

@@ -60,6 +60,7 @@ def test_tools_of_3_9_1_send_requests(kcluster_module: KCluster, kafka_release: 
     assert config_of(kcluster_module, "brokers/1") == {"leader.replication.throttled.rate": "9"}
 
 
+@pytest.mark.exhaustive
 def test_tools_of_2_8_2_write_znodes(kcluster_module: KCluster, kafka_release: Any, tmp_path: Path) -> None:
     kafka, zookeeper = kafka_release("2.8.2"), ("--zookeeper", kcluster_module.zookeeper)
     output = kafka.tool("kafka-topics", *zookeeper, "--create", "--topic", "old", "--replica-assignment", "0:1")

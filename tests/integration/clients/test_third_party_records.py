@@ -205,6 +205,7 @@ def test_oversized_and_truncated_requests_affect_only_their_connection(cluster: 
     assert any(f"frame length {MAX_FRAME + 1}" in why for why in rejections(cluster))
 
 
+@pytest.mark.exhaustive
 def test_acknowledged_records_survive_a_leader_kill(cluster: KCluster, kafka_release: Any, tmp_path: Path) -> None:
     clients: dict[str, tuple[Callable[[str, str, threading.Event], Log], Callable[[str, str], Log]]] = {
         "kafka-python": (write_with_kafka_python, read_with_kafka_python),

@@ -18,6 +18,7 @@ from pytest_kcontroller.cluster.capabilities import REPORTS, Capability
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.real import RunStart
+from tests.tools.tiers import exhaustive
 
 LIMIT_S = 60
 JVM_SESSION_MS = 6000
@@ -54,9 +55,9 @@ class OnBackend:
 
 
 def on_those_with(needed: Iterable[Capability[object]]) -> pytest.MarkDecorator:
-    """Parametrizes a test over the backends that have these capabilities."""
-    supported = backends.with_capabilities(needed)
-    return pytest.mark.parametrize("on_backend", supported, indirect=True, ids=lambda backend: backend.name)
+    """Parametrizes a test over the backends that have these capabilities. Docker and Kafka are exhaustive."""
+    cases = [exhaustive(backend) if backend.requirement else backend for backend in backends.with_capabilities(needed)]
+    return pytest.mark.parametrize("on_backend", cases, indirect=True, ids=lambda backend: backend.name)
 
 
 on_sim_and_process = pytest.mark.parametrize(

@@ -11,8 +11,9 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.integration.cluster.conftest import LIMIT_S, OnBackend, on_sim_and_process
+from tests.tools.tiers import exhaustive
 
-BUILTIN_BACKENDS = [backends.backend(name) for name in ("sim", "process", "docker")]
+BUILTIN_BACKENDS = [backends.simulated(), backends.backend("process"), exhaustive(backends.backend("docker"))]
 
 
 @pytest.mark.slow

@@ -240,6 +240,7 @@ def test_infrastructure_that_exited_while_idle_is_not_reused(tmp_path: Path) -> 
     assert first != second
 
 
+@pytest.mark.exhaustive
 def test_changed_proxy_selection_prevents_reuse(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The same holds for the ZooKeeper and Java variables."""
     observed = []

@@ -107,6 +107,7 @@ def test_capabilities_former_names_link_reset_and_expiry(on_backend: Any) -> Non
 
 
 @pytest.mark.slow
+@on_those_with([])
 def test_cut_off_node_is_disconnected_once_its_client_times_out(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(0)
@@ -120,6 +121,7 @@ def test_cut_off_node_is_disconnected_once_its_client_times_out(on_backend: Any)
 
 
 @pytest.mark.slow
+@on_those_with([])
 def test_killed_node_has_no_session_and_gets_a_new_one_on_restart(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(1)

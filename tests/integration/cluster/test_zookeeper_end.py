@@ -16,10 +16,11 @@ import pytest
 from pytest_kcontroller.cluster.admin import session
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.campaign_command import SMOKE
 from tests.tools.programs import run_in
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
-CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
 
 
@@ -54,7 +55,7 @@ def test_test_fails_with_the_reason_when_zookeeper_dies(pytester: pytest.Pyteste
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("sent", "message"),
-    [("SIGSTOP", "*ZooKeeper was paused from outside"), ("SIGKILL", "*ZooKeeper has exited*")],
+    [exhaustive("SIGSTOP", "*ZooKeeper was paused from outside"), ("SIGKILL", "*ZooKeeper has exited*")],
 )
 def test_zookeeper_lost_by_the_end_of_a_test_is_a_teardown_error(
     pytester: pytest.Pytester, sent: str, message: str
@@ -116,10 +117,12 @@ def test_opening_a_session_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("moment", "victim", "sent", "message"),
     [
-        ("node.started", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM exited with status -9"),
+        exhaustive(
+            "node.started", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM exited with status -9"
+        ),
         ("fault.applied", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM exited with status -9"),
         ("fault.applied", "QuorumPeerMain", signal.SIGSTOP, "ZooKeeper was paused from outside: it has not run for"),
-        (
+        exhaustive(
             *("fault.applied", "session_relay", signal.SIGKILL),
             "the session relays have exited: exit status -9",
         ),
@@ -128,7 +131,7 @@ def test_opening_a_session_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_infrastructure_failure_in_a_campaign_is_an_environment_error(
     tmp_path: Path, moment: str, victim: str, sent: signal.Signals, message: str
 ) -> None:
-    command = [*PROGRAM, "campaign", "run", str(CAMPAIGNS / "smoke.toml"), "--seeds", "1", "--out", str(tmp_path)]
+    command = [*PROGRAM, "campaign", "run", str(SMOKE), "--seeds", "1", "--out", str(tmp_path)]
     running = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
     wait_until(
         lambda: any(moment in path.read_text() for path in tmp_path.glob("*/*/history/*.jsonl")), process=running

@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[3]
 BENCHMARK = ROOT / "benchmarks" / "controller.py"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_benchmark_of_the_controller_measures_every_row() -> None:
     command = [sys.executable, BENCHMARK, "--partitions", "1000", "--json"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(120), check=False)
@@ -27,7 +27,7 @@ def test_the_benchmark_of_the_controller_measures_every_row() -> None:
     assert rows["failover"]["requests"] == 15
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_kafka_comparison_reports_a_missing_release(tmp_path: Path) -> None:
     command = [sys.executable, ROOT / "benchmarks" / "against_kafka.py"]
     without = {**os.environ, "KCONTROLLER_KAFKA_JARS": str(tmp_path)}
@@ -42,7 +42,7 @@ def test_make_bench_continues_after_a_failure(tmp_path: Path) -> None:
     python = tmp_path / "bin/python"
     python.write_text('#!/bin/sh\ncase "$1" in */mutants.py) exit 6;; esac\n')
     python.chmod(0o755)
-    for stamp in ("installed", "dev-tools"):
+    for stamp in ("installed", "dev-tools", "bench-tools"):
         (tmp_path / f".kcontroller-{stamp}").touch()
     done = subprocess.run(
         ["make", "bench", f"VENV={tmp_path}"], cwd=ROOT, capture_output=True, text=True, timeout=scaled(30), check=False

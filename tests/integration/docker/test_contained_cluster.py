@@ -193,6 +193,7 @@ def dangling(base: str) -> set[str]:
         return set(client.api.images(quiet=True, filters={"dangling": True, "label": f"base={base}"}))
 
 
+@pytest.mark.exhaustive
 def test_fixtures_work_in_containers(
     pytester: pytest.Pytester, in_containers: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

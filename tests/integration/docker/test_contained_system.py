@@ -214,6 +214,17 @@ def test_failed_zookeeper_container_does_not_fail_local_clusters(pytester: pytes
     )
 
 
+def test_an_edit_of_the_same_size_gives_a_new_image_name(in_containers: str, tmp_path: Path) -> None:
+    plugin = tmp_path / "plugin.py"
+    names = set()
+    with engine() as client:
+        for version in (1, 2):
+            plugin.write_text(f"LEADER = {version}")
+            os.utime(plugin, (version, version))
+            names.add(image_name(client, [("plugins", {plugin.name: plugin})]))
+    assert len(names) == 2
+
+
 def test_rebuilt_base_gives_a_new_image_name(in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:
     names, tag = list[str](), f"kcontroller-base:{os.getpid()}"
     first = base()
@@ -281,7 +292,7 @@ def test_pause_stops_forked_processes_in_a_container(kc_system: KSystems, image:
 
 def test_container_fault_heals_after_the_container_was_replaced(kc_system: KSystems, image: str) -> None:
     command = ["/srv/elect.py", "{zk}", "{id}", "{session_timeout_ms}"]
-    more: dict[str, Any] = {"nodes": 1, "ready": "znode:/my/members/{id}", "session_timeout_ms": 1000, "respawn": True}
+    more: dict[str, Any] = {"nodes": 1, "ready": "znode:/my/members/{id}", "session_timeout_ms": 3000, "respawn": True}
     system = kc_system(command, image=image, **more)
     for kind in ("memory_limit", "disconnect"):
         fault = system.chaos.inject(kind, target="node:0")

@@ -16,6 +16,7 @@ RECONNECT = """
 """
 
 
+@pytest.mark.exhaustive
 def test_ids_and_racks(pytester: pytest.Pytester, in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in [name for name in os.environ if name.startswith(("PYTEST_ADDOPTS", "PYTEST_XDIST"))]:
         monkeypatch.delenv(name)

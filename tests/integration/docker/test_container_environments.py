@@ -95,6 +95,7 @@ def run_as_user(command, home):
     return run(command, home, HOME=str(home), TMPDIR=str(home), DOCKER_HOST=url, KCONTROLLER_CACHE="")
 
 
+@pytest.mark.exhaustive
 @needs_root
 def test_an_ordinary_user_runs_a_campaign_in_containers(in_containers, home):
     done = run_as_user(campaign(home, in_containers), home)

@@ -11,6 +11,7 @@ from kcontroller_chaos.conformance import checking
 from pytest_kcontroller.cli import main
 from tests.tools.kafka_sources import BUILTIN_COMMAND
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
@@ -26,25 +27,30 @@ def check_conformance(source, directory, scenarios=("short-failover",)):
     return json.loads(ran.stdout)["digests"]
 
 
-def test_a_release(kafka_release, tmp_path):
+@pytest.mark.parametrize("scenario", ["short-failover", exhaustive("short-moves")])
+def test_a_release(kafka_release, tmp_path, scenario):
     kafka_release("3.9.1")  # skips the test if the release is unavailable
-    check_conformance("kafka:3.9.1", tmp_path, ("short-failover", "short-moves"))
+    check_conformance("kafka:3.9.1", tmp_path, (scenario,))
 
 
+@pytest.mark.exhaustive
 def test_renamed_jars(fork_jars, tmp_path):
     jars = fork_jars.removeprefix("jars:") + "/libs"
     checksum = subprocess.check_output("export LC_ALL=C; sha256sum *.jar | sha256sum", shell=True, cwd=jars, text=True)
     assert check_conformance(fork_jars, tmp_path) == {fork_jars: f"sha256:{checksum.split()[0]}"}
 
 
+@pytest.mark.exhaustive
 def test_an_image(kafka_image, tmp_path):
     assert check_conformance(kafka_image, tmp_path)[kafka_image].startswith("sha256:")
 
 
+@pytest.mark.exhaustive
 def test_built_in_nodes_as_a_command(tmp_path):
     assert check_conformance(BUILTIN_COMMAND, tmp_path) == {}
 
 
+@pytest.mark.exhaustive
 def test_a_generated_scenario_is_saved_up_to_its_difference(tmp_path):
     arguments = ("--mutant", "KAFKA-1188", "--against", BUILTIN_COMMAND, "--seeds", "2", "--json")
     ran = run_kcontroller("conform", *arguments, cwd=tmp_path, timeout=TIMEOUT_S)

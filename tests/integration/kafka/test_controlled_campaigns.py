@@ -108,6 +108,7 @@ def run_campaign(tmp_path, kafka_release):
     return run
 
 
+@pytest.mark.exhaustive
 @pytest.mark.fixed_times("generated faults wait for their targets, and the verdict must hold at any timing")
 def test_random_faults_hold(run_campaign, tmp_path, monkeypatch):
     shutil.copy(ROOT / "docs/examples/demote/demote.py", tmp_path)

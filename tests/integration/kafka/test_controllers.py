@@ -23,6 +23,7 @@ def project(pytester, kafka_release):
     return pytester
 
 
+@pytest.mark.exhaustive
 def test_the_selector_of_getting_started(project):
     test = STARTER["test_demote.py"].replace("kcontroller(", 'kcontroller(backend="kafka", controllers=2, ')
     project.makepyfile(test_demote=test)
@@ -43,6 +44,7 @@ def test_clients_faults_and_all_election_reasons(project):
         assert re.search(rf"selector fragile \({reason}\): \d+ calls?, [1-9]\d* differed", output), output
 
 
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(
     backend="kafka", nodes=2, controllers=1, zookeeper=3, log_dirs=2, assignment="striped", session_timeout_ms=6000
 )

@@ -8,6 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.timing import scaled
@@ -155,12 +157,14 @@ def test_replay_uses_the_release_of_the_original_run(kafka_release: KafkaRelease
     assert [json.loads((one / "run.json").read_text())["versions"]["kafka"] for one in (run, again)] == ["2.8.2"] * 2
 
 
+@pytest.mark.exhaustive
 def test_ids_and_racks(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("3.9.1")  # skips the test if the release is unavailable
     ran = run_on_kafka(FAILOVER, tmp_path)
     assert ran.returncode == 0 and "1 passed" in ran.stdout, ran.stdout + ran.stderr
 
 
+@pytest.mark.exhaustive
 def test_fixtures_work_with_kafka_brokers(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("3.9.1")
     ran = run_on_kafka(TESTS, tmp_path)

@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.backend_runs import PROGRAM, run_on_kafka
+from tests.tools.tiers import exhaustive
 
 FEATURES = """
 import asyncio
@@ -129,13 +130,14 @@ def test_removed_setting(kcluster):
 """
 
 
-@pytest.mark.parametrize("version", ["2.8.2", "3.9.1"])
+@pytest.mark.parametrize("version", [exhaustive("2.8.2"), "3.9.1"])
 def test_features_survive_a_kill(kafka_release: KafkaReleases, version: str, tmp_path: Path) -> None:
     kafka_release(version)
     ran = run_on_kafka(FEATURES, tmp_path, version)
     assert ran.returncode == 0 and "1 passed" in ran.stdout, ran.stdout + ran.stderr
 
 
+@pytest.mark.exhaustive
 def test_up_runs_a_release(kafka_release: KafkaReleases) -> None:
     kafka_release("2.8.2")
     options = "up --json --nodes 1 --session-timeout-ms 10000 --kafka-release 2.8.2 --config num.io.threads=3"

@@ -58,6 +58,7 @@ def assert_write_was_rejected(run: Path) -> None:
     assert not any(map(accepted, transactions))
 
 
+@pytest.mark.exhaustive
 def test_kafka_2_0_1_accepts_the_write(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("2.0.1")  # skips the test if the release is unavailable
     assert_write_was_accepted(run_on_kafka(tmp_path, "2.0.1", status=1))

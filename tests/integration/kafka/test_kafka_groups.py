@@ -32,7 +32,7 @@ def reports(output: Path) -> list[dict[str, Any]]:
     return [json.loads(line) for line in output.read_text().split("\n")[:-1]]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.jvm
 @pytest.mark.kcontroller(backend="kafka", session_timeout_ms=10_000, config={"offsets.topic.num.partitions": 1})
 def test_groups_survive_their_coordinator(kcluster: KCluster, tmp_path: Path) -> None:

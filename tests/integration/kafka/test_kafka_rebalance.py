@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pytest_kcontroller import KafkaReleases
 from tests.tools.backend_runs import run_on_kafka
 
@@ -51,6 +53,7 @@ def test_drain(kcluster, kafka_release, capsys):
 """
 
 
+@pytest.mark.exhaustive
 def test_kafka_executes_a_plan_that_drains_a_broker(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("3.9.1")  # skips the test if the release is unavailable
     ran = run_on_kafka(DRAIN, tmp_path)

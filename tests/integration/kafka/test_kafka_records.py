@@ -25,7 +25,7 @@ def test_records(kcluster):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_records_on_kafka(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("3.9.1")  # skips the test if the release is unavailable
     ran = run_on_kafka(TESTS, tmp_path)

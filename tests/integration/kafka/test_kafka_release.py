@@ -60,7 +60,7 @@ def test_zookeeper_query_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     assert asyncio.run(query()) is None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_second_broker_maps_the_classes_of_the_first(
     kafka_release: KafkaReleases, zookeeper: TestZooKeeper, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -117,7 +117,7 @@ def test_it(kafka_release, zookeeper):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_works_in_a_directory_with_special_characters(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release(RELEASE)
     directory = tmp_path / "größe \\u0041 50%20"

@@ -188,7 +188,7 @@ def test_node_reconnects_after_its_session_is_closed_externally(tmp_path: Path) 
     run_script(tmp_path, script)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_killed_leader_is_replaced_and_rejoins_isr(tmp_path: Path) -> None:
     tp = TopicPartition("orders", 0)
 
@@ -221,7 +221,7 @@ async def _same_metadata(w: World, caches: list[Any]) -> bool:
     return all(cache is not None and cache == caches[0] for cache in caches)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_controller_fails_over_when_killed(tmp_path: Path) -> None:
     tp = TopicPartition("orders", 0)
 

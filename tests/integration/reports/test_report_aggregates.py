@@ -511,3 +511,14 @@ def test_store_keeps_the_finished_state_of_a_run_and_counts_a_copy_once(spark, t
     stored = sorted(map(tuple, merged.all.select("campaign", "seed", "verdict").collect()))
     assert stored == [("a", 1, "violated"), ("a", 2, "held"), ("a-1", 1, "held")]
     assert sorted(map(tuple, merged.scope.select("campaign", "seed").collect())) == [("a", 1), ("a", 2), ("a", 2)]
+
+
+def test_store_keeps_a_finished_run_when_an_unfinished_copy_arrives_later(spark, tmp_path):
+    store = Store.open(spark, Location.of(tmp_path / "store"))
+    night = write_runs(tmp_path / "night.runs.jsonl.gz", [run("a", 1, "violated")])
+    store.add(read_rows(spark, find_sources(spark, [night])))
+    write_runs(night, [run("a", 1, "unknown", ended=False)])
+
+    merged = merge(store, find_sources(spark, [night]))
+
+    assert [row.verdict for row in merged.all.select("verdict").collect()] == ["violated"]

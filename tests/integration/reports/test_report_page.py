@@ -24,6 +24,7 @@ from kcontroller_reports.spark import session
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.real import RunStart
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.jvm
 
@@ -100,7 +101,7 @@ def hostile_run(out: Path) -> Path:
 def report_dir(spark: SparkSession, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The report of a hostile run and of a run that was killed before it was evaluated.
 
-    The command uses this folder's Spark session, so that the fast tier starts Spark only once.
+    The command uses this folder's Spark session, so that Spark starts only once.
     """
     root = tmp_path_factory.mktemp("report")
     hostile_run(root / "runs")
@@ -246,8 +247,9 @@ COLOURS = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("scheme", ["light", "dark"])
-@pytest.mark.parametrize("width", [390, 1400])
+@pytest.mark.parametrize(
+    ("width", "scheme"), [(390, "dark"), (1400, "light"), exhaustive(390, "light"), exhaustive(1400, "dark")]
+)
 def test_renders_in_browser(report_dir: Path, browser: Any, width: int, scheme: str) -> None:
     address = (report_dir / "report.html").as_uri()
     messages: list[str] = []

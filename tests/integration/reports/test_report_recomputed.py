@@ -16,7 +16,7 @@ from kcontroller_reports.inputs.read import find_sources
 from kcontroller_reports.report import write_report
 from pytest_kcontroller.cli import main
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 
 MUTANT = "KAFKA-6082"
 

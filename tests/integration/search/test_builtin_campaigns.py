@@ -14,6 +14,7 @@ from kcontroller_chaos.campaign.builtin import builtin_campaigns
 from kcontroller_chaos.search import RunSpec
 from pytest_kcontroller.errors import UsageError
 from tests.tools.programs import run_in, run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -72,8 +73,8 @@ def test_the_marker_runs_a_builtin_campaign(project: pytest.Pytester) -> None:
 @pytest.mark.parametrize(
     "arguments",
     [
-        ("builtin:smoke::seed-2", "builtin:zombie::seed-2"),
-        ("-o", "kc_campaigns=builtin:smoke\nbuiltin:zombie", "--kc-seed=2"),
+        exhaustive(("builtin:smoke::seed-2", "builtin:zombie::seed-2")),
+        exhaustive(("-o", "kc_campaigns=builtin:smoke\nbuiltin:zombie", "--kc-seed=2")),
         ("builtin:smoke", "builtin:zombie", "--kc-seed=2", "-n", "1"),
     ],
     ids=["arguments", "ini", "xdist"],
@@ -91,7 +92,7 @@ def test_pytest_rejects_an_unknown_name(project: pytest.Pytester) -> None:
     ran.stderr.fnmatch_lines(["*builtin:smok: no such built-in campaign"])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_built_package_has_the_campaigns(tmp_path: Path) -> None:
     site = tmp_path / "site"
     subprocess.run(

@@ -21,6 +21,7 @@ from kcontroller_chaos.search.spec import schedule_of
 from pytest_kcontroller.errors import UsageError
 from tests.tools import schemas
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -154,7 +155,7 @@ def test_an_unsafe_variant_is_never_simply_better(balanced: Comparison) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("more", [(), ("--b", "config.num.partitions=2")], ids=["selector", "and config"])
+@pytest.mark.parametrize("more", [exhaustive(()), ("--b", "config.num.partitions=2")], ids=["selector", "and config"])
 def test_a_violation_is_shown_with_a_command_that_reproduces_it(more: tuple[str, ...], project: Path) -> None:
     ran = run_kcontroller("compare", "c.toml", "--b", "selectors.offline=noop", *more, "--seeds", "1,2", cwd=project)
     assert ran.returncode == 1, ran.stdout + ran.stderr
@@ -215,7 +216,7 @@ def test_a_damaged_file_is_explained(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("with_runs", [False, True])
+@pytest.mark.parametrize("with_runs", [False, exhaustive(True)])
 @pytest.mark.jvm
 def test_the_report_shows_the_comparison(with_runs: bool, balanced: Comparison, project: Path, browser: Any) -> None:
     storage.write_comparison(replace(balanced, b={"selectors.offline": "<i>mine</i>"}), project)

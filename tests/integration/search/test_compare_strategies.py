@@ -81,6 +81,7 @@ def test_a_strategy_that_rejects_a_topic_wins_nothing(tmp_path: Path) -> None:
     assert "broken" not in figures and "unmeasured figure broken: it raised ZeroDivisionError" in output
 
 
+@pytest.mark.exhaustive
 def test_the_notes_of_each_layout_are_printed_once(tmp_path: Path) -> None:
     for name in ("now.txt", "next.txt"):
         (tmp_path / name).write_text(

@@ -20,6 +20,7 @@ from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.rng import MAX_SEED
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -349,7 +350,7 @@ def test_no_worker_outlives_a_killed_hunt(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM)])
 def test_signal_stops_the_hunt_and_prints_totals(
     hunting: tuple[subprocess.Popen[bytes], list[psutil.Process], int], number: signal.Signals
 ) -> None:

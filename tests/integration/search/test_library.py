@@ -116,7 +116,7 @@ def test_hunt_runs_each_seed_once_and_stops_at_the_largest() -> None:
     assert not Path("runs").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hunt_replay_and_shrink_print_nothing(capfd: pytest.CaptureFixture[str]) -> None:
     with LocalExecutor() as executor:
         found = search.hunt(RunSpec.from_file(ZOMBIE, mutant="KAFKA-6082"), max_seconds=None, executor=executor)

@@ -39,7 +39,7 @@ benchmark.main()
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_mutation_that_crashes_every_node_fails_and_dead_code_is_not_reached():
     command = [sys.executable, BENCHMARK, "28", "43", "--schedules", "1", "--json"]
     dead, crashing = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)

@@ -13,6 +13,7 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import schemas
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -203,7 +204,7 @@ def kcontroller_invariants():
     ("max_runs", "runs", "expected"),
     [
         (1, 5, "faded was not violated in 1 seed"),
-        (4, 6, "faded was not violated in 2 seeds"),
+        exhaustive(4, 6, "faded was not violated in 2 seeds"),
         (500, 25, "faded was not violated in 21 seeds"),
     ],
 )
@@ -230,7 +231,7 @@ def test_export_is_verified_once_even_after_the_limit(tmp_path: Path, max_runs: 
     assert (tmp_path / "fading.count").stat().st_size == runs
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.sessions
 def test_real_nodes_retry_a_candidate(tmp_path: Path) -> None:
     def kcontroller(*arguments: object) -> tuple[dict[str, Any], str]:

@@ -150,7 +150,7 @@ def compare(real: Transcripts, simulate: Callable[[int], list[str]]) -> None:
         pytest.fail(f"{len(differing)} of {len(real)} programs differ; seed {seed}:\n{diff}", pytrace=False)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_transcripts_are_equal(real: Transcripts) -> None:
     assert len(real) == PROGRAMS
     compare(real, lambda seed: simulated(program(seed)))

@@ -58,6 +58,7 @@ class TestWithLocalSession:
         with spark_session("tests", conf={"spark.sql.shuffle.partitions": "2"}) as session:
             yield session
 
+    @pytest.mark.exhaustive
     def test_spark_submit_with_hdfs_equals_local_mode(
         self, spark: SparkSession, spark_cluster: Cluster, hdfs: str, tmp_path: Path
     ) -> None:
@@ -145,6 +146,7 @@ class TestWithLocalSession:
         assert [spark.conf.get(key) for key in keys] == ["2", "NO_CODEGEN"]
 
 
+@pytest.mark.exhaustive
 def test_names_what_the_executors_lack(spark_cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(copy_runs(tmp_path, range(1)))
     bare = tmp_path / "python"  # without site-packages; Spark adds pyspark itself
@@ -164,6 +166,7 @@ def test_names_what_the_executors_lack(spark_cluster: Cluster, tmp_path: Path, m
     assert sorted(entry.name for entry in tmp_path.iterdir()) == ["python", "stored"]
 
 
+@pytest.mark.exhaustive
 def test_cluster_without_a_usable_worker_exits_6(
     spark_cluster: Cluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -18,6 +18,7 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.supervision.processes import VARIABLE
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
 pytestmark = pytest.mark.jvm
@@ -66,7 +67,7 @@ def check_document(output: bytes, status: int, runs: int = 1) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM), signal.SIGKILL])
 def test_signal_leaves_nothing_behind(number: signal.Signals, tmp_path: Path) -> None:
     temporary = tmp_path / "temporary"
     temporary.mkdir()
@@ -110,7 +111,7 @@ sys.exit(main())
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("number", [exhaustive(signal.SIGINT), signal.SIGTERM])
 def test_interrupt_during_spark_call_prints_one_line(number: signal.Signals, tmp_path: Path) -> None:
     os.mkfifo(fifo := tmp_path / "fifo")
     argv = [WAITING if word == PROGRAM else word for word in report_command(tmp_path)]

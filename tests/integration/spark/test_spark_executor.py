@@ -136,7 +136,7 @@ def test_campaign_run_packs_what_held_and_keeps_failures_that_replay(command: An
     assert replayed.details == json.loads(Path(failed[0]["directory"], "verdicts.json").read_text())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_report_counts_each_seed_of_a_hunt_once(command: Any) -> None:
     # Seed 6 has racks, and so another setup.
     status, hunt = command("hunt builtin:explore --mutant KAFKA-1188 --max-runs 5 --no-shrink --executor spark")
@@ -149,7 +149,7 @@ def test_report_counts_each_seed_of_a_hunt_once(command: Any) -> None:
     assert len({run["setup"] for run in runs}) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_comparison_equals_the_local_one(command: Any) -> None:
     Path("tiny.toml").write_text(TINY.campaign)
     line = "compare tiny.toml --b selectors.offline=least-loaded --seeds 1..3"
@@ -197,7 +197,7 @@ def test_ctrl_c_cancels_a_hanging_run_and_leaves_the_rows(spark: SparkSession, t
         subprocess.run(["tail", f"--pid={pid}", "-f", os.devnull], check=True, timeout=scaled(30))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_endless_specs_are_read_lazily_and_time_out(spark: SparkSession) -> None:
     seeds = itertools.count()
     runs = SparkExecutor(spark).run(replace(TINY, seed=seed) for seed in seeds)

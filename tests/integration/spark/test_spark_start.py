@@ -13,6 +13,7 @@ import pytest
 from kcontroller_reports.spark.start_errors import START_TIMEOUT
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.run_inputs import stored_run
+from tests.tools.tiers import exhaustive
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
@@ -27,6 +28,7 @@ def report(folder: Path, conf: str, *prefix: str, **variables: str) -> subproces
     return subprocess.run(command, cwd=folder, env=env, capture_output=True, text=True, timeout=scaled(240))
 
 
+@pytest.mark.exhaustive
 def test_starts_whatever_the_user_locale_home_and_java_options(tmp_path: Path) -> None:
     (folder := tmp_path / "é 日本").mkdir()
     zipfile.ZipFile(folder / "connector.jar", "w").close()
@@ -47,9 +49,9 @@ def test_starts_whatever_the_user_locale_home_and_java_options(tmp_path: Path) -
     ("conf", "expected"),
     [
         ("spark.driver.memory=1m", "Too small maximum heap"),  # on the JVM's standard output
-        ("spark.driver.extraJavaOptions=--version", "exited with status 0"),
-        ("spark.driver.memory=200m", "INVALID_DRIVER_MEMORY"),  # after the gateway has opened
-        (f"{START_TIMEOUT}=0.01", "did not start within 0.01 s"),
+        exhaustive("spark.driver.extraJavaOptions=--version", "exited with status 0"),
+        exhaustive("spark.driver.memory=200m", "INVALID_DRIVER_MEMORY"),  # after the gateway has opened
+        exhaustive(f"{START_TIMEOUT}=0.01", "did not start within 0.01 s"),
     ],
 )
 def test_failed_start_shows_its_cause(tmp_path: Path, conf: str, expected: str) -> None:

@@ -14,6 +14,7 @@ from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller import KSystems
 from pytest_kcontroller.errors import WaitTimeoutError
 from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT
+from tests.tools.tiers import exhaustive
 from tests.tools.toxiproxy_servers import REAL, real
 
 pytestmark = pytest.mark.slow
@@ -108,7 +109,7 @@ def test_a_run_on_the_real_server_notes_the_difference(tmp_path: Path, monkeypat
 
 
 @pytest.mark.kcontroller(backends=["process"])
-@pytest.mark.parametrize("advertised", [[], ["{advertise}"]], ids=["peers", "advertised"])
+@pytest.mark.parametrize("advertised", [[], exhaustive(["{advertise}"])], ids=["peers", "advertised"])
 def test_a_peer_sees_a_kill_only_after_healing(kc_system: KSystems, advertised: list[str]) -> None:
     command = [sys.executable, PROGRAM, "peer", "{zk}", "{port}", "{peer:1}", *advertised]
     system = kc_system(command, nodes=2, ready="port")

@@ -24,6 +24,7 @@ import pytest
 from pytest_kcontroller.infra.cache import cache_directory
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.required import skip_or_fail
+from tests.tools.tiers import exhaustive
 
 EXAMPLES = Path(__file__).parents[3] / "docs/examples/leaders"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -132,7 +133,9 @@ def violated(example: Example, directory: Path, out: Path, seed: int, invariant:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "example", [KAZOO, pytest.param(CURATOR, marks=pytest.mark.jvm), GO], ids=lambda example: example.name
+    "example",
+    [KAZOO, pytest.param(CURATOR, marks=[pytest.mark.exhaustive, pytest.mark.jvm]), exhaustive(GO)],
+    ids=lambda example: example.name,
 )
 def test_finds_split_brain_and_fencing_fixes_it(
     example: Example, built: Callable[[Example], Path], tmp_path: Path
@@ -175,9 +178,17 @@ def recipes_class_path(built: Callable[[Example], Path], tmp_path_factory: pytes
     return f"{classes}:{libraries}"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.jvm
-@pytest.mark.parametrize("recipe", ["LeaderLatch", "LeaderSelector", "InterProcessMutex", "InterProcessSemaphoreMutex"])
+@pytest.mark.parametrize(
+    "recipe",
+    [
+        "LeaderLatch",
+        "LeaderSelector",
+        "InterProcessMutex",
+        "InterProcessSemaphoreMutex",
+    ],
+)
 def test_a_recipe_of_curator_holds(recipe: str, recipes_class_path: str, tmp_path: Path) -> None:
     campaign = RECIPE_CAMPAIGN.replace("RECIPE", recipe).replace("CLASSES", recipes_class_path)
     (tmp_path / "recipe.toml").write_text(campaign)

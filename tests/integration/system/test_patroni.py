@@ -6,7 +6,6 @@ import json
 import os
 import shutil
 import tempfile
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -16,6 +15,8 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 from tests.tools.required import skip_or_fail
 
+pytestmark = pytest.mark.timeout(scaled(600))
+
 EXAMPLE = Path(__file__).parents[3] / "docs/examples/patroni"
 SESSION_TIMEOUT_MS = 20_000
 
@@ -23,6 +24,9 @@ SESSION_TIMEOUT_MS = 20_000
 class Run:
     def __init__(self, directory, environment, *, synchronous):
         shutil.copytree(EXAMPLE, directory)
+        campaign = directory / "failover.toml"
+        # The example's deadline would measure this machine's load.
+        campaign.write_text(campaign.read_text().replace("within_s = 25", "within_s = 120"))
         if synchronous:
             template = directory / "patroni.yml"
             template.write_text(template.read_text().replace("synchronous_mode: false", "synchronous_mode: true"))
@@ -43,29 +47,28 @@ class Run:
 
 @pytest.fixture(scope="module")
 def runs():
-    """Runs both configurations at once, because they mostly wait."""
     patroni = os.environ.get("KC_TEST_PATRONI")
     postgres = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     if not patroni or not postgres:
         skip_or_fail("patroni", "needs Debian's PostgreSQL, and KC_TEST_PATRONI (see CONTRIBUTING.md)")
     environment = {**os.environ, "PATH": f"{patroni}/bin:{postgres[-1].parent}:{os.environ['PATH']}"}
     # pytest's temporary directories are closed to the user postgres.
-    with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as pool:
+    with tempfile.TemporaryDirectory() as directory:
         Path(directory).chmod(0o755)
-        started = {
-            name: pool.submit(Run, Path(directory, name), environment, synchronous=name == "synchronous")
+        return {
+            name: Run(Path(directory, name), environment, synchronous=name == "synchronous")
             for name in ("asynchronous", "synchronous")
         }
-        return {name: future.result() for name, future in started.items()}
 
 
 def test_the_client_is_short():
     assert len((EXAMPLE / "client.py").read_text().splitlines()) <= 30
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_asynchronous_replication_loses_the_writes_of_the_cut(runs):
     run = runs["asynchronous"]
+    assert run.applied["cut"]["t_us"] < run.applied["crash"]["t_us"]
     assert run.ran.returncode == 1, run.ran.stdout
     assert [name for name, verdict in run.invariants.items() if verdict != "held"] == ["no-lost-writes"]
     cut = run.applied["cut"]
@@ -81,7 +84,7 @@ def test_asynchronous_replication_loses_the_writes_of_the_cut(runs):
     assert by_old_primary[0]["value"] in run.stored
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_synchronous_replication_loses_nothing(runs):
     run = runs["synchronous"]
     assert run.ran.returncode == 0, run.ran.stdout
@@ -90,7 +93,7 @@ def test_synchronous_replication_loses_nothing(runs):
     assert len({step["node"] for step in run.acknowledged.values()}) == 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_failover_waits_for_the_session_to_expire(runs):
     for run in runs.values():
         # The last heartbeat is at most a third of the timeout before the kill.

@@ -7,14 +7,15 @@ import pytest
 from tests.tools.reference_runs import BETWEEN_SERVERS, BUGS, FAULTS, SWITCHES, Scenario, draw_scenario, write_scenario
 from tests.tools.reference_work import NO_WORK, OVERLAP, Delay
 from tests.tools.service_truth import Result, run_seed
+from tests.tools.tiers import exhaustive_except
 
 SEEDS = {24: None, 196: None, 17689: None, 210: "leaks-its-znode", 206: "same-epoch"}
-"""The bug of each seed that CI runs. Their sessions last 3 s. Choose again if a new fault or switch changes the draw."""
+"""The bug of each tested seed. Their sessions last 3 s. Choose again if a new fault or switch changes the draw."""
 
 
 @pytest.mark.slow
 @pytest.mark.fixed_times("the truth is measured, so any order of events is a valid test")
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 24, 210))
 def test_the_verdict_is_right(seed, tmp_path):
     result = run_seed(seed, tmp_path / "run")
     assert not result.wrong, str(result)

@@ -152,7 +152,7 @@ def test_a_reply_never_overtakes_the_watch_event_before_it(zookeeper: TestZooKee
     run(main())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_plain_kazoo_loses_the_same_race(zookeeper: TestZooKeeper) -> None:
     """Shows that the previous test exercises a real race."""
 

@@ -410,6 +410,7 @@ def test_metadata_reports_replica_online_state_per_leader_epoch() -> None:
     assert cache.online(TP, 2, 1) is None
 
 
+@pytest.mark.slow
 def test_with_several_log_dirs_only_candidate_partitions_are_checked() -> None:
     """Compares with a check of all led partitions, under random requests and metadata."""
     draw, replicas, cache = NamedRng(7).stream("replicas"), Replicas(BROKER), MetadataCache()

@@ -125,6 +125,14 @@ def test_recovers_batches_across_read_buffers(disk: Disk) -> None:
     assert start(disk).logs[TP].end_offset == 3
 
 
+def test_a_batch_of_a_new_epoch_is_no_retry_of_an_older_one(sim: SimDisk) -> None:
+    log = filled(start(sim), 0)
+    for epoch in (0, 1):
+        log.append_as_leader(idempotent(0, epoch), 0)
+        log.append_as_leader(idempotent(1, epoch), 0)
+    assert log.end_offset == 4
+
+
 def test_checks_producer_epochs_and_wraps_sequence_numbers(sim: SimDisk) -> None:
     log = filled(start(sim), 0)
     log.append_as_leader(idempotent(2**31 - 2, count=3), 0)
@@ -267,6 +275,7 @@ def test_a_full_disk_rejects_appends_and_new_logs_only(sim: SimDisk) -> None:
     assert log.append_as_leader(idempotent(0), 1) == Appended(1, 2)
 
 
+@pytest.mark.slow
 def test_a_real_disk_reverts_a_partial_append(tmp_path: Path) -> None:
     script = """
 import pathlib, resource

@@ -175,12 +175,14 @@ class LogMachine(RuleBasedStateMachine):
             assert self.log.end_offset_for_epoch(epoch) == expected
 
 
+@pytest.mark.slow
 def test_matches_the_model_on_the_simulated_disk() -> None:
     run_state_machine_as_test(
         lambda: LogMachine(SimDisk(NamedRng(1), "node-1")), settings=settings(max_examples=60, stateful_step_count=40)
     )
 
 
+@pytest.mark.slow
 def test_matches_the_model_on_the_real_disk(tmp_path: Path) -> None:
     def machine() -> LogMachine:
         return LogMachine(DirectoryDisk(Path(tempfile.mkdtemp(dir=tmp_path))))

@@ -44,6 +44,7 @@ def test_a_file_of_several_megabytes_is_accepted(tmp_path):
     assert load(tmp_path, f"# {'x' * 3_000_000}\n").name == "big"
 
 
+@pytest.mark.slow
 def test_generating_admin_actions_makes_a_linear_number_of_calls(tmp_path):
     def calls_per_action(every_s):
         keys = f'faults = ["kill"]\nevery_s = [{every_s}, {every_s}]\nadmin = {json.dumps(list(GENERATED))}'

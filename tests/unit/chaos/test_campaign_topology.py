@@ -22,6 +22,7 @@ def loaded(text: str) -> Campaign:
     return RunSpec(campaign=HEAD + text).load_campaign()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "message"),
     [

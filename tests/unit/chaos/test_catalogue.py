@@ -121,6 +121,7 @@ def test_first_registered_mode_is_the_default(loaded: Callable[[str], Any]) -> N
     assert loaded(FLOOD).faults[0].fault.mode == "slow"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "message"),
     [
@@ -174,6 +175,7 @@ def test_plugin_appears_in_schema_listings_and_noop_fault(
     assert "Nobody gets wet." in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
@@ -246,6 +248,7 @@ def test_invalid_invariant_error_names_the_plugin(write: Write, old: str, new: s
     assert name in str(raised.value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["faults", "invariants", "selectors", "assignments", "mutants", "campaign plan"])
 @pytest.mark.parametrize(
     ("text", "problem"),
@@ -287,6 +290,7 @@ def test_plugin_fault_may_end_a_process_if_declared(ends: bool, verdict: str) ->
 EVENT = {"writer": "engine", "seq": 0, "t_us": 0, "kind": "run.ended"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "seen"),
     [

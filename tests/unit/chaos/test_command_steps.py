@@ -103,6 +103,7 @@ def load(keys: str) -> Campaign:
     return parse_campaign(text.encode(), Path("c.toml"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "message"),
     [

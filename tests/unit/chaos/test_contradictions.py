@@ -22,6 +22,7 @@ def loaded(directory: Path, kind: str, lines: str, nodes: int = 3) -> Campaign:
     return load_campaign(directory / "x.toml")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "lines", "nodes", "message"),
     [

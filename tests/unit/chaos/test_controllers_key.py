@@ -84,6 +84,7 @@ def test_the_option_applies_before_the_file_is_checked_and_is_passed_on():
     assert regression.spec_in(source).controllers == 1
 
 
+@pytest.mark.slow
 def test_zero_overrides_the_file_also_in_a_replay(tmp_path):
     head = KEY.replace("60", "1")
     (summary,) = run(with_fault('kind = "depose"', head, backend="sim", controllers=0, out=tmp_path))
@@ -91,6 +92,7 @@ def test_zero_overrides_the_file_also_in_a_replay(tmp_path):
     assert StoredRun.load(summary.directory).spec.controllers == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "error"),
     [

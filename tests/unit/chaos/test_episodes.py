@@ -57,6 +57,7 @@ def test_episodes_move_the_leader_away_and_back_within_200_ms(tmp_path: Path) ->
     assert returns >= 3
 
 
+@pytest.mark.slow
 def test_schedule_with_episodes_can_be_stored_and_exported(tmp_path: Path) -> None:
     campaign = loaded(tmp_path, f"{CLUSTER}{GENERATOR}episodes = 0.5\ncrash_points = 0.5\nquiet_s = 5\n")
     for seed in SEEDS:

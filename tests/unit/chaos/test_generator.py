@@ -72,6 +72,7 @@ def with_mode(name: str) -> str:
     return f"{name}:{modes[0]}" if modes else name
 
 
+@pytest.mark.slow
 def test_every_listed_fault_action_and_target_is_generated(explore: Campaign) -> None:
     actions = list(generated(explore))
     assert explore.generator is not None
@@ -131,6 +132,7 @@ def test_next_action_follows_a_crash_point_immediately(explore: Campaign) -> Non
                 assert int(PROVOKED_S[0] * 1e6) <= (other.at_us or 0) - (one.at_us or 0) <= int(PROVOKED_S[1] * 1e6)
 
 
+@pytest.mark.slow
 def test_swarm_gives_each_seed_a_subset(explore: Campaign) -> None:
     """Each seed uses some of the faults, and half of the seeds keep nodes down throughout."""
     spec = explore.generator
@@ -172,6 +174,7 @@ def test_adding_a_scheduled_fault_keeps_the_generated_ones(tmp_path: Path) -> No
     assert set(map(repr, alone)) < set(map(repr, both))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lines", "message"),
     [
@@ -193,6 +196,7 @@ def test_invalid_generator_reports_line_and_key(tmp_path: Path, lines: str, mess
     assert "campaign.toml:" in str(raised.value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lines", "message"),
     [
@@ -230,6 +234,7 @@ def test_noop_fault_accepts_generated_kinds(explore: Campaign) -> None:
         check(explore, Options(backend="sim", noop_fault="partition:nowhere"))
 
 
+@pytest.mark.slow
 def test_explore_draws_every_fault_and_mode_of_the_simulator_and_every_admin_action() -> None:
     campaign, catalogue = load_campaign(EXPLORE), load_catalogue(installed=False)
     classes = (fault for kind in catalogue.kinds.values() for fault in kind.classes)

@@ -156,6 +156,7 @@ def test_a_reassignment_in_progress_counts_as_completed(tmp_path: Path) -> None:
     assert read_layout(tmp_path / "layout") == Layout((1, 2, 4), {"t": ((4, 2),)})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "message"),
     [

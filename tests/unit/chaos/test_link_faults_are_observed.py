@@ -190,6 +190,7 @@ def extremes(fault_class: type[Fault]) -> Iterator[Fault]:
             yield fault
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
 def test_extreme_parameters_are_observed(fault_class: type[Fault]) -> None:
     faults = list(extremes(fault_class))

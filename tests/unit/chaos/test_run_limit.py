@@ -23,6 +23,7 @@ async def forever(ended: list[str]) -> None:
         ended.append("it has cleaned up")
 
 
+@pytest.mark.slow
 def test_timeout_names_and_cancels_unfinished_actions() -> None:
     ended: list[str] = []
     with pytest.raises(EnvironmentFailure, match=r"did not end within 1 s: still running: action pause-1\n"):

@@ -33,6 +33,7 @@ def peak_bytes(work):
         tracemalloc.stop()
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 3000), st.integers(0, 1200)), min_size=1, max_size=5))
 def test_overlapping_ranges_keep_their_order_without_repeats(parts):
     seeds = parse_seeds(",".join(f"{first}..{first + more}" for first, more in parts))
@@ -46,6 +47,7 @@ def test_an_invalid_range_is_rejected(seeds):
         parse_seeds(seeds)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--seeds", "5..900000,1..9", "--shard", "2/3"]])
 def test_campaign_run_prepares_only_the_runs_that_start(tmp_path, monkeypatch, capsys, options):
     monkeypatch.chdir(tmp_path)
@@ -56,6 +58,7 @@ def test_campaign_run_prepares_only_the_runs_that_start(tmp_path, monkeypatch, c
     assert f"stopped after 1 of {300000 if options else 1000000} runs" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [range(10**15, 0, -1), parse_seeds("500..999999,1..499")])
 def test_compare_starts_without_expanding_its_seeds(seeds):
     spec = RunSpec(campaign=CAMPAIGN, backend="sim")

@@ -32,6 +32,7 @@ def test_loads_a_program(tmp_path: Path) -> None:
     assert campaign.needs == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "message"),
     [

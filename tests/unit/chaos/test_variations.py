@@ -92,6 +92,7 @@ def test_noop_fault_accepts_a_fault_that_only_other_seeds_have() -> None:
     replace(THREE, noop_fault="pause").check()
 
 
+@pytest.mark.slow
 def test_a_stored_run_records_its_options_and_replays_with_them(tmp_path: Path) -> None:
     executor = InProcessExecutor()
     (kept,) = executor.run([replace(TWO, out=tmp_path)])
@@ -127,6 +128,7 @@ def test_plan_shows_the_options(tmp_path: Path, capsys: pytest.CaptureFixture[st
     assert "on 2 nodes\n  this seed's options: size=two, unclean=on\n" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lines", "message"),
     [

@@ -40,6 +40,7 @@ def test_each_partition_gets_its_own_clients() -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("acks", ["0", "1", "-1", '"all"'])
 def test_the_parser_and_the_schema_accept_kafkas_acks(acks: str) -> None:
     text = f"{HEAD}{TOPICS}{PRODUCE}acks = {acks}\n"

@@ -131,6 +131,7 @@ if_possible = true
 """
 
 
+@pytest.mark.slow
 def test_simulated_run_and_its_replay(tmp_path: Path) -> None:
     (file := tmp_path / "c.toml").write_text(HEAD + SIMULATED)
     assert main(["campaign", "run", str(file), "--backend", "sim", "--out", str(tmp_path / "runs")]) == 0

@@ -100,6 +100,7 @@ def test_unknown_name_suggests_the_nearest(command: str, capsys: pytest.CaptureF
     assert output.out == ""
 
 
+@pytest.mark.slow
 def test_fault_examples_are_valid_campaign_fragments(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, entry in entries(capsys, "faults").items():
         campaign = campaign_of(entry, tmp_path)
@@ -107,6 +108,7 @@ def test_fault_examples_are_valid_campaign_fragments(tmp_path: Path, capsys: pyt
         assert [spec.fault.kind for spec in campaign.faults] == [name]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["selectors", "assignments"])
 def test_plugin_examples_are_valid_campaign_fragments(
     command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -140,6 +142,7 @@ def test_invariant_example_runs(
     assert verdict.verdict in (("violated",) if name.startswith("dead-leave-isr-") else ("held", "never exercised"))
 
 
+@pytest.mark.slow
 def test_fault_lists_all_modes_and_keys(capsys: pytest.CaptureFixture[str]) -> None:
     for name, fault in BUILTIN.kinds.items():
         assert tuple(fault.mode_help) == fault.modes

@@ -27,6 +27,7 @@ def test_help_examples_parse(name: str) -> None:
     assert re.search(r"^exit status: \d", text, re.MULTILINE), text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["campaign run", "campaign plan", "hunt", "replay"])
 def test_help_examples_use_a_supported_backend(name: str) -> None:
     text = COMMANDS[f"kcontroller {name}"].format_help()

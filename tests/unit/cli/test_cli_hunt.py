@@ -12,6 +12,7 @@ from pytest_kcontroller.cli import main
 from pytest_kcontroller.cli.campaigns import executors
 
 
+@pytest.mark.slow
 def test_default_campaign_is_explore(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["hunt", "--max-seconds", "0"]) == 5
     assert capsys.readouterr().out.endswith("more seeds: kcontroller hunt builtin:explore --from-seed 1\n")

@@ -104,6 +104,7 @@ def test_an_unknown_command_is_a_usage_error(capsys: pytest.CaptureFixture[str])
     assert "nonsense" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_help_names_the_commands_and_imports_nothing_heavy() -> None:
     script = (
         "import sys, contextlib\nfrom pytest_kcontroller.cli import main\n"

@@ -38,7 +38,7 @@ def plugin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_correct_selector_passes_for_its_reasons(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*CHECK, "mine"]) == 0
     lines = capsys.readouterr().out.splitlines()
@@ -47,6 +47,7 @@ def test_a_correct_selector_passes_for_its_reasons(tmp_path: Path, capsys: pytes
     assert not (tmp_path / ".hypothesis").exists()
 
 
+@pytest.mark.slow
 def test_a_broken_rule_exits_with_1(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*CHECK, "mine", "--reason", "offline", "--option", "min_isr=2"]) == 1
     output = capsys.readouterr().out

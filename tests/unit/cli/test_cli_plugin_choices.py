@@ -38,6 +38,7 @@ def test_rejects_a_malformed_choice(text: str) -> None:
         plugin_choice(text, "--assignment")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [
@@ -56,6 +57,7 @@ def test_options_reach_the_plugin(command: str, capsys: pytest.CaptureFixture[st
     assert "unexpected keyword argument 'typo'" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_printed_command_keeps_the_options(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["campaign", "plan", "builtin:smoke", *CHOICES]) == 0
     words = shlex.split(capsys.readouterr().out.partition("To run it: ")[2])

@@ -97,6 +97,7 @@ def test_a_good_plugin_is_listed_with_its_hook(write: Write, capsys: pytest.Capt
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "text", "problem"),
     [

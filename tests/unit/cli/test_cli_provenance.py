@@ -156,6 +156,7 @@ def test_links_are_http_and_have_no_credentials() -> None:
     assert {web_url(text) for text in ("javascript:x", "https://me:se/cret@ci.example", "http://[", None)} == {None}
 
 
+@pytest.mark.slow
 def test_runs_record_their_plan_and_a_missing_commit_is_reported_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -11,6 +11,7 @@ import pytest
 
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cli.placement.brokers import parse_brokers, parse_racks
+from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.plugin.manager import load_plugins
@@ -104,6 +105,7 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
     ]
 
 
+@pytest.mark.slow
 def test_sizes_come_from_the_largest_current_replica(capsys: Capture) -> None:
     assert run(*DRAIN, "--log-dirs", "dirs.txt", "--json", "-o", "plan.json") == 0
     document = json.loads(capsys.readouterr().out)
@@ -220,6 +222,7 @@ def test_the_seed_determines_a_random_plan(capsys: Capture) -> None:
     assert plans[0] == plans[1] and len(set(plans)) > 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("strategy", "message"),
     [
@@ -301,3 +304,10 @@ def test_a_strategy_sees_the_topic_and_the_load_of_all_other_partitions() -> Non
         [(1, 1, 10), (2, 1, 10)],
     ]
     assert (SEEN[2].first_partition, SEEN[2].existing, SEEN[2].sizes) == (1, {0: (2,), 1: (2, 1)}, {1: 5})
+
+
+def test_a_replica_that_is_listed_twice_loads_its_broker_with_the_largest_size(tmp_path):
+    directories = [{"partitions": [{"partition": "t-0", "size": size}]} for size in (9, 4)]
+    file = tmp_path / "log-dirs.json"
+    file.write_text(json.dumps({"version": 1, "brokers": [{"broker": 1, "logDirs": directories}]}))
+    assert read_log_dirs([file]).replicas == {1: {("t", 0): 9}}

@@ -136,6 +136,7 @@ def test_rejects_invalid_arguments(arguments: list[str], message: str, capsys: p
 MINIMAL_VIEW: dict[str, Any] = {"assignment": {"replicas": [0, 1]}, "isr": [0], "brokers": [{"id": 0}, {"id": 1}]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "message"),
     [

@@ -78,6 +78,7 @@ def rejected(capsys: pytest.CaptureFixture[str], command: str = "replay") -> str
 ENTRY = {"seed": 1, "id": "f", "what": "fault", "kind": "pause", "stream": "s", "mode": None, "parameters": {}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "message"),
     [
@@ -113,6 +114,7 @@ def test_reports_empty_or_missing_schedule(run: Path, capsys: pytest.CaptureFixt
     assert rejected(capsys, command) == f"run/schedule.jsonl: cannot be read (No such file or directory)\n{instead}"
 
 
+@pytest.mark.slow
 def test_errors_name_run_json_instead_of_flags(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for changed, message in [
         ({"mutant": "KAFKA-0"}, "run/run.json: `mutant`: unknown mutant 'KAFKA-0'"),
@@ -231,6 +233,7 @@ def test_warns_if_the_jars_have_changed(run: Path, tmp_path: Path) -> None:
     assert f"{source} has changed since the run" in StoredRun.load(run).warnings[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("verdicts", "message"),
     [
@@ -252,6 +255,7 @@ def test_rejects_invalid_verdicts(
     assert rejected(capsys, command) == f"run/verdicts.json: {message}{hint}"
 
 
+@pytest.mark.slow
 def test_run_without_verdicts_replays_but_does_not_shrink(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (run / "verdicts.json").unlink()
     change(run / "run.json", verdict="violated")

@@ -69,6 +69,7 @@ def output(tmp_path, monkeypatch, capsys):
     sys.modules.pop("kct_unused", None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "cluster", "notes"),
     [
@@ -81,23 +82,20 @@ def output(tmp_path, monkeypatch, capsys):
         ("replay --backend sim", "", [UNCHOSEN]),
         ("campaign plan", "", [UNCHOSEN]),
         ("campaign plan --selector offline=avoid --selector preferred=typo", CHOSEN, [DROPPED, TYPO]),
-        pytest.param(
+        (
             "hunt --max-runs 1 --no-shrink --shrink-seconds 30 --selector offline=avoid --selector preferred=typo",
             CHOSEN,
             [DROPPED, TYPO, "--shrink-seconds has no effect"],
-            marks=pytest.mark.slow,
         ),
-        pytest.param(
+        (
             f"{COMPARE} --selector preferred=typo --b selectors.offline=avoid",
             CHOSEN,
             [DROPPED, TYPO, "In B, avoid for offline elections never differed"],
-            marks=pytest.mark.slow,
         ),
-        pytest.param(
+        (
             f"{COMPARE} --selector offline=avoid --a selectors.offline=offline --b selectors.offline=offline",
             "",
             [UNCHOSEN, "have the same settings", "the shared choice avoid has no effect"],
-            marks=pytest.mark.slow,
         ),
     ],
 )
@@ -106,6 +104,7 @@ def test_each_note_is_printed_once(output, command, cluster, notes):
     assert [text.count(note) for note in notes] == [1] * len(notes), text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "cluster"),
     [

@@ -30,6 +30,7 @@ def test_image_has_only_what_a_node_imports(project: Path) -> None:
     assert {"pytest_kcontroller/node/main.py", "kcontroller_plugins/__init__.py"} <= own_files().keys()
 
 
+@pytest.mark.slow
 def test_a_named_plugin_is_found_where_it_is_imported_from(project: Path) -> None:
     assert dependency_files(("my_rule",))["my_rule.py"] == project / "my_rule.py"
     assert "placement/table.csv" in dependency_files(("placement.of_racks",))

@@ -29,6 +29,7 @@ def test_a_former_name_is_the_current_object(former, current):
     assert resolve(former) is resolve(current)
 
 
+@pytest.mark.slow
 def test_former_imports_are_silent_in_a_new_process():
     lines = [f"import {module}" for module in aliases.MODULES]
     lines += ["from {} import {}".format(*name.split(":")) for name in aliases.NAMES]

@@ -9,6 +9,7 @@ from pytest_kcontroller import model
 from tests.tools.public_surface import python_api, snapshot
 
 
+@pytest.mark.slow
 def test_nothing_public_is_removed_or_changed_incompatibly():
     pinned = snapshot.read()
     assert len(pinned) > 3000
@@ -52,6 +53,7 @@ def test_regeneration_refuses_to_drop_a_broken_line(line, tmp_path):
     assert path.read_text() == f"{line}\n"
 
 
+@pytest.mark.slow
 def test_regeneration_keeps_old_lines_and_adds_lines_that_hold(tmp_path):
     path = tmp_path / "surface.txt"
     narrower = "python kcontroller_chaos.checking:Verdict.of(checks)"

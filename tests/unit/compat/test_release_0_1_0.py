@@ -118,12 +118,14 @@ def test_campaigns_with_kill_modes_load(path, tmp_path):
     assert "graceful_stop" in load_campaign(tmp_path / "campaign.toml").fault_names
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "kind"), [("sigkill", "kill"), ("sigterm", "graceful_stop")])
 def test_a_kill_mode_runs_as_its_current_fault(mode, kind, play, tmp_path):
     status, verdicts = play(stop_campaign(tmp_path, mode))
     assert (status, [fault["kind"] for fault in verdicts["faults"]]) == (0, [kind])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["sigkill", "sigterm"])
 @pytest.mark.parametrize("noop", ["kill:{}", "kill"])
 def test_noop_fault_takes_a_kill_mode(mode, noop, play, tmp_path):
@@ -149,6 +151,7 @@ def test_an_expected_failure_of_kill_covers_sigterm(mode, covered, tmp_path):
     assert [kind for entry in campaign.expected for kind in entry.faults] == covered
 
 
+@pytest.mark.slow
 def test_the_documented_fault_and_invariant_run_as_plugins(play, data):
     status, verdicts = play(data / "ghost.toml", "--plugin", "ghost_broker", "--plugin", "isr_not_empty")
     (fault,) = verdicts["faults"]
@@ -156,6 +159,7 @@ def test_the_documented_fault_and_invariant_run_as_plugins(play, data):
     assert (status, fault["kind"], entry["verdict"]) == (0, "ghost_broker", "held")
 
 
+@pytest.mark.slow
 def test_the_documented_fault_is_not_observed_without_its_injection(play, data):
     status, _ = play(data / "ghost.toml", "--plugin", "ghost_broker", "--noop-fault", "ghost_broker")
     assert status == 6

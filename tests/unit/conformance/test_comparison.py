@@ -38,6 +38,7 @@ def test_exactly_the_differences_with_a_recording_excuse_something():
     assert [one.situation for one in DELIBERATE if bool(one.recordings) != (one.scopes.__name__ != "<lambda>")] == []
 
 
+@pytest.mark.slow
 def test_kafka_passes_its_own_recordings_even_where_it_never_settles():
     for recording in builtin_recordings():
         comparison = compare(recording, recording.log)
@@ -51,6 +52,7 @@ def test_either_behaviour_passes(name):
     assert [compare(kafka, side.log, builtin.log).differences for side in (kafka, builtin)] == [[], []]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CITED)
 def test_a_cause_is_recognised_on_either_side(name):
     kafka, builtin = plays(name)
@@ -61,6 +63,7 @@ def test_a_cause_is_recognised_on_either_side(name):
     assert comparison.excused == compare(kafka, builtin.log).excused
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cause", "name", "expected"),
     [

@@ -102,6 +102,7 @@ def test_an_altered_field_is_either_reported_or_listed(name, version, struct, fi
     assert bool(reported) != (f"{struct}.{field}" in not_compared())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "version"), [(one.name, v) for one in SCHEMAS for v in one.supported_versions])
 def test_a_version_passes_without_the_fields_that_it_lacks(name, version):
     recording = recorded(name, version)

@@ -30,6 +30,7 @@ def test_a_decompressed_and_edited_file_is_the_same_recording(name, encoding, tm
     assert read_recordings(tmp_path) == [read_recording(FILE)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("data", "message"),
     [

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
@@ -159,4 +160,4 @@ class AnyContext(RuleBasedStateMachine):
         assert context.offline_partition_count == len(context.partitions_in(PartitionState.OFFLINE))
 
 
-TestAnyContext = AnyContext.TestCase
+TestAnyContext = pytest.mark.slow(AnyContext.TestCase)

@@ -59,6 +59,7 @@ def test_large_requests_are_split_in_order(big: ControllerBox) -> None:
     assert set(live) == leaders
 
 
+@pytest.mark.slow
 def test_stop_replica_is_split_too(big: ControllerBox) -> None:
     big.forget()
     assert big.shut_down(1).result().error_code == 0
@@ -93,6 +94,7 @@ class CallCounter:
         self._patch.setattr(module, name, counted)
 
 
+@pytest.mark.slow
 def test_no_iteration_handles_two_chunks(big: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
     counter = CallCounter(monkeypatch)
     for name in ("decode_state", "encode_state"):

@@ -28,6 +28,7 @@ def test_class_is_named_after_kind_and_documents_fields(kind: type[HistoryEvent]
         assert any(isinstance(about, About) and about.meaning for about in hints[name].__metadata__), name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("value", [None, "?", [], {}, 7, [None], {"t": 1}])
 def test_describes_a_damaged_line(kind: type[HistoryEvent], value: Any) -> None:

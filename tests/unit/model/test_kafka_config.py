@@ -41,6 +41,7 @@ def test_every_declared_setting_is_listed_once() -> None:
     assert len({setting.name for setting in KAFKA_CONFIG}) == len(KAFKA_CONFIG)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("constant", DECLARED)
 def test_readers_match_the_code(constant: str) -> None:
     assert modules_that_read(constant) == sorted(DECLARED[constant].readers)

@@ -42,6 +42,7 @@ def test_without_removes_the_replica_from_all_lists() -> None:
     assert IN_PROGRESS.without(1) == Assignment((4, 5, 6, 2, 3), adding=(4, 5, 6), removing=(2, 3))
 
 
+@pytest.mark.slow
 @given(replicas, replicas, replicas)
 def test_superseding_a_reassignment_keeps_the_origin(
     origin: tuple[int, ...], first: tuple[int, ...], second: tuple[int, ...]

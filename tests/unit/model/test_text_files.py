@@ -28,6 +28,7 @@ SAVED_AS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("save", SAVED_AS.values(), ids=SAVED_AS)
 def test_every_kind_of_file_is_read_as_editors_save_it(tmp_path, save):
     file = tmp_path / "file"
@@ -87,6 +88,7 @@ def test_a_common_mistake_is_named(parse, text, cause):
         parse(text, Path("file"))
 
 
+@pytest.mark.slow
 def test_pytest_collects_a_campaign_that_windows_saved(pytester):
     (pytester.path / "SMOKE.TOML").write_bytes(SAVED_AS["PowerShell"]('[campaign]\nname = "a"\nduration_s = 3\n'))
     items, _ = pytester.inline_genitems("SMOKE.TOML", "-p", "no:asyncio")

@@ -42,12 +42,14 @@ def collect_until(done: Callable[[], bool], make: Callable[[], object]) -> objec
     return asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_collects_cycles() -> None:
     cycles = list[weakref.ref[Cycle]]()
     collect_until(lambda: bool(cycles) and cycles[0]() is None, lambda: cycles.append(weakref.ref(Cycle())))
     assert gc.isenabled()
 
 
+@pytest.mark.slow
 def test_freezes_after_many_allocations() -> None:
     gc.collect()
     before = gc.get_freeze_count()

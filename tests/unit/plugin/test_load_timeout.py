@@ -97,6 +97,7 @@ def test_hanging_step_times_out(
     assert signal.getsignal(signal.SIGURG) == signal.SIG_DFL
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", STEPS)
 def test_ctrl_c_is_not_blamed_on_the_plugin(plan: Plan, step: str) -> None:
     assert plan(step, "signal.raise_signal(signal.SIGINT)") == 130

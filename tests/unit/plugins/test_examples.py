@@ -12,8 +12,9 @@ from kcontroller_plugins.selectors.least_loaded import LeastLoadedSelector
 from kcontroller_plugins.selectors.same_rack import SameRackSelector
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
+from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.plugin.manager import load_plugins
-from pytest_kcontroller.testing import AssignmentStrategyContract, LeaderSelectorContract
+from pytest_kcontroller.testing import AssignmentStrategyContract, LeaderSelectorContract, partition_view
 from tests.tools.controller_box import ControllerBox
 
 PLUGINS = load_plugins(installed=False)
@@ -24,12 +25,12 @@ class TestLeastLoaded(LeaderSelectorContract):
     selector = LeastLoadedSelector
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 class TestSameRack(LeaderSelectorContract):
     selector = SameRackSelector
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 class TestCapacityWeighted(AssignmentStrategyContract):
     strategy = CapacityWeightedStrategy
 
@@ -85,3 +86,8 @@ def test_rack_spread_comes_before_capacity() -> None:
 def test_invalid_capacities_are_rejected(capacities: object) -> None:
     with pytest.raises(UsageError, match="capacities must map broker ids to"):
         PLUGINS.assignments.make({"name": "capacity-weighted", "capacities": capacities})
+
+
+def test_least_loaded_breaks_a_tie_by_the_order_of_the_replicas() -> None:
+    view = partition_view([1, 2], isr=[2, 1], leader=-1)
+    assert LeastLoadedSelector().select(view, ElectionReason.OFFLINE).leader == 1

@@ -88,6 +88,7 @@ def even_cluster(*, one_topic: bool, racks: Sequence[str] = ()) -> Topics:
     return {"t": partitions} if one_topic else {f"t{n}": (replicas,) for n, replicas in enumerate(partitions)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("one_topic", [True, False])
 @pytest.mark.parametrize(
     ("brokers", "racks", "moved"),

@@ -40,6 +40,7 @@ def test_unclean_election_takes_the_most_recent_log(log_ends: dict[int, tuple[in
     assert LongestLogSelector().select(view, OFFLINE) == LeaderChoice(leader, (leader,))
 
 
+@pytest.mark.slow
 def test_without_log_ends_it_chooses_like_offline() -> None:
     for case in SelectorRules((OFFLINE,)).small_cases():
         view = partition_view(**case)
@@ -65,6 +66,7 @@ def test_log_ends_are_requested_only_for_a_choice(
     assert need.replicas(partition_view([1, 2, 3], isr=isr, dead=dead, unclean_allowed=True)) == replicas
 
 
+@pytest.mark.slow
 def test_the_contract_has_log_ends_only_for_a_selector_that_declares_them() -> None:
     def sizes(selector: type) -> set[int]:
         return {len(case.get("log_ends", ())) for case in SelectorRules.of(selector, None, where="").small_cases()}

@@ -179,12 +179,14 @@ OTHER_SEEDS = st.builds(lambda skip, row: " " * skip + row, st.integers(0, 30), 
 TABLES = st.lists(SAME_SEEDS | OTHER_SEEDS, min_size=1, max_size=9)
 
 
+@pytest.mark.slow
 @settings(max_examples=200, derandomize=True)
 @given(TABLES)
 def test_generated_histories_match_the_reference(table: list[str]) -> None:
     assert answers(nights(*table)) == Reference(table).answers()
 
 
+@pytest.mark.slow
 @settings(max_examples=60, derandomize=True)
 @given(TABLES, st.data())
 def test_unrelated_events_change_no_answer(table: list[str], data: st.DataObject) -> None:
@@ -369,6 +371,7 @@ def generated(steps: list[tuple[str, int, str]], *, merges: bool, renames: bool)
     return git, git.tips[branch]
 
 
+@pytest.mark.slow
 @settings(max_examples=150, derandomize=True)
 @given(STEPS, st.randoms(use_true_random=False))
 def test_generated_branches_resets_and_rebases_match_the_reference_on_the_last_line(steps, random) -> None:
@@ -385,6 +388,7 @@ def test_generated_branches_resets_and_rebases_match_the_reference_on_the_last_l
     assert {state for state, *_ in found.values()} <= {"past", "fixed", "not seen", "flaky"}
 
 
+@pytest.mark.slow
 @settings(max_examples=150, derandomize=True)
 @given(STEPS, st.sampled_from([1, 2, 3, 100]))
 def test_generated_merges_renames_and_shallow_clones_claim_only_what_git_confirms(steps, depth) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import combinations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -21,6 +22,7 @@ def healed_kill(number: int, from_us: int, lasts_us: int, name: str) -> Fault:
     return Fault(from_us, min(from_us + lasts_us, RUN_US), f"{name}-{number}", "kill", "", number, "healed", None)
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.tuples(st.integers(0, RUN_US), st.integers(0, RUN_US), st.text("ab", min_size=1, max_size=40)), max_size=25

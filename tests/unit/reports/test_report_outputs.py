@@ -67,6 +67,7 @@ def big(root: Path, long: str = "x" * 400) -> Summary:
     )  # fmt: skip
 
 
+@pytest.mark.slow
 def test_omits_empty_span_tables(tmp_path: Path) -> None:
     """A user's program has znode owners, but no Kafka controller or partitions."""
     owner = {"view": "program", "path": "/my/leader", "node": 1, "epoch": None, "session": "", "from_us": 0, "to_us": 9}
@@ -90,7 +91,7 @@ def test_counts_hidden_runs() -> None:
     assert page.index("runs/509<") < page.index("runs/1<")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_large_report_stays_small_and_notes_omissions(tmp_path: Path) -> None:
     content = big(tmp_path)
     page = page_html(content, build_overview(content))
@@ -128,6 +129,7 @@ def test_a_full_step_summary_is_left_alone(tmp_path: Path) -> None:
     assert LIMIT - 20_000 < file.stat().st_size <= LIMIT
 
 
+@pytest.mark.slow
 def test_summary_json_has_no_infinite_number_and_fits_its_schema() -> None:
     recovery = Recovery("process", "kill", 1, 1, 2, None, None, None, math.inf, (math.inf,))
     failure = replace(FAILURE, witness='{"a": NaN}')
@@ -241,6 +243,7 @@ def test_unreadable_timeline_gives_message(tmp_path: Path, content: str | None, 
     assert f"No plot: {found}" in page_html(content, build_overview(content))
 
 
+@pytest.mark.slow
 def test_a_large_timeline_keeps_its_faults_sessions_and_affected_partition(tmp_path: Path) -> None:
     document = timeline_json(MAX_SPANS + 100)
     document["leaders"].append(document["leaders"][0] | {"topic": "affected"})
@@ -260,6 +263,7 @@ def test_a_large_timeline_keeps_its_faults_sessions_and_affected_partition(tmp_p
     assert "Of 41 partitions" in page and len(page) < 1_000_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("topic", "marked"), [("audit", True), ("orders", False)])
 def test_a_stored_mark_on_another_partition_is_dropped(tmp_path: Path, topic: str, marked: bool) -> None:
     document = timeline_json(1)
@@ -462,6 +466,7 @@ def test_losses_without_a_final_read_are_unknown_not_zero() -> None:
     assert "| 1 | 5 | unknown |" in report_md(content, build_overview(content))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("latency_ms", [2.5, 0, None])
 def test_plots_client_latency_and_errors(tmp_path: Path, latency_ms: float | None) -> None:
     span = {"from_us": 0, "to_us": 100_000, "ok": 3, "errors": 77, "p50_ms": latency_ms, "max_ms": latency_ms}

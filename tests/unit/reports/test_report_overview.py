@@ -303,6 +303,7 @@ def test_the_terminal_marks_known_failures(known: int) -> None:
     assert ("1. now (violated as expected)" in text) == ("1 current known failure." in text) == bool(known)
 
 
+@pytest.mark.slow
 def test_unfolds_one_picture(tmp_path: Path) -> None:
     def unfolded(runs: list[Run], *failures: Failure) -> str:
         recovery = Recovery("process", "kill", 1, 0, 0, None, None, None, 1e3, (1e3,))
@@ -430,6 +431,7 @@ def huge(root: Path, setups: int, text: str) -> Summary:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("setups", "text"), [(5, "x"), (300, "word " * 400), (1, "\x1b" * 300)], ids=["short", "long", "escaped"]
 )

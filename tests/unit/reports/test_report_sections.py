@@ -65,6 +65,7 @@ def test_text_stays_text_and_the_plot_is_an_image(plugin: Plugin) -> None:
     assert base64.b64decode(image).startswith(b"\x89PNG")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "remark"),
     [

@@ -61,11 +61,13 @@ def test_a_slowdown_and_its_fix_are_each_flagged_once(spread: float, same_seeds:
     assert flags(nights(factors, spread=spread, same_seeds=same_seeds)) == {8: "higher", 11: "lower", 13: "higher"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spread", [0.1, 0.5, 2])
 def test_other_seeds_are_rarely_flagged(spread: float) -> None:
     assert len(flags(nights([1] * 1000, spread=spread, same_seeds=False))) <= 3
 
 
+@pytest.mark.slow
 def test_noise_that_affects_a_whole_night_is_rarely_flagged() -> None:
     host = random.Random(2)
     assert len(flags(nights([host.gauss(1, 0.07) for _ in range(1000)], spread=1, same_seeds=True))) <= 5
@@ -148,6 +150,7 @@ def test_the_first_screen_names_only_rises_that_still_stand() -> None:
     assert many[2:] == ["7 more figures rose; see Trends in the report"]
 
 
+@pytest.mark.slow
 def test_sections_show_flagged_trends_first_and_count_the_rest() -> None:
     trends = (*(trend(f"same-{n}", "none") for n in range(SHOWN_TRENDS)), trend(HOSTILE, "higher"))
     flaky = Flaky(HOSTILE, HOSTILE, None, 7, 1, 3, HOSTILE, HOSTILE, "2026-03-01")

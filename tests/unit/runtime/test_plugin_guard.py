@@ -173,6 +173,7 @@ def zero() -> float:
     return 0.0
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not (CURRENT_THREAD / "schedstat").exists(), reason="this kernel has no schedstat")
 def test_starved_call_does_not_time_out() -> None:
     """The call needs most of its timeout in CPU time, on a core that it shares with two busy processes."""
@@ -193,12 +194,14 @@ def test_starved_call_does_not_time_out() -> None:
             second.kill()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", [spin, lambda: threading.Event().wait(LONG_S)], ids=["Python", "a lock"])
 def test_hanging_call_times_out_with_its_location(call: Callable[[], object]) -> None:
     with pytest.raises(CallTimeoutError, match=r"did not return within 0\.05 s; it was stuck at \w+\.py:\d+"):
         call_with_timeout(SHORT_S, call)
 
 
+@pytest.mark.slow
 def test_reports_whether_the_call_could_be_stopped() -> None:
     with pytest.raises(CallTimeoutError, match=r"stuck at test_plugin_guard\.py:\d+$"):
         call_with_timeout(SHORT_S, spin)

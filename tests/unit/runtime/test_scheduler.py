@@ -471,6 +471,7 @@ def test_the_same_run_twice_is_the_same_history() -> None:
     assert crowded_history() == first
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed,malloc", [("0", "default"), ("1", "default"), ("0", "malloc"), ("1", "malloc")])
 def test_the_history_is_the_same_in_other_processes(seed: str, malloc: str) -> None:
     program = f"import runpy; print(runpy.run_path({str(Path(__file__))!r})['crowded_history']())"

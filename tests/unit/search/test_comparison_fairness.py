@@ -134,6 +134,7 @@ def test_outages_cost_only_the_wins_that_they_can_explain() -> None:
     }  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["recovery_ms", "writes_acknowledged"])
 @pytest.mark.parametrize("values", [(7, 1), (1, 7)])
 @pytest.mark.parametrize(("of_winner", "count", "wins"), [(True, 1, True), (True, 6, False), (False, 6, True)])

@@ -26,7 +26,7 @@ def compared(a: Sequence[float], b: Sequence[float], figure: Figure = FIGURES[0]
     return result
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("noise", NOISE)
 def test_false_positive_rate_over_all_figures(noise: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(statistics, "RESAMPLES", 40 * len(FIGURES) - 1)  # the fewest that can reach the rate
@@ -41,6 +41,7 @@ def test_false_positive_rate_over_all_figures(noise: str, monkeypatch: pytest.Mo
         assert alarms >= fewest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("noise", NOISE)
 def test_the_interval_excludes_zero_exactly_if_scipy_rejects(noise: str) -> None:
     rejected = []

@@ -52,6 +52,7 @@ def violation(summary, name):
     return entry(summary, name)["seen"]
 
 
+@pytest.mark.slow
 def test_a_step_that_never_returns(monkeypatch, run):
     namespace = {"__name__": isr.__name__}  # a loop in the test's own module would count as a plugin's
     exec("async def spin(self):\n    while True: pass", namespace)
@@ -60,6 +61,7 @@ def test_a_step_that_never_returns(monkeypatch, run):
     assert "never yields" in violation(run(), "no-livelock")
 
 
+@pytest.mark.slow
 def test_a_task_that_never_lets_time_pass(monkeypatch, run):
     async def busy(self):
         while True:  # noqa: ASYNC110 - the planted loop
@@ -69,6 +71,7 @@ def test_a_task_that_never_lets_time_pass(monkeypatch, run):
     assert ".busy" in violation(run(), "no-livelock")
 
 
+@pytest.mark.slow
 def test_endless_reads(monkeypatch, run):
     async def poll(self, term):
         while True:
@@ -78,6 +81,7 @@ def test_endless_reads(monkeypatch, run):
     assert "waited for ZooKeeper" in violation(run(), "no-livelock")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("backs_off", [False, True])
 def test_retries_are_a_loop_only_without_backoff(monkeypatch, run, backs_off):
     monkeypatch.setattr(alter_partition, "check_broker", lambda *_: ErrorCode.STALE_BROKER_EPOCH)
@@ -88,6 +92,7 @@ def test_retries_are_a_loop_only_without_backoff(monkeypatch, run, backs_off):
     assert ("last received STALE_BROKER_EPOCH" in entry(summary, "no-livelock")["seen"]) is not backs_off
 
 
+@pytest.mark.slow
 def test_endless_elections(monkeypatch, run):
     def fail(*_, **__):
         raise OSError("planted")
@@ -101,11 +106,13 @@ def test_an_internal_error_at_the_start_is_a_violation(monkeypatch, run):
     assert "TypeError" in violation(run(), "no-internal-errors")
 
 
+@pytest.mark.slow
 def test_a_current_broker_epoch_must_be_accepted(monkeypatch, run):
     monkeypatch.setattr(replicas, "is_broker_epoch_stale", lambda epoch, own: epoch <= own)
     assert "is its latest registration" in violation(run(), "brokers-follow-controller")
 
 
+@pytest.mark.slow
 def test_a_fenced_leader_epoch_needs_a_higher_one(monkeypatch, run):
     check = alter_partition.check
     monkeypatch.setattr(
@@ -122,6 +129,7 @@ def test_an_auditor_that_raises_gives_unknown(monkeypatch, run):
     assert entry(summary, "brokers-follow-controller")["verdict"] == "held"
 
 
+@pytest.mark.slow
 def test_the_audit_does_not_change_the_history(monkeypatch, run):
     histories, history = [], Simulation.history
 
@@ -151,6 +159,7 @@ def test_split_frames_are_paired_past_a_request_without_a_response():
     assert steps[5:] == [("answered", 2), ("received", 2), ("abandoned", 3)]
 
 
+@pytest.mark.slow
 def test_connecting_without_backoff_is_a_loop(monkeypatch, run):
     async def connect(self):
         while True:

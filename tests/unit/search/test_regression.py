@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -32,6 +33,7 @@ def test_user_text_stays_text(text: str) -> None:
     assert regression.file_name(text).removesuffix(".py").isidentifier()
 
 
+@pytest.mark.slow
 def test_generated_schedule_is_kept_exactly_without_its_generator() -> None:
     spec = RunSpec.from_file("builtin:explore", backend="sim", seed=5)
     actions = build_schedule(spec.load_campaign(), 5).actions

@@ -75,6 +75,7 @@ def minimized(tries: int, max_runs: int = 100) -> tuple[Shrink, StoredSchedule]:
     return shrink, original
 
 
+@pytest.mark.slow
 def test_more_tries_find_a_flaky_violation() -> None:
     shrink, original = minimized(tries=2)
     assert shrink.attempts[0] == Attempt(len(original.actions), (Outcome.HELD, Outcome.VIOLATED), True)
@@ -138,6 +139,7 @@ def test_export_clamps_times_shifted_past_the_end(tmp_path: Path) -> None:
     assert (exported.workload[0].at_s, exported.faults[0].at_s) == (9.9, 10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["smoke", "zombie", "links", "everything", "explore"])
 @pytest.mark.parametrize("seed", [1, 2])
 def test_export_preserves_the_actions(name: str, seed: int, tmp_path: Path) -> None:

@@ -781,6 +781,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(STEPS, st.integers(0, 1000))
 def test_non_breaking_faults_never_lose_or_reorder_data(steps: list[Step], seed: int) -> None:
@@ -901,6 +902,7 @@ def busy_history(seed: int) -> str:
         return json.dumps(world.log)
 
 
+@pytest.mark.slow
 def test_history_is_determined_by_the_seed() -> None:
     histories = [busy_history(seed) for seed in (1, 1, 2)]
     assert len(json.loads(histories[0])) > 2000

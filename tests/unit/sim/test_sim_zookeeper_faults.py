@@ -7,6 +7,7 @@ import pytest
 from tests.tools.zookeeper_storm import storm
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [*range(1, 16), 33])
 def test_properties_hold_after_a_storm(seed: int) -> None:
     server, clients = storm(seed)

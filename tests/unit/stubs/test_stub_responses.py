@@ -45,6 +45,7 @@ def test_all_versions_are_covered() -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "version"), VERSIONS)
 def test_decodes_and_responds_to_each_version(name: str, version: int) -> None:
     requests = received(name, version)

@@ -17,6 +17,7 @@ from pytest_kcontroller.testing.progress import Progress
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from tests.tools.programs import run_pytest
+from tests.tools.tiers import exhaustive
 
 OFFLINE = SelectorRules((ElectionReason.OFFLINE,))
 TESTS = """
@@ -52,7 +53,7 @@ class TestLocal(LeaderSelectorContract):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("mode", ["prepend", "importlib"])
+@pytest.mark.parametrize("mode", [exhaustive("prepend"), "importlib"])
 def test_each_rule_is_a_test_and_the_project_stays_clean(mode: str, tmp_path: Path) -> None:
     (tmp_path / "checks").mkdir()
     (tmp_path / "checks/test_mine.py").write_text(TESTS)
@@ -83,6 +84,7 @@ def test_without_hypothesis_the_error_names_the_extra(monkeypatch: pytest.Monkey
         check(Recipe.of(OfflineSelector, {}), OFFLINE, 1)
 
 
+@pytest.mark.slow
 def test_the_builders_do_not_need_hypothesis() -> None:
     program = "import sys, pytest_kcontroller.testing; sys.exit('hypothesis' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0

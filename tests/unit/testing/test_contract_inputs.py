@@ -57,7 +57,7 @@ def in_contract(rules, plugin):
     return recorded()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_contracts_have_the_features_of_a_hunt():
     selectors = [f"--selector={reason}=recording" for reason in ElectionReason]
     assert main(["hunt", "--max-runs=4", "--max-seconds=600", "--assignment=recording", *selectors, *PLUGIN]) == 0
@@ -91,6 +91,7 @@ def test_the_contract_has_the_features_of_rebalance(strategy):
     assert not sorted(recorded() - in_contract(StrategyRules(), strategy()))
 
 
+@pytest.mark.slow
 def test_a_selector_may_elect_any_live_member_of_the_isr():
     """The selector prefers the current leader, which the second reassignment drops."""
     Path("replaced.toml").write_text(REPLACED_REASSIGNMENT)

@@ -21,6 +21,7 @@ from pytest_kcontroller.testing.rules import Outcome
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 from tests.tools.programs import run_pytest
+from tests.tools.tiers import exhaustive
 from tests.unit.testing import site_plugins
 
 PLUGIN = ["--plugin", site_plugins.__name__]
@@ -70,6 +71,7 @@ def test_finds_defaults_class_attributes_and_closures() -> None:
     assert (names.brokers.all, names.racks.all) == ((1002, 1003, 1004), ("fra-1",))
 
 
+@pytest.mark.slow
 def test_a_named_broker_gets_every_role_even_beside_a_long_list() -> None:
     names = Names(Pool.of([1003], range(2000, 2300)), Pool.of(["eu-west-1a"]))
     cases = [case for case in SelectorRules(tuple(ElectionReason)).small_cases(names) if 1003 in case["replicas"]]
@@ -118,13 +120,13 @@ PER_RACK = """per-rack --option 'counts={"east":3,"west":2}' --waive rejections"
 @pytest.mark.parametrize(
     ("command", "failed"),
     [
-        ("pinned", set()),
+        exhaustive("pinned", set()),
         ("pinned:faulty=true", {"safety"}),
-        ("demoted:brokers=1003,1004 --waive preferred-election", set()),
-        ("demoted:brokers=1003,faulty=true --waive preferred-election", {"availability"}),
-        (PER_RACK, set()),
-        (f"{PER_RACK} --option faulty=true", {"placement", "added-partitions"}),
-        ("cordon:faulty=true --waive spread", {"placement", "added-partitions"}),
+        exhaustive("demoted:brokers=1003,1004 --waive preferred-election", set()),
+        exhaustive("demoted:brokers=1003,faulty=true --waive preferred-election", {"availability"}),
+        exhaustive(PER_RACK, set()),
+        exhaustive(f"{PER_RACK} --option faulty=true", {"placement", "added-partitions"}),
+        exhaustive("cordon:faulty=true --waive spread", {"placement", "added-partitions"}),
         ("keeps-replicas --racks any", {"placement"}),
         ("one-site --may-reject --rack-names fra-1", set()),
     ],
@@ -160,6 +162,7 @@ def test_the_output_names_the_brokers_and_the_waiver(capsys: pytest.CaptureFixtu
     assert output.endswith("; never exercised: racks, consistent-racks; waived: rejections\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "message"),
     [
@@ -194,7 +197,7 @@ class TestNothing(AssignmentStrategyContract):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_contract_classes_skip_what_they_did_not_check(tmp_path: Path) -> None:
     (tmp_path / "site_plugins.py").write_text(Path(site_plugins.__file__).read_text())
     (tmp_path / "test_site.py").write_text(CLASSES)
@@ -205,6 +208,7 @@ def test_contract_classes_skip_what_they_did_not_check(tmp_path: Path) -> None:
     assert "TestNothing::test_rule[placement] FAILED" in output and "nothing was checked" in output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("recipients", "reason", "status", "rules"),
     [

@@ -50,6 +50,7 @@ def broken_rules(choose, defines):
     return broken
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("choose", "with_attribute", "without"),
     [

@@ -6,6 +6,7 @@ import itertools
 import os
 import random  # noqa: TID251 - a faulty plugin uses it
 import threading
+import time
 from dataclasses import replace
 from typing import Any
 
@@ -20,11 +21,15 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.testing import selector_rules, strategy_rules
 from pytest_kcontroller.testing.checking import check
+from pytest_kcontroller.testing.names import NO_NAMES
+from pytest_kcontroller.testing.progress import Progress
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.report import Report
-from pytest_kcontroller.testing.rules import Outcome
+from pytest_kcontroller.testing.rules import Outcome, sampled_cases
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
+from pytest_kcontroller.testing.worker import _Checker
+from tests.tools.tiers import exhaustive_except
 
 OFFLINE = SelectorRules((ElectionReason.OFFLINE,))
 INSTANCES = itertools.count()
@@ -127,7 +132,9 @@ class HoldsTheInterpreter(Selector):
 
 class IsSlow(Selector):
     def spoil(self, choice, view):
-        sum(range(1_000_000))
+        until = time.process_time() + 0.01  # the same CPU time on every machine
+        while time.process_time() < until:
+            pass
         return choice
 
 
@@ -326,6 +333,9 @@ STRATEGIES = {
     HashesTheTopic: "same-across-processes",
     NeverReturns: "time",
 }
+FAULTY = SELECTORS | STRATEGIES
+NEED_A_WORKER = (Exits, HashesTheName, HashesTheTopic, Sleeps, HoldsTheInterpreter, IsSlow, NeverReturns)
+"""Only another process can see these bugs."""
 
 
 def checked(plugin: object, rules: Any, limit_s: float = 1) -> Report:
@@ -346,16 +356,28 @@ def test_every_rule_has_a_faulty_plugin() -> None:
     assert {*STRATEGIES.values(), *elsewhere} == {*strategy_rules.RULES, *strategy_rules.BALANCE_RULES}
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("selector", "rule"), SELECTORS.items())
-def test_a_faulty_selector_breaks_its_rule(selector: type, rule: str) -> None:
-    assert broken(checked(selector, SelectorRules.of(selector, ["offline"], where="")), rule) == {rule}
+def rules_for(plugin: type) -> Any:
+    if plugin in SELECTORS:
+        return SelectorRules.of(plugin, ["offline"], where="")
+    return StrategyRules(balanced=STRATEGIES[plugin].endswith("balance"))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("strategy", "rule"), STRATEGIES.items())
-def test_a_faulty_strategy_breaks_its_rule(strategy: type, rule: str) -> None:
-    assert broken(checked(strategy, StrategyRules(balanced=rule.endswith("balance"))), rule) == {rule}
+@pytest.mark.parametrize("plugin", exhaustive_except(FAULTY, *NEED_A_WORKER))
+def test_a_faulty_plugin_breaks_only_its_rule(plugin: type) -> None:
+    rule = FAULTY[plugin]
+    assert broken(checked(plugin, rules_for(plugin)), rule) == {rule}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("plugin", [plugin for plugin in FAULTY if plugin not in NEED_A_WORKER])
+def test_an_input_of_the_contract_exposes_a_faulty_plugin(plugin: type, tmp_path) -> None:
+    """Stops at the first such input, which costs a fraction of a whole contract."""
+    rules = rules_for(plugin)
+    cases = itertools.chain(sampled_cases(rules, NO_NAMES), rules.small_cases(NO_NAMES))
+    with Progress(tmp_path / "progress") as progress:
+        checker = _Checker(rules, (plugin(), plugin()), progress)
+        assert any(violation.rule == FAULTY[plugin] for case in cases for violation in checker._violations(case))
 
 
 @pytest.mark.slow
@@ -372,18 +394,19 @@ def test_a_failure_shows_the_rule_and_a_smallest_call_that_can_be_repeated() -> 
     assert eval(report.violations["availability"].call, names) == LeaderChoice(0, (0,), (0,))
 
 
+@pytest.mark.slow
 def test_a_hang_names_its_input_and_leaves_the_other_rules_unchecked() -> None:
     report = checked(HoldsTheInterpreter, OFFLINE, 0.1)
     assert "replicas=[0], isr=[0], leader=-1," in report.violations["time"].call
     assert set(report.unchecked) == set(OFFLINE.descriptions) - {"time"}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hypothesis_shrinks_a_failure_that_needs_sparse_ids() -> None:
     assert "(replicas=[4], isr=[4], leader=-1, reason='offline')" in checked(IndexesById, OFFLINE).explain("exceptions")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_check_is_reproducible() -> None:
     first, second = checked(RollsDice, OFFLINE), checked(RollsDice, OFFLINE)
     assert "same-across-calls" in first.violations
@@ -397,7 +420,7 @@ def test_a_strategy_may_reject_partial_racks(racks: dict[int, str], excused: boo
     assert ("rejections" not in dict(StrategyRules().evaluate({}, request, outcome, lambda _: outcome))) == excused
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_options_of_the_strategy_contract() -> None:
     assert broken(checked(StripedStrategy, StrategyRules(rack_aware=True))) == {"racks"}
     assert not broken(checked(FillsOneRack, StrategyRules(rack_aware=False)))
@@ -415,14 +438,16 @@ KNOWN_FLAWS = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", BUILTIN.selectors.names)
+@pytest.mark.parametrize(
+    "name", exhaustive_except(BUILTIN.selectors.names, "controlled-shutdown", "preferred", "reassigned")
+)
 def test_built_in_selectors_pass_except_for_their_known_flaws(name: str) -> None:
     selector = BUILTIN.selectors.get(name)
     report = checked(selector, SelectorRules.of(selector, None, where=""))
     assert broken(report) == KNOWN_FLAWS.get(name, set()), list(map(report.explain, report.violations))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("name", BUILTIN.assignments.names)
 def test_built_in_strategies_pass(name: str) -> None:
     report = checked(BUILTIN.assignments.get(name), StrategyRules(balanced=name in ("striped", "rack-aware")))
@@ -461,3 +486,10 @@ def test_assign_all_places_only_existing_partitions(results: list[Any], extra: d
     outcome = rules.call(PlansAll(results), case, request)
     assert (testing.assignment_rejection(outcome.value, request) is None) == valid
     assert valid or "assign_all" in outcome.text
+
+
+def test_a_broker_that_gets_nothing_counts_in_the_balance() -> None:
+    request = testing.assignment_request([0, 1], partitions=2, replication_factor=1)
+    problems = dict(strategy_rules._balance_problems({0: (0,), 1: (0,)}, request))
+    assert problems["leader-balance"] == "the preferred leaders per broker are {0: 2, 1: 0}"
+    assert problems["replica-balance"] == "the replicas per broker are {0: 2, 1: 0}"

@@ -19,6 +19,7 @@ from pytest_kcontroller.testing.selector_rules import SelectorRules
 
 RULES = SelectorRules((ElectionReason.OFFLINE,), own_rule=True)
 LIMIT_S = 0.05
+"""Only for the limit that a test expects to expire."""
 
 
 def spin():
@@ -60,15 +61,15 @@ class Stalls(OfflineSelector):
         self.in_check()
 
 
-def violations(**options):
-    return checking.check(Recipe.of(Stalls, options), RULES, LIMIT_S).violations
+def violations(limit_s=60, **options):
+    return checking.check(Recipe.of(Stalls, options), RULES, limit_s).violations
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stall", [spin, nap, lock, keep_the_gil])
 def test_a_stalled_call_fails_the_time_rule_without_the_status_of_a_process(stall, monkeypatch):
     monkeypatch.setattr(watching, "METER", watching.ReferenceMeter)
-    assert list(violations(in_select=stall)) == ["time"]
+    assert list(violations(LIMIT_S, in_select=stall)) == ["time"]
 
 
 @pytest.mark.slow
@@ -112,6 +113,7 @@ for number in range(3):
         assert progress.case() == {"number": 0}
 
 
+@pytest.mark.slow
 def test_a_plugin_can_print_letters_outside_the_code_page(monkeypatch):
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
     (violation,) = violations(in_select=print_and_exit).values()

@@ -49,6 +49,7 @@ def bodies(name: str) -> list[tuple[Any, int, bytes]]:
     return [(one, version, encode(one, version)) for version in versions for one in samples(name, version)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CONTENTS)
 def test_kafka_python_produces_the_same_bytes(name: str) -> None:
     other = KafkaPython(CONTENTS[name])
@@ -83,6 +84,7 @@ def test_rejects_truncated_body(name: str) -> None:
                 decode(kind, body[:length], version)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CONTENTS)
 def test_damaged_bytes_decode_or_raise_malformed_message_error(name: str) -> None:
     kind, rng = getattr(messages, name), NamedRng(7).stream("messages")

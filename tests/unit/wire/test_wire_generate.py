@@ -77,6 +77,7 @@ def test_generated_modules_match_the_schema_files() -> None:
     assert sorted(path.name for path in MESSAGES.glob("*.py")) == sorted(modules(load_schemas()))
 
 
+@pytest.mark.slow
 def test_every_type_encodes_as_in_kafka_python(everything: Any) -> None:
     other = KafkaPython(EVERYTHING)
     for seed in range(60):

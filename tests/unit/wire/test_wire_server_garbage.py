@@ -6,6 +6,7 @@ import asyncio
 import json
 from typing import Any
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -84,6 +85,7 @@ def frames(draw: Any) -> bytes:
     return length.to_bytes(4, "big") + bytes(frame[4 : 4 + length])
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(frames())
 def test_damaged_request_is_answered_or_rejected(frame: bytes) -> None:

@@ -18,6 +18,7 @@ BODIES = [v for v in VECTORS if not v["message"].endswith("Header")]
 HEADERS = [v for v in VECTORS if v["message"].endswith("Header")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("vector", BODIES, ids=[f"{v['message']}-{n}" for n, v in enumerate(BODIES)])
 def test_body_matches_kafka(vector: dict[str, Any]) -> None:
     kind, version = getattr(messages, vector["message"]), vector["version"]

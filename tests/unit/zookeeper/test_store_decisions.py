@@ -46,6 +46,7 @@ def node(version: int, data: bytes) -> Node:
     return Node(data, replace(STAT, version=version))
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.tuples(st.sampled_from([Create, SetData, Delete]), st.integers(0, 300)), max_size=60),
     st.integers(1, 7),

@@ -58,6 +58,7 @@ def test_a_state_is_written_as_kafka_writes_it() -> None:
     )
 
 
+@pytest.mark.slow
 @given(states)
 @example(replace(STATE, isr=()))
 def test_state_round_trips_as_compact_json(state: LeaderAndIsr) -> None:
@@ -116,6 +117,7 @@ def outcome(decode: Any, data: bytes) -> object:
         return str(corrupt)
 
 
+@pytest.mark.slow
 @given(states, st.data())
 def test_fast_path_agrees_with_the_general_decoder(state: LeaderAndIsr, draw: st.DataObject) -> None:
     """This also holds for states with corrupted bytes."""

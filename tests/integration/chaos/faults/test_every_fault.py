@@ -5,6 +5,7 @@ New kinds and modes are picked up automatically. The campaign provides workload,
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -126,6 +127,14 @@ def test_slow_observation_is_not_aborted_as_a_hang(
     kind: str, mode: str, more: str, session_ms: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run_with(kind, mode, more, session_ms, tmp_path) == 0, capsys.readouterr()
+
+
+def test_a_flap_keeps_its_links_up_for_up_ms(tmp_path: Path) -> None:
+    assert run_with("flap", "zookeeper", "down_ms = 1000\nup_ms = 5000", 30_000, tmp_path) == 0
+    (file,) = tmp_path.glob("runs/*/*/verdicts.json")
+    (fault,) = json.loads(file.read_text())["faults"]
+    up_us = fault["evidence"]["again_us"] - fault["evidence"]["up_us"]
+    assert up_us == pytest.approx(5_000_000, abs=1_000_000)
 
 
 def run_with(kind: str, mode: str, more: str, session_ms: int, directory: Path) -> int:

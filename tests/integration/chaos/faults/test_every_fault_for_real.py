@@ -50,7 +50,7 @@ TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
 """Each group's faults are on separate links."""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("faults", TOGETHER, ids=lambda faults: faults[0][0])
 def test_concurrent_link_faults_are_observed(
     kcluster_module: KCluster, chaos: Chaos, faults: Sequence[tuple[str, int, Mapping[str, Any]]]

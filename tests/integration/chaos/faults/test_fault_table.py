@@ -14,8 +14,6 @@ from kcontroller_chaos import backends
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import fault_table
 
-BACKENDS = ("sim", *(pytest.param(name, marks=pytest.mark.slow) for name in ("process", "docker")))
-"""The kafka backend takes minutes on many cores, so only its stored times are checked."""
 BYTES = ("bandwidth", "limit_data", "slicer", "slow_close", "timeout")
 CONTAINER_ONLY = ("disconnect", "memory_limit")
 SERVERS = ("zookeeper_kill_leader", "zookeeper_lose_quorum", "zookeeper_pause", "zookeeper_restart")
@@ -32,19 +30,26 @@ UNSUPPORTED = {
     "kafka": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY, *BUILTIN_ONLY, *STALLS, *BETWEEN_SERVERS),
     "docker": (*SIM_ONLY, *BETWEEN_SERVERS),
 }
+RUNS = [
+    pytest.param("sim", (), id="sim", marks=pytest.mark.simulated),
+    pytest.param("process", (), id="process", marks=pytest.mark.slow),
+    pytest.param("docker", CONTAINER_ONLY, id="docker-only", marks=pytest.mark.slow),
+    pytest.param("docker", (), id="docker", marks=pytest.mark.exhaustive),
+]
+"""A backend and its faults, by default all. Kafka takes minutes on many cores, so only its stored times are checked."""
 
 
 @pytest.mark.timeout(scaled(600))
 @pytest.mark.fixed_times("an armed fault needs an admin action, which has no trigger but waits until it is armed")
-@pytest.mark.parametrize("name", BACKENDS)
+@pytest.mark.parametrize(("name", "only"), RUNS)
 def test_every_fault_is_observed_and_healed_on_one_cluster(
-    request: pytest.FixtureRequest, tmp_path: Path, name: str
+    request: pytest.FixtureRequest, tmp_path: Path, name: str, only: tuple[str, ...]
 ) -> None:
     backend = backends.backend(name)
     image = request.getfixturevalue("in_containers") if backend.containers else None
-    results = fault_table.run_faults(tmp_path, backend, image=image)
+    results = fault_table.run_faults(tmp_path, backend, image=image, only=only)
     details = fault_table.format_results(results)
-    assert sorted(fault_table.observation_times(results)) == sorted(fault_table.supported(backend)), details
+    assert sorted(fault_table.observation_times(results)) == sorted(only or fault_table.supported(backend)), details
     assert {result.verdict for result in results} == {"held"}, details
 
 

@@ -18,7 +18,7 @@ ON_ZOOKEEPER = [name for name in fault_table.supported(PROCESS) if fault_table.F
 OTHERS = [name for name in fault_table.supported(PROCESS) if name not in ON_ZOOKEEPER]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.timeout(scaled(600))
 @pytest.mark.fixed_times("an armed fault needs an admin action, which has no trigger but waits until it is armed")
 @pytest.mark.parametrize("names", [ON_ZOOKEEPER, OTHERS], ids=["can-end-a-session", "others"])

@@ -192,7 +192,7 @@ def test_expiry_of_the_harness_session_is_not_overload(tmp_path: Path, monkeypat
     assert (found["overloaded"], found["overall"], status) == ([], "held", 0)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_ensemble_campaign_passes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """ZooKeeper's leader and the controller die together. The verdict uses the logs of all three servers."""
     status = main(["campaign", "run", str(CAMPAIGNS / "ensemble.toml"), "--seeds", "1", "--out", str(tmp_path)])

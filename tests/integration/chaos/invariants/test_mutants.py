@@ -102,7 +102,7 @@ def test_a_mutant_is_found_with_a_chosen_copy_of_each_selector(tmp_path: Path, n
     assert_found(tmp_path, name, 1, selectors=selector_copies.CHOSEN, plugins=(selector_copies.__name__,))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("seed", [2, 3])
 @pytest.mark.parametrize("name", sorted(FILES))
 def test_a_mutant_is_found_with_other_seeds(tmp_path: Path, name: str, seed: int) -> None:

@@ -99,7 +99,7 @@ def test_a_partition_without_a_leader_has_no_preferred_leader_available(tmp_path
     assert "other-0" in violations(tmp_path / "buggy", actions)["controller-messages-valid"]["seen"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_example_passes_the_contract(capsys):
     assert main(["plugins", "check", "demote:brokers=[0]", "--plugin", "demote"]) == 0
     assert "stable-preference" in capsys.readouterr().out

@@ -90,7 +90,7 @@ def test_reported_losses_equal_an_independent_count(tmp_path: Path) -> None:
     assert records["isr_shrinks"] > 0
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_kafka_loses_nothing_with_durable_settings(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     """A busy host may expire a JVM's session, which makes the run `environment`. The records must be right anyway."""
     kafka_release("3.9.1")  # skips the test if the release is unavailable

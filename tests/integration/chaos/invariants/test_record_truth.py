@@ -137,7 +137,7 @@ def compare(spec: RunSpec, destroyed: set[Stored]) -> Counter[tuple[str, str, bo
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "seeds", [range(1, 9), pytest.param(range(9, 49), marks=pytest.mark.slow)], ids=["few", "many"]
+    "seeds", [range(1, 9), pytest.param(range(9, 49), marks=pytest.mark.exhaustive)], ids=["few", "many"]
 )
 def test_every_excused_loss_was_destroyed_by_a_fault(tmp_path: Path, destroyed: set[Stored], seeds: range) -> None:
     counts = Counter[tuple[str, str, bool]]()

@@ -75,7 +75,7 @@ def replicas(cluster, topic):
     "backend",
     [
         pytest.param("sim", marks=[pytest.mark.simulated, pytest.mark.kcontroller(backend="sim", **CLUSTER)]),
-        pytest.param("process", marks=[pytest.mark.kcontroller(backend="process", **CLUSTER)]),
+        pytest.param("process", marks=[pytest.mark.exhaustive, pytest.mark.kcontroller(backend="process", **CLUSTER)]),
     ],
 )
 def test_the_policies_decide_in_a_cluster(kcluster, backend):
@@ -119,7 +119,7 @@ def test_the_policies_decide_in_a_cluster(kcluster, backend):
     kcluster.check()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 @pytest.mark.parametrize("name", ["off-controller", "by-min-isr", "caught-up", "spread-pairs"])
 def test_a_policy_passes_the_contract(name):

@@ -39,11 +39,11 @@ def kcontroller_leader_selectors():
 CAMPAIGN = """
 [campaign]
 name = "c"
-duration_s = 6
+duration_s = 7
 
 [cluster]
 nodes = 3
-session_timeout_ms = 2000
+session_timeout_ms = 3000
 
 [[topics]]
 name = "t"
@@ -54,7 +54,7 @@ id = "first"
 kind = "kill"
 target = "controller"
 at_s = 0
-duration_s = 4
+duration_s = 5
 """
 CHOSEN = ("--selector", "offline=counting", "--selector", "reassigned=gives-up", "--assignment", "rack-aware")
 MODULE = "counted_plugins"

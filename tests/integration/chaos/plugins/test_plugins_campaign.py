@@ -9,6 +9,7 @@ from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.situations import POSSIBLE
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 
@@ -131,13 +132,14 @@ def for_all_reasons(selector):
     return [f"--selector={reason.value}={selector}" for reason in ElectionReason]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_it_holds_without_a_plugin(run):
     assert {verdicts["overall"] for verdicts in run()} == {"held"}
 
 
 @pytest.mark.simulated
-@pytest.mark.parametrize("selector", ["first", "highest"])
+@pytest.mark.parametrize("selector", ["first", exhaustive("highest")])
 def test_its_seeds_reach_every_situation(run, selector):
     runs = run(*for_all_reasons(selector), "--assignment=cordon")
     totals = total_calls(entry for verdicts in runs for entry in verdicts["plugin_calls"])
@@ -145,6 +147,7 @@ def test_its_seeds_reach_every_situation(run, selector):
     assert reached == {reason: set(names) for reason, names in POSSIBLE.items()}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_it_holds_with_a_selector_that_waives_the_elections_that_it_declines(run):
     runs = run(*for_all_reasons("declining"), f"--seeds={OUTAGE},{HEALTHY},{DEGRADED}")
@@ -167,6 +170,7 @@ def test_it_finds_a_bug_that_needs_a_rare_input(run, option, seed, evidence):
     assert evidence in violation["seen"]
 
 
+@pytest.mark.exhaustive
 def test_it_holds_on_real_nodes(run):
     (verdicts,) = run(*for_all_reasons("first"), f"--seeds={OUTAGE}", backend="process")
     applied = {fault["kind"] for fault in verdicts["faults"] if fault["applied_us"] is not None}

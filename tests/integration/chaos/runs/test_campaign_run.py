@@ -18,6 +18,8 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.campaign_command import campaign, only_run, verdicts
 from tests.tools.programs import run_kcontroller
 from tests.tools.waiting import wait_until
+from tests.tools.tiers import exhaustive
+from tests.tools.campaign_command import SMOKE
 
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -31,7 +33,7 @@ def fencing(run: Path) -> str:
 
 @pytest.mark.slow
 def test_smoke_holds_and_every_fault_is_observed(tmp_path: Path) -> None:
-    done = campaign(CAMPAIGNS / "smoke.toml", "--seeds", 1, out=tmp_path)
+    done = campaign(SMOKE, "--seeds", 1, out=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     value = verdicts(only_run(tmp_path))
     assert [part["verdict"] for part in value["parts"].values()] == ["held"] * 5
@@ -90,12 +92,12 @@ def test_a_violated_run_is_replayed_from_its_directory_alone(unfenced: tuple[Pat
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "backend"),
-    [("session_expiry:natural", "process"), ("session_expiry:server", "sim"), ("kill", "sim"), ("pause", "sim")],
+    [exhaustive("session_expiry:natural", "process"), ("session_expiry:server", "sim"), ("kill", "sim"), ("pause", "sim")],
 )
 def test_noop_fault_is_detected(fault: str, backend: str, tmp_path: Path) -> None:
     """test_every_fault_for_real.py covers the same for every fault on a real cluster."""
     options = ("--seeds", 1, "--noop-fault", fault, "--backend", backend)
-    done = campaign(CAMPAIGNS / "smoke.toml", *options, out=tmp_path)
+    done = campaign(SMOKE, *options, out=tmp_path)
     assert done.returncode == 6, done.stdout + done.stderr
     assert f"({fault})" in done.stdout
 
@@ -105,10 +107,10 @@ def test_noop_fault_is_detected(fault: str, backend: str, tmp_path: Path) -> Non
     ("arguments", "message"),
     [
         (["nowhere.toml"], "nowhere.toml"),
-        ([CAMPAIGNS / "smoke.toml", "--mutant", "KAFKA-6083"], "KAFKA-6082"),
-        ([CAMPAIGNS / "smoke.toml", "--noop-fault", "pause:hard"], "pause"),
-        ([CAMPAIGNS / "smoke.toml", "--seeds", "x"], "--seeds"),
-        ([CAMPAIGNS / "smoke.toml", "--assignment", "stripes"], "striped"),
+        ([SMOKE, "--mutant", "KAFKA-6083"], "KAFKA-6082"),
+        ([SMOKE, "--noop-fault", "pause:hard"], "pause"),
+        ([SMOKE, "--seeds", "x"], "--seeds"),
+        ([SMOKE, "--assignment", "stripes"], "striped"),
     ],
 )
 def test_rejects_invalid_input_before_starting(arguments: list[object], message: str, tmp_path: Path) -> None:
@@ -120,11 +122,11 @@ def test_rejects_invalid_input_before_starting(arguments: list[object], message:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGKILL])
+@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM), exhaustive(signal.SIGHUP), signal.SIGKILL])
 @pytest.mark.usefixtures("hangups")
 def test_signal_leaves_a_readable_run_and_no_processes(number: signal.Signals, tmp_path: Path) -> None:
     """Ctrl-C, SIGTERM and SIGHUP heal first. After SIGKILL, the supervisors kill the remaining processes."""
-    command = [*PROGRAM, "campaign", "run", str(CAMPAIGNS / "smoke.toml"), "--seeds", "1", "--out", str(tmp_path)]
+    command = [*PROGRAM, "campaign", "run", str(SMOKE), "--seeds", "1", "--out", str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         pattern = "*/*/history/engine.jsonl"
         wait_until(lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(pattern)), process=process)
@@ -212,7 +214,7 @@ def test_reports_trigger_that_never_fires(tmp_path: Path) -> None:
 
 def test_missing_java_is_a_usage_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KCONTROLLER_JAVA", "/nonexistent")
-    done = campaign(CAMPAIGNS / "smoke.toml", out=tmp_path / "runs")
+    done = campaign(SMOKE, out=tmp_path / "runs")
     assert done.returncode == 2
     assert "KCONTROLLER_JAVA" in done.stderr
     assert not (tmp_path / "runs").exists()

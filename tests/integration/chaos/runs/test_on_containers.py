@@ -17,8 +17,8 @@ from pytest_kcontroller.infra.docker.leftovers import leftover_containers
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_in
 from tests.tools.waiting import wait_until
+from tests.tools.campaign_command import SMOKE
 
-CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 
 
 @pytest.fixture(autouse=True)
@@ -67,7 +67,8 @@ def test_fixtures_run_on_a_container(pytester: pytest.Pytester, options: list[st
 
 
 def test_campaign_item_runs_on_a_container_and_keeps_its_txn_log(pytester: pytest.Pytester, options: list[str]) -> None:
-    pytester.makeini(f"[pytest]\nkc_campaigns = {os.path.relpath(CAMPAIGNS / 'smoke.toml', pytester.path)}\n")
+    pytester.makefile(".toml", smoke=SMOKE.read_text())
+    pytester.makeini("[pytest]\nkc_campaigns = smoke.toml\n")
     ran = run_in(pytester, *options, "--kc-seed=1", "--kc-keep=always")
     ran.assert_outcomes(passed=1)
     (record,) = pytester.path.glob("runs/**/run.json")
@@ -79,9 +80,10 @@ def test_campaign_item_runs_on_a_container_and_keeps_its_txn_log(pytester: pytes
     assert '"zookeeper": "' + options[1].partition("=")[2] in (run / "run.json").read_text()
 
 
+@pytest.mark.exhaustive
 def test_kill_9_of_a_campaign_leaves_no_container(zookeeper_image: str, tmp_path: Path) -> None:
     program = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
-    command = [sys.executable, "-c", program, "campaign", "run", str(CAMPAIGNS / "smoke.toml"), "--seeds", "1"]
+    command = [sys.executable, "-c", program, "campaign", "run", str(SMOKE), "--seeds", "1"]
     command += ["--zookeeper", "container", "--zookeeper-image", zookeeper_image, "--out", str(tmp_path)]
     running = subprocess.Popen(command)
 

@@ -34,7 +34,7 @@ def prove(*arguments: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, timeout=scaled(120), check=False, env=os.environ)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_two_seeds_of_smoke() -> None:
     done = prove(SMOKE, "--seeds", "1..2", "--least", 40)  # it writes no records, which is half of the broker
     assert done.returncode == 0, done.stdout + done.stderr
@@ -42,7 +42,7 @@ def test_two_seeds_of_smoke() -> None:
     assert "verdicts: 2 held" in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_low_coverage_fails() -> None:
     done = prove(SMOKE, "--seeds", "1", "--least", 100)
     assert done.returncode == 1

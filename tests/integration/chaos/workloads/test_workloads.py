@@ -130,7 +130,7 @@ def test_the_records_campaign_loses_nothing_and_replays_exactly(tmp_path: Path) 
     assert replayed.read_bytes() == (first.directory / "operations.jsonl").read_bytes()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_records_campaign_loses_nothing_on_real_nodes(tmp_path: Path) -> None:
     ran = run_kcontroller("campaign", "run", "builtin:records", "--seeds", "1", "--out", tmp_path)
     assert ran.returncode == 0, ran.stdout + ran.stderr

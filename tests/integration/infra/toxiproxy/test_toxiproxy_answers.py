@@ -80,7 +80,7 @@ def both() -> Iterator[tuple[Server, Server]]:
         yield ours, theirs
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.skipif(not REAL, reason="no real toxiproxy server")
 @settings(max_examples=100, deadline=None, derandomize=True, suppress_health_check=list(HealthCheck))
 @given(st.lists(requests, min_size=2, max_size=12))

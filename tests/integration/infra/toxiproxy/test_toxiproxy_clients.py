@@ -7,6 +7,7 @@ import re
 import pytest
 
 from tests.tools.required import skip_or_fail
+from tests.tools.tiers import exhaustive_except
 from tests.tools.toxiproxy_clients import CLIENTS, PROGRAMMED, Client
 from tests.tools.toxiproxy_servers import Server
 
@@ -21,12 +22,13 @@ def _client(name: str) -> Client:
     return CLIENTS[name]
 
 
-@pytest.mark.parametrize("name", PROGRAMMED)
+@pytest.mark.parametrize("name", exhaustive_except(PROGRAMMED, "node"))
 def test_client_output_matches_the_recorded_real_server(server: Server, name: str) -> None:
     client = _client(name)
     assert client.run(server).splitlines() == client.recorded.read_text().splitlines()
 
 
+@pytest.mark.exhaustive
 def test_upstream_go_api_tests_pass(server: Server) -> None:
     output = _client("go").run(server)
     assert len(re.findall("^--- PASS", output, re.MULTILINE)) == GO_TESTS, output

@@ -37,6 +37,7 @@ def wanted(monkeypatch: pytest.MonkeyPatch, text: str) -> set[str]:
     return {*dependency_files(())}
 
 
+@pytest.mark.slow
 def test_pth_file_alone_does_not_mark_an_editable_install(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     code = site / "code" / "edited"
     code.mkdir(parents=True)
@@ -62,6 +63,7 @@ def test_variable_with_a_value_is_rejected(monkeypatch: pytest.MonkeyPatch) -> N
         wanted(monkeypatch, "env:ZONE=a")
 
 
+@pytest.mark.slow
 def test_pytest_is_included_only_on_request(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "pytest/__init__.py" not in wanted(monkeypatch, "")
     assert "pytest/__init__.py" in wanted(monkeypatch, "pytest")

@@ -102,3 +102,10 @@ def test_the_timer_ends_with_the_term() -> None:
         assert elected(box) == []
         box.pass_time(3)
         assert elected(box) == ["t-0", "t-1"]
+
+
+def test_partitions_that_prefer_another_broker_do_not_dilute_the_imbalance() -> None:
+    with moved_away(1, 1) as box:
+        box.create_topic("other", [[2, 1]] * 20)
+        box.pass_time(6)
+        assert elected(box) == ["t-0"]

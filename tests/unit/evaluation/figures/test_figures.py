@@ -178,6 +178,7 @@ def test_runs_that_measure_nothing():
     assert evaluate_history(history(), invariants=(), run={"system": {"command": ["x"]}})["figures"] == unmeasured()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stored", RUNS, ids=lambda path: path.name)
 def test_checking_a_stored_run_again_measures_it(stored, tmp_path):
     run = Path(shutil.copytree(stored, tmp_path / "run"))

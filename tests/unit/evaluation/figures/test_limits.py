@@ -83,6 +83,7 @@ def test_the_witness_has_the_fault_or_figure_the_value_and_the_limit(exceeded):
     assert leaderless["began_us"] == pytest.approx(exceeded.details["faults"][0]["applied_us"] + 500_000, abs=20_000)
 
 
+@pytest.mark.slow
 def test_a_check_a_replay_and_a_shrunk_campaign_keep_the_limits(exceeded, tmp_path):
     assert evaluate_run(exceeded.directory)["invariants"] == exceeded.invariants
     stored = StoredRun.load(exceeded.directory, out=tmp_path)

@@ -79,6 +79,7 @@ def test_each_fault_has_the_states_just_before_its_injection(outage):
     assert latency == ["broker down", "offline partitions", "under-replicated", "another fault"]
 
 
+@pytest.mark.slow
 def test_a_leader_whose_response_the_stopping_controller_missed_has_recovered(tmp_path):
     entries = map(json.loads, (DATA / "campaigns" / "explore_4.jsonl").read_text().splitlines())
     schedule = StoredSchedule(4, tuple({key: entry[key] for key in entry if key != "seed"} for entry in entries))
@@ -105,6 +106,7 @@ KILL = ("kill", "node:3", 1, 7)
 NATURAL = 'mode = "natural"'
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replicas", ["[[3, 2]]", "[[3, 2, 1]]"])
 @pytest.mark.parametrize(
     "faults",
@@ -128,6 +130,7 @@ def test_waiting_for_a_node_that_another_fault_took_down_is_not_recovery_time(fa
     assert 0 < overlapping(*faults, replicas=replicas) < 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("second", [(), [("kill", "node:2", 1.5, 5)]], ids=["alone", "interrupted"])
 def test_a_slow_controller_still_has_a_slow_recovery(second):
     assert 200 < overlapping(KILL, ("latency", "controller", 0.5, 9, "delay_ms = 100"), *second) < 2000
@@ -141,6 +144,7 @@ def test_a_fault_on_a_node_that_the_recovery_does_not_need_excuses_nothing():
 SLOW_SUCCESSOR = ("latency", "node:2", 0.5, 9, 'mode = "control"\ndelay_ms = 300')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "second",
     [
@@ -159,6 +163,7 @@ def test_the_controller_needs_zookeeper_until_the_election_is_written():
     assert 0 < overlapping(KILL, ("partition", "controller", 1.8, 0.5, 'mode = "zookeeper"')) < 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mode", "target"), [("halves", 2), ("minority", 1), ("majority", 2), ("majorities-ring", 1), ("bridge", 1)]
 )

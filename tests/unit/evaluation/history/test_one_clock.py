@@ -70,6 +70,7 @@ steps = st.lists(st.tuples(moments, amounts), max_size=4).map(sorted).filter(all
 stamps = st.lists(moments, min_size=1, max_size=12).map(sorted)
 
 
+@pytest.mark.slow
 @given(steps=steps, stamps=stamps, late_us=st.integers(min_value=0, max_value=SETTLE_US - 1))
 @example(steps=[(1_000_000, -1_000_000)], stamps=[999_000, 1_001_000, 1_500_000, 1_999_500], late_us=2_000)
 @example(steps=[(1_000_000, 1_000_000)], stamps=[999_000, 1_001_000, 1_500_000, 1_999_500], late_us=40_000)

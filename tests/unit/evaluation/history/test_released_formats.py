@@ -83,6 +83,7 @@ def run_with_every_kind(schema, directory):
     return run
 
 
+@pytest.mark.slow
 @releases
 def test_the_readers_accept_every_kind_with_only_the_fields_of_a_release(schema, tmp_path):
     run = run_with_every_kind(schema, tmp_path)
@@ -103,6 +104,7 @@ def test_the_readers_accept_every_kind_with_only_the_fields_of_a_release(schema,
     assert read_timeline(run).faults
 
 
+@pytest.mark.slow
 @releases
 def test_every_kind_and_field_of_a_release_is_still_declared_with_its_type(schema):
     current = events_in(declared_format.lines())
@@ -147,6 +149,7 @@ def is_missing(path, document):
     return any(key not in entry for entry in entries)
 
 
+@pytest.mark.slow
 @releases
 @pytest.mark.parametrize("name", ["verdicts.json", "timeline.json"])
 def test_an_upgraded_document_of_a_release_has_every_required_key(schema, name):

@@ -89,6 +89,7 @@ def replayed():
     return load(file)
 
 
+@pytest.mark.slow
 def test_the_format_changes_only_with_the_schema_number(tmp_path):
     advice = (
         "the format of stored runs has changed: raise SCHEMA in history/upgrade.py, add the upgrade there, and run "
@@ -104,6 +105,7 @@ def test_each_schema_has_a_stored_run():
     assert {load(run / "run.json")["schema"] for run in RUNS} == set(range(1, SCHEMA + 1))
 
 
+@pytest.mark.slow
 def test_checking_again_gives_the_original_verdict_of_each_recorded_invariant(run):
     original = load(run / "verdicts.json")
     again = evaluate_run(run)
@@ -113,6 +115,7 @@ def test_checking_again_gives_the_original_verdict_of_each_recorded_invariant(ru
     assert evaluate_run(run) == again, "verdicts.json now has the current schema, and the history still has the old one"
 
 
+@pytest.mark.slow
 def test_a_replay_gives_the_original_verdict_of_each_recorded_invariant(run, capsys):
     assert main(["replay", str(run)]) == 1
     output = capsys.readouterr()
@@ -150,11 +153,13 @@ def test_every_run_and_shard_summary_in_an_archive_opens_whole(archive):
         assert len(list(read_summary(summary))) == len(gzip.decompress(summary.read_bytes()).splitlines())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stored", RUNS, ids=lambda path: path.name)
 def test_the_run_of_each_schema_opens_whole(stored):
     assert_opens_whole(stored)
 
 
+@pytest.mark.slow
 def test_a_run_of_0_5_0_with_a_chosen_selector_is_checked_again_and_compared_with_its_replay(capsys):
     (run,) = unpacked("0.5.0-selector", Path("old")).glob("*/*")
     assert by_name(load(run / "verdicts.json")) == by_name(evaluate_run(run))
@@ -167,6 +172,7 @@ def test_a_run_of_0_5_0_with_a_chosen_selector_is_checked_again_and_compared_wit
     assert "damaged" not in output
 
 
+@pytest.mark.slow
 def test_a_run_of_a_release_keeps_its_verdicts(released_run):
     original = load(released_run / "verdicts.json")
     again = evaluate_run(released_run)
@@ -182,6 +188,7 @@ def test_a_run_of_a_release_keeps_its_verdicts(released_run):
     assert original["figures"].items() <= again["figures"].items()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("released_run", [one for one in RELEASED if "kazoo" not in one.values[0]], indirect=True)
 def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
     change(released_run / "run.json", backend="sim")  # a run on real processes would take 20 s
@@ -190,9 +197,10 @@ def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
     assert by_name(replayed()) == by_name(original)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "run",
-    [pytest.param(path, id=path.name, marks=() if path == LEGACY else pytest.mark.slow) for path in RUNS],
+    [pytest.param(path, id=path.name) for path in RUNS],
     indirect=True,
 )
 def test_shrinking_leaves_the_fault_that_causes_the_violation(run, monkeypatch):
@@ -255,6 +263,7 @@ def test_a_legacy_run_without_verdicts_is_checked_with_the_invariants_of_its_rel
     assert by_name(evaluate_run(run)) == by_name(load(LEGACY / "verdicts.json"))
 
 
+@pytest.mark.slow
 def test_a_legacy_run_is_replayed_without_thresholds():
     run = copy_of(LEGACY)
     change(run / "run.json", mutant=None, schedule=None)

@@ -484,6 +484,7 @@ MALFORMED = [
 """Strings and bytes that another client may write where Kafka expects a JSON object."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("malformed", MALFORMED, ids=lambda malformed: str(malformed)[:40])
 def test_malformed_znode_makes_no_invariant_unknown(malformed):
     paths = (f"{TOPICS}/bad", MARKER, CONFIG, "/controller", "/controller_epoch", "/admin/reassign_partitions", STATE)

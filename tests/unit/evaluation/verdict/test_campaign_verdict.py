@@ -39,6 +39,7 @@ def test_schedule_depends_only_on_seed(name, tmp_path):
 HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "line", "named"),
     [

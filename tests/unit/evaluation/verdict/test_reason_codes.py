@@ -87,6 +87,7 @@ def test_rewording_keeps_what_follows_from_a_known_failure(tmp_path, mutant, kno
     assert outcome(reworded(history), known, mutant) == original
 
 
+@pytest.mark.slow
 def test_rewording_keeps_what_an_internal_error_left_undone(tmp_path, monkeypatch):
     monkeypatch.setattr(TopicDeletion, "process", lambda *_: {}["oops"])
     history = simulated(tmp_path, "KAFKA-1681")

@@ -148,6 +148,7 @@ def longest_run(flags: Iterable[bool]) -> int:
     return max(map(len, "".join("x" if flag else " " for flag in flags).split()), default=0)
 
 
+@pytest.mark.slow
 @SEEDED
 @given(steps("take", "take", "release", "steal", "expire", "write"))
 def test_znodes(script: list[Step]) -> None:
@@ -167,6 +168,7 @@ def test_znodes(script: list[Step]) -> None:
     assert world.violates(*exists_after_healing("/owners/*")) == (not world.owners[-1])
 
 
+@pytest.mark.slow
 @SEEDED
 @given(steps("claim", "follow", "follow", "take", "expire"))
 def test_claims_without_epochs(script: list[Step]) -> None:
@@ -175,6 +177,7 @@ def test_claims_without_epochs(script: list[Step]) -> None:
     assert world.violates(one_owner("/owners/*")[1]) == (both or world.claims_without_owning())
 
 
+@pytest.mark.slow
 @SEEDED
 @given(steps("claim", "claim", "follow", "take", "take", "release", "expire", shards=("a",)))
 def test_claims_with_epochs(script: list[Step]) -> None:
@@ -189,6 +192,7 @@ def test_claims_with_epochs(script: list[Step]) -> None:
     assert world.violates(one_owner("/owners/a")[1]) == (shared or fell or stale or world.claims_without_owning())
 
 
+@pytest.mark.slow
 @SEEDED
 @given(steps("take", "expire", "pause", "wait", shards=("a",)))
 def test_return_of_an_ephemeral_znode(script: list[Step]) -> None:
@@ -199,6 +203,7 @@ def test_return_of_an_ephemeral_znode(script: list[Step]) -> None:
     )
 
 
+@pytest.mark.slow
 @SEEDED
 @given(steps("take", "release", "expire", "pause", "wait", shards=("a",)))
 def test_failover(script: list[Step]) -> None:
@@ -210,6 +215,7 @@ def test_failover(script: list[Step]) -> None:
     )
 
 
+@pytest.mark.slow
 @SEEDED
 @given(steps("take", "release", "expire", "claim", "follow", "pause", shards=("a",)))
 def test_stepping_down(script: list[Step]) -> None:
@@ -266,6 +272,7 @@ def as_calls(writes: list[tuple[int, int, int, str]]) -> list[Call]:
     ]
 
 
+@pytest.mark.slow
 @SEEDED
 @given(WRITES, st.lists(st.tuples(st.integers(0, 17), VALUES), max_size=3), VALUES)
 def test_reads(writes: list[tuple[int, int, int, str]], reads: list[tuple[int, list[int]]], final: list[int]) -> None:
@@ -290,6 +297,7 @@ def test_reads(writes: list[tuple[int, int, int, str]], reads: list[tuple[int, l
     }
 
 
+@pytest.mark.slow
 @SEEDED
 @given(WRITES)
 def test_two_writers(writes: list[tuple[int, int, int, str]]) -> None:

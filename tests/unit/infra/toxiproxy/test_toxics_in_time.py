@@ -55,6 +55,7 @@ def run_toxic(
     return sink.got
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rate", [1_000, 20_000, 100_000])
 @pytest.mark.parametrize("late", [0.0, 0.001, 0.004])
 def test_bandwidth_makes_up_for_overlong_sleeps(rate: int, late: float) -> None:
@@ -142,6 +143,7 @@ def test_each_toxic_ends_the_stream_at_the_right_time() -> None:
     assert run_toxic(LimitData(0), data) == [(0.0, None)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("average", "variation"), [(1000, 1000), (64, 64), (100, 0), (0, 1), (5, -1), (10, 11), (999, 1000)]
 )

@@ -30,6 +30,8 @@ EXITS = {
     "kill that was skipped before": (kill(18, 19, end="skipped"), "violated"),
     "kill that was skipped afterwards": (kill(19, 21, end="skipped"), "held"),
     "two default timeouts after a kill": (kill(13, 14), "held"),
+    "second exit during a kill": ([*kill(17, 21), exits(18)], "held"),
+    "second exit soon after a kill": ([*kill(17, 19), exits(18)], "violated"),
     "longer after a kill": (kill(13, 13.9), "violated"),
     "two long timeouts after a kill": ([session(1, 5), *kill(9, 10)], "held"),
     "long timeout of another node": ([session(2, 5), *kill(9, 10)], "violated"),

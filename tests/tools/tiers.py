@@ -1,0 +1,54 @@
+"""A pytest plugin that completes the markers of the three test tiers (CONTRIBUTING.md, Test tiers).
+
+Authors write `slow` and `exhaustive`. The other tests in `testpaths` get the marker `fast`, and a plain `pytest` in the
+root runs only those. With a path, `-m`, `-k` or `--last-failed`, pytest selects as usual.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+from kcontroller_chaos.backends import Backend
+
+SLOW_FIXTURES = frozenset({"browser", "in_containers", "kafka_release", "shared_kafka_release", "zookeeper_image"})
+"""Fixtures that need more than Python and Java."""
+
+
+def exhaustive(*values):
+    """A case of a parametrized test that only `.ci/run --all` runs."""
+    return pytest.param(*values, marks=pytest.mark.exhaustive)
+
+
+def exhaustive_except(values, *in_ci):
+    """The cases of a test with one parameter. Every CI run has those in `in_ci`."""
+    unknown = [value for value in in_ci if value not in values]
+    assert not unknown, f"these are not among the test's cases: {unknown}"
+    return [value if value in in_ci else exhaustive(value) for value in values]
+
+
+def needs_a_tool(item: pytest.Item) -> bool:
+    parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    on_slow_backend = any(isinstance(value, Backend) and value.requirement for value in parameters)
+    return on_slow_backend or not SLOW_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    has_selection = config.option.markexpr or config.option.keyword or config.getoption("lf", False)
+    if config.args_source == config.ArgsSource.TESTPATHS and not has_selection:
+        config.option.markexpr = "fast"
+
+
+def pytest_terminal_summary(terminalreporter, config: pytest.Config) -> None:
+    if config.args_source == config.ArgsSource.TESTPATHS:
+        folders = " and ".join(config.args)
+        terminalreporter.line(f"only {folders} were searched; `pytest tests` has the whole suite")
+
+
+@pytest.hookimpl(tryfirst=True)  # before `-m` selects
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    fast_folders = tuple(f"{folder}/" for folder in config.getini("testpaths"))
+    for item in items:
+        if needs_a_tool(item) or item.get_closest_marker("exhaustive"):
+            item.add_marker(pytest.mark.slow)
+        elif item.nodeid.startswith(fast_folders) and not item.get_closest_marker("slow"):
+            item.add_marker(pytest.mark.fast)
