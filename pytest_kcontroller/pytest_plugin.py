@@ -24,7 +24,6 @@ from kcontroller_chaos.backends import backend
 from pytest_kcontroller import skip_assert_rewriting
 from pytest_kcontroller.errors import InvariantError, KControllerError, UsageError
 from pytest_kcontroller.fixtures import patches
-from pytest_kcontroller.fixtures.calls.errors import add_protocol_hint
 from pytest_kcontroller.fixtures.campaigns import items as campaign_items
 from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
@@ -65,7 +64,7 @@ from pytest_kcontroller.fixtures.definitions.zookeeper import (
     zookeeper,
 )
 from pytest_kcontroller.fixtures.forks import exit_forked_child
-from pytest_kcontroller.fixtures.notes import NoteSummary, add_session_note
+from pytest_kcontroller.fixtures.notes import NOTES_KEY, NoteSummary, add_session_note
 from pytest_kcontroller.fixtures.options import (
     TIMEOUT_SCALE_VARIABLE,
     KcSettings,
@@ -75,7 +74,7 @@ from pytest_kcontroller.fixtures.options import (
     rerun_options,
 )
 from pytest_kcontroller.fixtures.overrides import give_way, our_fixtures_of
-from pytest_kcontroller.fixtures.plugin_summary import PluginSummary, findings_of
+from pytest_kcontroller.fixtures.plugin_summary import PluginSummary, findings_of, read_flag
 from pytest_kcontroller.fixtures.scopes import Hooks as ScopeHooks
 from pytest_kcontroller.fixtures.stash import (
     failed_key,
@@ -127,7 +126,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for line in MARKERS:
         config.addinivalue_line("markers", line)
     config.pluginmanager.register(ScopeHooks())
-    config.pluginmanager.register(NoteSummary(config))
+    config.pluginmanager.register(NoteSummary(config, shows_notes=read_flag(config, NOTES_KEY)))
     config.pluginmanager.register(PluginSummary(config))
     config.pluginmanager.register(UsageSummary(config))
     settings = read_settings(config)
@@ -449,8 +448,6 @@ def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     patch = None if call.excinfo is None else patches.interfering_patch(call.excinfo)
-    if call.excinfo is not None:
-        add_protocol_hint(call.excinfo.value)
     if call.excinfo is not None and not item.config.getoption("fulltrace", False):  # -p no:terminal has none
         _trim_traceback(call.excinfo.value)
     report = yield

@@ -17,6 +17,7 @@ from typing import Any, ParamSpec, TypeVar
 
 from pytest_kcontroller.compat.imports import with_former_keywords, with_former_names
 from pytest_kcontroller.compat.plugins import with_current_parameters, with_former_parameters
+from pytest_kcontroller.compat.signatures import signature
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.per_thread import PerThread
 
@@ -130,15 +131,15 @@ def check_applies(mutant: Mutant | None) -> None:
 
 
 def _parameters(name: str) -> Mapping[str, inspect.Parameter]:
-    return inspect.signature(_originals[name]).parameters
+    return signature(_originals[name]).parameters
 
 
 def _accepts_arguments(name: str, replacement: Callable[..., Any]) -> bool:
     parameters = _parameters(name)
     keywords = {key: None for key, parameter in parameters.items() if parameter.kind is parameter.KEYWORD_ONLY}
     try:
-        signature = inspect.signature(replacement, follow_wrapped=False)  # a decorator may supply arguments
-        signature.bind(*(key for key in parameters if key not in keywords), **keywords)
+        accepted = signature(replacement, follow_wrapped=False)  # a decorator may supply arguments
+        accepted.bind(*(key for key in parameters if key not in keywords), **keywords)
     except TypeError:
         return False
     except ValueError:  # some built-in functions have no signature

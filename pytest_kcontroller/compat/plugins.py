@@ -6,10 +6,11 @@ what such a module declares.
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable
 from types import ModuleType
 from typing import Any
+
+from pytest_kcontroller.compat.signatures import signature
 
 ISR_WITHOUT = "controller.isr-without"
 """The name of a seam that took `(isr, broker)`, and now takes the assigned replicas too."""
@@ -45,7 +46,7 @@ def with_current_parameters(seam: str, replacement: Callable[..., Any]) -> Calla
     """Adapts a mutant's replacement function to the parameters that its seam takes now."""
     if seam == ISR_WITHOUT:
         try:
-            inspect.signature(replacement).bind((), 0, ())
+            signature(replacement).bind((), 0, ())
         except TypeError:
             return lambda isr, broker, replicas: replacement(isr, broker)
     return replacement

@@ -1,4 +1,4 @@
-"""Finds the environment variables that look like this package's, but have no effect."""
+"""Finds the environment variables of this package that are misspelt or have an invalid value."""
 
 from __future__ import annotations
 
@@ -33,18 +33,6 @@ INTERNAL = (
 )
 """The variables that this package sets for its child processes."""
 _SWITCHES = ("KCONTROLLER_DEBUG", "KCONTROLLER_FORKS")
-_SETTINGS = {
-    "ASSIGNMENT": "--assignment (pytest: `assignment` in the marker kcontroller)",
-    "BACKEND": "--backend (pytest: --kc-backend)",
-    "MUTANT": "--mutant (pytest: `mutant` in the marker kcontroller)",
-    "PLUGINS": "--plugin (pytest: --kc-plugin)",
-    "SEEDS": "--seeds (pytest: --kc-seed)",
-    "SELECTORS": "--selector (pytest: `selectors` in the marker kcontroller)",
-    "STRATEGY": "--assignment (pytest: `assignment` in the marker kcontroller)",
-    "STRICT_PLUGINS": "the ini key kc_strict_plugins",
-    "STRICT_POLICIES": "`strict_policies` under [cluster] (pytest: the ini key kc_strict_policies)",
-}
-"""The settings that have no variable, by the name that one would have after its prefix."""
 
 
 def variable_notes(environment: Mapping[str, str]) -> list[str]:
@@ -53,24 +41,19 @@ def variable_notes(environment: Mapping[str, str]) -> list[str]:
     for name in sorted(environment):
         if name in _SWITCHES and environment[name] not in ("", "0", "1"):
             notes.append(f"the environment variable {name} has no effect, because its value is neither 0 nor 1")
-        elif name not in (*KNOWN, *INTERNAL) and environment[name] and (hint := _hint(name)):
-            notes.append(f"the environment variable {name} has no effect; {hint}")
+        elif environment[name] and (meant := _meant(name)):
+            notes.append(f"kcontroller does not read the environment variable {name}; did you mean {meant}?")
     return notes
 
 
-def _hint(name: str) -> str:
-    """Returns what to write instead, or "" if the variable may be another program's. Keycloak uses KC_ too."""
-    prefix, _, rest = name.upper().removeprefix("PYTEST_").partition("_")
-    if prefix != "KC" and "CONTROL" not in prefix:
-        return ""
+def _meant(name: str) -> str | None:
+    """Returns the variable of which `name` is a close misspelling. Test suites and Keycloak use the prefix KC_ too."""
+    prefix, _, rest = name.upper().partition("_")
+    if not prefix.startswith("KC") or name in (*KNOWN, *INTERNAL):
+        return None
     from difflib import get_close_matches  # every pytest run calls this module, and few get this far
 
-    if prefix != "KC" and not get_close_matches(prefix, ["KCONTROLLER"], cutoff=0.85):
-        return ""
-    hints = {known.partition("_")[2]: f"did you mean {known}?" for known in KNOWN}
-    hints |= {setting: f"use {option}" for setting, option in _SETTINGS.items()}
-    if prefix.startswith("K") and (close := get_close_matches(rest, hints, 1, cutoff=0.85)):
-        return hints[close[0]]
-    if prefix == "KC" and rest in ("TIMEOUT", "SCALE"):
-        return hints["TIMEOUT_SCALE"]
-    return "docs/install.md lists the variables" if prefix == "KCONTROLLER" else ""
+    is_ours = get_close_matches(prefix, ["KCONTROLLER"], cutoff=0.85)
+    by_rest = {known.partition("_")[2]: known for known in KNOWN if is_ours or known.startswith(f"{prefix}_")}
+    close = get_close_matches(rest, by_rest, 1, cutoff=0.9)
+    return by_rest[close[0]] if close else None

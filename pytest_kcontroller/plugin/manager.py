@@ -19,7 +19,6 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
@@ -30,8 +29,10 @@ import pluggy
 
 from pytest_kcontroller import hookspecs, shell
 from pytest_kcontroller.compat.plugins import add_missing_hooks
+from pytest_kcontroller.compat.signatures import signature
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
+from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginChosen, SelectorDefinesPreferred
 from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICIES, declared_waivers
@@ -116,15 +117,14 @@ class Offers(Generic[T]):
         builtin = is_builtin(self.plugin_of(name))
         return PluginChosen(plugin=name, reason=reason, builtin=builtin, note="; ".join(notes))
 
-    def notes(self, choice: Choice, inspect_plugin: Callable[[object, declarations.Options], list[str]]) -> list[str]:
-        """Applies a function of `declarations` to an instance and its options. A built-in plugin gets no notes."""
-        name, options = split_choice(choice)
-        plugin = self.get(name)
-        if is_builtin(self.plugin_of(name)):
-            return []
-        with suppress(UsageError):  # the code that needs the instance reports this
-            plugin = self._instantiate(choice, "")
-        return inspect_plugin(plugin, options)
+    def notes(self, choice: Choice, inspect_plugin: Callable[[object], list[str]]) -> list[str]:
+        """Applies a function of `declarations` to an instance. A built-in plugin gets no notes."""
+        name = split_choice(choice)[0]
+        self.get(name)  # rejects an unknown name
+        if not is_builtin(self.plugin_of(name)):
+            with best_effort():
+                return inspect_plugin(self._instantiate(choice, ""))
+        return []
 
     def make_builtin(self, name: str) -> T:
         """Returns the built-in object of this name, without options, even if a plugin has replaced it."""
@@ -381,11 +381,12 @@ def other_copy_notes(modules: Sequence[str] = ()) -> list[str]:
     names += [name for name in modules if not is_conftest(name)]
     notes = []
     for name in dict.fromkeys(names):
-        if difference := copies.differing_copy(name, importing.current_directory()):
-            used, other = difference
-            notes.append(
-                f"the plugin {name} runs {used}, which differs from {other}; to run that copy: pip install -e ."
-            )
+        with best_effort():
+            if difference := copies.differing_copy(name, importing.current_directory()):
+                used, other = difference
+                notes.append(
+                    f"the plugin {name} runs {used}, which differs from {other}; to run that copy: pip install -e ."
+                )
     return notes
 
 
@@ -517,7 +518,16 @@ class _Manager(pluggy.PluginManager):
         function = getattr(plugin, name) if name in HOOKS and _is_conftest_module(plugin) else None
         if type(function) is FunctionType and not hasattr(function, f"{PROJECT}_impl"):
             hookspecs.hookimpl(function)
-        return super().parse_hookimpl_opts(plugin, name)
+        options = super().parse_hookimpl_opts(plugin, name)
+        if options is not None and sys.version_info >= (3, 14):
+            _store_signature(getattr(plugin, name))
+        return options
+
+
+def _store_signature(hook: Any) -> None:
+    """Keeps pluggy's call of `inspect.signature` from evaluating the hook's annotations."""
+    function = getattr(hook, "__func__", hook)
+    function.__signature__ = signature(function)
 
 
 def _is_conftest_module(plugin: object) -> bool:

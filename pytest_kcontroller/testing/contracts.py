@@ -13,6 +13,7 @@ from typing import Any, ClassVar
 import pytest
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.wording import NOTE_SECTION, POLICIES_KEY
 from pytest_kcontroller.plugin.declarations import selector_notes, strategy_notes
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
@@ -65,8 +66,7 @@ class _Contract(ABC):
             pytest.fail(str(report), pytrace=False)
         if self._item is not None and type(self) not in _noted:
             _noted.add(type(self))
-            for note in self._notes():
-                self._item.add_report_section("call", NOTE_SECTION, note)
+            self._add_notes(self._item)
         verdict = report.verdict(contract_rule)
         print(f"{contract_rule}: {report.status(contract_rule)}", *report.name_lines(), sep="\n")
         if verdict is Verdict.FAILED:
@@ -84,14 +84,15 @@ class _Contract(ABC):
             pytest.skip(f"{contract_rule}: {verdict}")
 
     @classmethod
-    def _notes(cls) -> list[str]:
-        """Returns the notes on what the test class and its plugin declare without effect."""
+    @best_effort()
+    def _add_notes(cls, test: pytest.Item) -> None:
+        """Adds the notes on the attributes of the test class and of its plugin."""
         plugin = cls._plugin()
         if isinstance(plugin, type):
-            with suppress(Exception):  # it was created in the contract's process, so the class will do
-                plugin = plugin(**cls.options)
+            plugin = plugin(**cls.options)
         plugin_notes = selector_notes if issubclass(cls, LeaderSelectorContract) else strategy_notes
-        return [*attribute_notes(cls), *plugin_notes(plugin, cls.options)]
+        for note in (*attribute_notes(cls), *plugin_notes(plugin)):
+            test.add_report_section("call", NOTE_SECTION, note)
 
     def _is_strict(self) -> bool:
         if self.strict_policies is not None or self._item is None:

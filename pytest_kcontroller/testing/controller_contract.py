@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, ClassVar
 import pytest
 
 from pytest_kcontroller.errors import KControllerError, UsageError
+from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.wording import NOTE_SECTION
 from pytest_kcontroller.testing.attributes import attribute_notes
 
@@ -40,8 +41,9 @@ class ControllerContract:
 
     @pytest.fixture(autouse=True)
     def _kcontroller_notes(self, request: pytest.FixtureRequest) -> None:
-        for note in attribute_notes(type(self)):
-            request.node.add_report_section("call", NOTE_SECTION, note)
+        with best_effort():
+            for note in attribute_notes(type(self)):
+                request.node.add_report_section("call", NOTE_SECTION, note)
 
     def test_conforms(self, recording: Recording, tmp_path: Path) -> None:
         """Fails unless the controller does what the recording shows. `pytest -rP` shows the deliberate differences."""

@@ -6,7 +6,6 @@ valid inputs. The words of the key exclude the obvious ones, such as the value o
 
 from __future__ import annotations
 
-import inspect
 import re
 import sys
 from collections import deque
@@ -17,6 +16,7 @@ from itertools import chain, islice
 from types import FunctionType, MemberDescriptorType, SimpleNamespace
 from typing import Any
 
+from pytest_kcontroller.compat.signatures import signature
 from pytest_kcontroller.model.policies import WAIVE
 from pytest_kcontroller.model.topic_names import topic_name_error
 from pytest_kcontroller.testing.names import MAX_ID, Names, Pool
@@ -53,7 +53,7 @@ def discover_names(plugin: object, options: Mapping[str, Any]) -> Names:
 
 def _defaults(kind: type, options: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
     with suppress(TypeError, ValueError):  # a class from C has no signature
-        for name, parameter in inspect.signature(kind).parameters.items():
+        for name, parameter in signature(kind).parameters.items():
             if parameter.default is not parameter.empty and name not in options:
                 yield name, parameter.default
 

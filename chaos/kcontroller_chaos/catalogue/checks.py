@@ -16,6 +16,7 @@ from kcontroller_chaos.injection import CLAIMS
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import Capability
+from pytest_kcontroller.compat.signatures import has_annotations, signature
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.runtime.loading import load_with_timeout
@@ -42,7 +43,7 @@ def invariant_problem(offer: Any) -> str | None:
     if offer.check is Invariant.check:
         return "has no method `check`"
     try:
-        inspect.signature(offer.check).bind(None, None)
+        signature(offer.check).bind(None, None)
         load_with_timeout(offer.__module__, offer)
     except CallTimeoutError as timeout:
         return f"cannot be instantiated: {timeout}"
@@ -91,7 +92,7 @@ def _method_problem(offer: type[Fault]) -> str | None:
         if name != "within_s" and not inspect.iscoroutinefunction(method):
             return f"has a method `{name}` that is not `async def`"
         try:
-            inspect.signature(method).bind(None, None)
+            signature(method).bind(None, None)
         except TypeError:
             return f"has a method `{name}` with a wrong signature: write `{name}(self, on)`"
     return None
@@ -102,7 +103,7 @@ def _lacks_decorator(fault: type[Fault]) -> bool:
     """A class that only inherits its parameters needs no `@dataclass`, which takes a millisecond at every start."""
     if "__dataclass_params__" in vars(fault):
         return False
-    if len(fault.__bases__) > 1 or inspect.get_annotations(fault):
+    if len(fault.__bases__) > 1 or has_annotations(fault):
         return True
     for name, value in vars(fault).items():
         if name == "__post_init__" or isinstance(value, dataclasses.Field):
@@ -116,7 +117,7 @@ def _lacks_decorator(fault: type[Fault]) -> bool:
 def _parameter_problem(offer: type[Fault]) -> str | None:
     try:
         names = [key.name for key in parameters(offer)]
-    except Exception as error:  # noqa: BLE001 - an undefined annotation raises NameError
+    except Exception as error:  # noqa: BLE001 - the field's metadata is plugin code
         return f"has a field that cannot be a parameter: {error}"
     reserved = [name for name in names if name in [key.name for key in FAULT_KEYS]]
     return f"has a parameter `{reserved[0]}`, which is a reserved key of all faults" if reserved else None

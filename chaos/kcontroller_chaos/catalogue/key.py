@@ -13,8 +13,11 @@ import datetime
 import functools
 import json
 import re
+import sys
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
+from types import SimpleNamespace
 from typing import Any, get_type_hints
 
 from kcontroller_chaos.workloads.workload import KEY
@@ -168,7 +171,18 @@ def _types_of(declared: type) -> Mapping[str, Any]:
     fields = dataclasses.fields(declared)
     if all(isinstance(field.type, str) and field.type in simple for field in fields):
         return {field.name: simple[field.type] for field in fields}
-    return get_type_hints(declared)
+    with suppress(Exception):  # an annotation may name something that only type checkers import
+        return get_type_hints(declared)
+    return {field.name: _field_type(declared, field) for field in fields}
+
+
+def _field_type(declared: type, field: dataclasses.Field[Any]) -> Any:
+    """Returns the field's annotation or, if that cannot be evaluated, the type of its default."""
+    annotated = SimpleNamespace(__annotations__={field.name: field.type})
+    for cls in declared.__mro__:
+        with suppress(Exception):
+            return get_type_hints(annotated, vars(sys.modules[cls.__module__]))[field.name]
+    return field.type if field.default is dataclasses.MISSING else type(field.default)
 
 
 def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str]) -> Key:

@@ -12,6 +12,7 @@ from typing import Any
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import WIDTH, labelled
+from pytest_kcontroller.compat.signatures import signature
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model.text import safe_repr
 
@@ -105,7 +106,7 @@ def _options(offer: Any) -> tuple[Option, ...]:
         return ()
     kinds = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
     try:
-        parameters = [p for p in inspect.signature(offer).parameters.values() if p.kind in kinds]
+        parameters = [p for p in signature(offer).parameters.values() if p.kind in kinds]
     except ValueError:  # extension classes may have no signature
         return ()
     return tuple(_option(p.name, p.default) for p in parameters)

@@ -1,4 +1,4 @@
-"""Whatever a plugin, a contract or the environment declares is used, or named in a note."""
+"""A plugin, a contract and the environment get notes on close misspellings and invalid values, and on nothing else."""
 
 from __future__ import annotations
 
@@ -27,7 +27,6 @@ class Mine({base}):
 def {hook}():
     return [Mine]
 """
-SELECT = "def select(self, partition, reason): "
 
 
 @pytest.fixture
@@ -52,30 +51,17 @@ def notes_on(monkeypatch):
     ("body", "expected"),
     [
         ("need_log_ends = True", "did you mean `needs_log_ends`?"),
-        ("NEEDS_LOG_ENDS = True", "did you mean `needs_log_ends`?"),
-        ("log_ends = 'unclean'", "did you mean `needs_log_ends`?"),
         ("def __init__(self): self.needs_logends = True", "did you mean `needs_log_ends`?"),
         ("def __init__(self): self.needs_log_ends = True", "`needs_log_ends = True` on its instance"),
         ("needs_log_ends = True | def __init__(self): self.needs_log_ends = False", "which gives True"),
         ("needs_log_ends = 'false'", "which counts as True"),
         ("def needs_log_ends(self): return False", "a method as `needs_log_ends`"),
         ("needs_log_ends = property(lambda self: 'unclean')", "which gives True"),
-        ("needs_log_ends: True", "annotates `needs_log_ends` without a value"),
-        (f"{SELECT}pass | select.needs_log_ends = True", "on its method"),
-        ("\nneeds_log_ends = True", "in its module"),
         ("defines_prefered_leader = True", "did you mean `defines_preferred_leader`?"),
         ("def __init__(self): self.defines_preferred_leader = True", "on its instance"),
-        ("defines_preferred_leader = True | reasons = ('offline',)", "unless its `reasons` include `preferred`"),
         ("reason = 'offline'", "did you mean `reasons`?"),
-        ("def __init__(self): self.reasons = ('preferred',)", "`reasons` that nothing reads"),
-        ("def reasons(self): return ['preferred']", "`reasons` that nothing reads"),
-        ("waive = ['unclean-election']", "did you mean `kcontroller_waive`?"),
         ("kcontroller_waivers = []", "did you mean `kcontroller_waive`?"),
-        ("kcontroller_priority = 3", "has `kcontroller_priority`, which nothing reads"),
-        ("def check(self, partition, reason, choice): pass", "did you mean `kcontroller_check`?"),
         ("def selct(self, partition, reason): pass", "did you mean `select`?"),
-        ("def choose_leader(self, partition, reason): pass", "did you mean `select`?"),
-        ("strict_policies = True", "set it in the contract's test class"),
     ],
 )
 def test_a_selector_attribute_without_effect_gets_a_note(notes_on, body, expected):
@@ -83,22 +69,13 @@ def test_a_selector_attribute_without_effect_gets_a_note(notes_on, body, expecte
     assert expected in note
 
 
-@pytest.mark.parametrize(
-    ("body", "reason", "options", "expected"),
-    [
-        ("def __init__(self, ids: list[int]): self.ids = ids", "offline", {"ids": ["1"]}, "gets '1' as a string"),
-        ("needs_log_ends = True", None, {}, "only a selector can declare"),
-        ("def assignall(self, requests, draw): pass", None, {}, "did you mean `assign_all`?"),
-        ("def place(self, request, draw): pass", None, {}, "did you mean `assign`?"),
-        ("def verify(self, request, placement): pass", None, {}, "did you mean `kcontroller_check`?"),
-        ("def __init__(self, ids=()): self.ids = ()", "offline", {"ids": [1]}, "ignores its option `ids`"),
-        ("def __init__(self, **options): pass", None, {"ids": [1]}, "ignores its option `ids`"),
-        ("def __init__(self, **options): self.ids = options.get('nodes')", "offline", {"node": 1}, "mean `nodes`?"),
-    ],
-)
-def test_other_declarations_without_effect_get_a_note(notes_on, body, reason, options, expected):
-    (note,) = notes_on(body, reason=reason, **options)
-    assert expected in note
+def test_a_misspelt_method_of_a_strategy_gets_a_note(notes_on):
+    (note,) = notes_on("def assignall(self, requests, draw): pass", reason=None)
+    assert "did you mean `assign_all`?" in note
+
+
+def test_a_helper_of_a_strategy_gets_no_note(notes_on):
+    assert notes_on("def is_valid_target(self, broker, topic): pass", reason=None) == []
 
 
 @pytest.mark.parametrize(
@@ -108,38 +85,25 @@ def test_other_declarations_without_effect_get_a_note(notes_on, body, reason, op
         ("needs_log_ends = True | def __init__(self): self.needs_log_ends = True", {}),
         ("def __init__(self): self.reasons = []", {}),
         ("defines_preferred_leader = True | needs_config = True", {}),
-        ("def __init__(self, ids: dict[str, int]): self.ids = ids", {"ids": {"1": 2}}),
-        ("def __init__(self, ids: list[int|str]): self.ids = ids", {"ids": ["1"]}),
-        ("def __init__(self, racks): self.racks = racks", {"racks": ["1"]}),
-        (f"use_log_ends = True | {SELECT}return self.use_log_ends", {}),
-        (f"def check(self, a, b, c): pass | {SELECT}return self.check(1, 2, 3)", {}),
-        ("def __init__(self, ids): self.rank = lambda broker: broker in ids", {"ids": [1]}),
-        ("def __init__(self, **options): self.options = options", {"ids": [1]}),
-        ("def __init__(self, **options): self.ids = options['node'] + options.get('nodes', 0)", {"node": 1}),
+        ("keep_preferred = True | balanced = True | use_log_ends = True", {}),
+        ("reason = 'maintenance' | REASONS = ('offline',) | selects = 0", {}),
+        ("def check(self, a, b, c): pass | def _select(self, a, b): pass", {}),
+        ("def __init__(self, **options): pass", {"ids": ["1"]}),
+        ("defines_preferred_leader = property(lambda self: __import__('sys').exit(1))", {}),
     ],
 )
 def test_a_correct_selector_gets_no_note(notes_on, body, options):
     assert notes_on(body, **options) == []
 
 
-def set_options(self):
-    self.options = {}
-
-
 @pytest.mark.parametrize(
     ("contract", "attributes", "expected"),
     [
         (LeaderSelectorContract, {"option": {}}, "did you mean `options`?"),
-        (LeaderSelectorContract, {"OPTIONS": {}}, "did you mean `options`?"),
         (LeaderSelectorContract, {"reason": "offline"}, "did you mean `reasons`?"),
-        (LeaderSelectorContract, {"brokers": [7]}, "did you mean `broker_ids`?"),
-        (LeaderSelectorContract, {"kcontroller_waive": []}, "did you mean `waive`?"),
-        (LeaderSelectorContract, {"balanced": True}, "balanced has no effect; this contract reads"),
+        (LeaderSelectorContract, {"kcontroller_waive": []}, "in the plugin's class"),
         (LeaderSelectorContract, {"needs_log_ends": True}, "in the plugin's class"),
         (LeaderSelectorContract, {"kcontroller_check": lambda *call: True}, "in the plugin's class"),
-        (LeaderSelectorContract, {"setup_method": set_options}, "is set in a method"),
-        (LeaderSelectorContract, {"__annotations__": {"options": dict}}, "is annotated without a value"),
-        (AssignmentStrategyContract, {"selector": int}, "selector has no effect"),
         (AssignmentStrategyContract, {"balanced": "no"}, "use True or False"),
         (ControllerContract, {"scenario": "recordings"}, "did you mean `scenarios`?"),
     ],
@@ -171,14 +135,9 @@ def test_a_correct_contract_gets_no_note():
     ("name", "expected"),
     [
         ("KC_TIMEOUTSCALE", "did you mean KC_TIMEOUT_SCALE?"),
-        ("KC_TIMEOUT", "did you mean KC_TIMEOUT_SCALE?"),
         ("kc_timeout_scale", "did you mean KC_TIMEOUT_SCALE?"),
         ("KCONTROLLER_TIMEOUT_SCALE", "did you mean KC_TIMEOUT_SCALE?"),
         ("KCONTROLER_JAVA", "did you mean KCONTROLLER_JAVA?"),
-        ("KC_KAFKA_RELEASE", "did you mean KCONTROLLER_KAFKA_RELEASE?"),
-        ("KC_BACKEND", "use --backend"),
-        ("KCONTROLLER_PLUGIN", "use --plugin"),
-        ("KCONTROLLER_COLOUR", "lists the variables"),
         ("KCONTROLLER_DEBUG", "neither 0 nor 1"),
     ],
 )
@@ -191,6 +150,7 @@ def test_a_variable_without_effect_gets_a_note(name, expected):
 
 def test_known_variables_and_those_of_other_programs_get_no_note():
     others = ("KC_DB_PASSWORD", "KC_REQUIRE", "KC_TEST_CACHE", "KC_ZOOKEEPER_IMAGE", "CONTROLLER_DEBUG", "HISTCONTROL")
+    others += ("KC_BACKEND", "KC_KAFKA_RELEASE", "KCONTROLLER_COLOUR")
     assert variable_notes(dict.fromkeys((*KNOWN, *INTERNAL, *others), "1")) == []
 
 
