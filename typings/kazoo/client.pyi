@@ -45,7 +45,7 @@ class KazooClient:
         client_id: tuple[int, bytes] | None = ...,
         handler: SequentialThreadingHandler | None = ...,
         *,
-        connection_retry: KazooRetry | None = ...,
+        connection_retry: KazooRetry | dict[str, Any] | None = ...,
         command_retry: KazooRetry | None = ...,
         logger: logging.Logger | None = ...,
         default_acl: Sequence[ACL] | None = ...,
