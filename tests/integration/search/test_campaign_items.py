@@ -260,15 +260,17 @@ def test_rejects_glob_without_matches(pytester: pytest.Pytester, glob: str, mess
     assert run_in(pytester, "--help").ret == 0
 
 
-@pytest.mark.parametrize("keep", ["never", "on-failure", "always"])
-def test_unwritable_runs_directory_is_an_error_and_removes_nothing(pytester: pytest.Pytester, keep: str) -> None:
-    project(pytester)
-    (pytester.path / "runs").write_text("a user's file")
-    before = sorted(pytester.path.iterdir())
-    result = run_in(pytester, "-k", "seed-2", "-p", "no:cacheprovider", f"--kc-keep={keep}")
-    result.stdout.fnmatch_lines(["cannot create the run directory: * File exists: *"])
-    assert result.parseoutcomes()["errors"] == 1
-    assert set(before) <= set(pytester.path.iterdir())
+@pytest.mark.slow
+@pytest.mark.parametrize(("keep", "kept"), [("never", 0), ("always", 1)])
+def test_unwritable_runs_directory_falls_back_to_basetemp(pytester: pytest.Pytester, keep: str, kept: int) -> None:
+    pytester.makefile(".toml", holds=HOLDS)
+    (pytester.path / "runs").write_text("a user's file")  # permissions would not stop root
+    temporary = pytester.path / "temporary"
+    options = ["--kc-backend=sim", "--kc-seed=1", f"--kc-keep={keep}", f"--basetemp={temporary}"]
+    run_in(pytester, "holds.toml", *options).assert_outcomes(passed=1)
+    assert temporary.is_dir()
+    assert len(list(temporary.rglob("run.json"))) == kept
+    assert (pytester.path / "runs").read_text() == "a user's file"
 
 
 @pytest.mark.slow
