@@ -71,7 +71,7 @@ async def register(
     *,
     previous_session: int = 0,
     wait_us: int = 0,
-    listeners: Sequence[str] = ("PLAINTEXT",),
+    listeners: Sequence[str] | None = None,
 ) -> int:
     """Creates /brokers/ids/<id> in `session` and returns the broker epoch, which is that znode's czxid.
 

@@ -193,10 +193,14 @@ def decode_controller_epoch(data: bytes, path: str = CONTROLLER_EPOCH) -> int:
         raise CorruptZnodeError(path, data, "is not a decimal number") from None
 
 
-def encode_broker(broker: Broker, timestamp_ms: int, listeners: Sequence[str] = ("PLAINTEXT",)) -> bytes:
-    """Encodes /brokers/ids/<id> in version 5 (IBP >= 2.7). A broker without endpoints has `listeners` at its address."""
+def encode_broker(broker: Broker, timestamp_ms: int, listeners: Sequence[str] | None = None) -> bytes:
+    """Encodes /brokers/ids/<id> in version 5 (IBP >= 2.7).
+
+    All `listeners` have the broker's address. Without them, the broker's `endpoints` are written. If it has none, or
+    they would hide a changed address, it gets one PLAINTEXT listener.
+    """
     host, port = broker.address.host, broker.address.port
-    endpoints = broker.endpoints or [Endpoint(name, broker.address) for name in listeners]
+    endpoints = _choose_endpoints(broker, listeners)
     value: dict[str, Any] = {
         "features": {},
         "listener_security_protocol_map": {endpoint.listener: endpoint.protocol for endpoint in endpoints},
@@ -206,6 +210,17 @@ def encode_broker(broker: Broker, timestamp_ms: int, listeners: Sequence[str] = 
         value["rack"] = broker.rack
     value |= {"jmx_port": -1, "port": port, "host": host, "version": 5, "timestamp": str(timestamp_ms)}
     return json_bytes(value)
+
+
+def _choose_endpoints(broker: Broker, listeners: Sequence[str] | None) -> Sequence[Endpoint]:
+    if listeners is not None:
+        return [Endpoint(name, broker.address) for name in listeners]
+    has_address = any(endpoint.address == broker.address for endpoint in broker.endpoints)
+    has_plaintext = any(endpoint.protocol == "PLAINTEXT" for endpoint in broker.endpoints)
+    hides_address = has_plaintext and not has_address  # a PLAINTEXT endpoint outranks `host` and `port`
+    if hides_address or not broker.endpoints:
+        return [Endpoint("PLAINTEXT", broker.address)]
+    return broker.endpoints
 
 
 @lru_cache(maxsize=_CACHE_SIZE)

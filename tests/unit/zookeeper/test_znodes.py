@@ -10,7 +10,15 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition, TopicState
+from pytest_kcontroller.model.cluster import (
+    Address,
+    Assignment,
+    Broker,
+    Endpoint,
+    LeaderAndIsr,
+    TopicPartition,
+    TopicState,
+)
 from pytest_kcontroller.zookeeper.znodes import (
     CorruptZnodeError,
     _decode_any_state,
@@ -207,6 +215,25 @@ def test_a_registration_is_written_as_kafka_writes_it() -> None:
         b'"rack":"r","jmx_port":-1,"port":9092,"host":"h","version":5,"timestamp":"123"}'
     )
     assert decode_broker(1, data, 77) == broker
+
+
+@pytest.mark.parametrize(
+    ("changes", "listeners", "written"),
+    [
+        ({"rack": "r"}, None, ["INTERNAL://h:1", "SSL://h:2"]),
+        ({"address": Address("h", 3)}, None, ["PLAINTEXT://h:3"]),
+        ({"address": Address("h", 3)}, ["A", "B"], ["A://h:3", "B://h:3"]),
+        ({}, ("PLAINTEXT",), ["PLAINTEXT://h:1"]),
+        ({}, (), []),
+        ({"endpoints": (Endpoint("SSL", Address("h", 2), "SSL"),)}, None, ["SSL://h:2"]),
+    ],
+)
+def test_endpoints_stay_unless_the_address_changes_or_listeners_are_given(changes, listeners, written) -> None:
+    endpoints = (Endpoint("INTERNAL", Address("h", 1)), Endpoint("SSL", Address("h", 2), "SSL"))
+    broker = replace(Broker(id=1, address=Address("h", 1), endpoints=endpoints), **changes)
+    data = encode_broker(broker, 0, listeners)
+    assert json.loads(data)["endpoints"] == written
+    assert decode_broker(1, data, 0).address == broker.address
 
 
 @pytest.mark.parametrize(
