@@ -296,7 +296,11 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
     assert (merged.added, merged.stored) == (7, 26)
 
 
-@pytest.mark.parametrize(("version", "added", "stored"), [("0.5.0", 5, 12), ("0.6.0", 6, 13)])
+@pytest.mark.parametrize(
+    ("version", "added", "stored"),
+    [("0.5.0", 5, 12), pytest.param("0.6.0", 6, 13, marks=pytest.mark.exhaustive), ("0.7.0", 3, 9)],
+)
+@pytest.mark.fixed_times("it only reads stored runs")
 def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark, tmp_path, version, added, stored):
     store = stored_stores.unpacked(version, tmp_path) / "store"
     write_report(spark, None, tmp_path / "report", store=store, everything=True)

@@ -7,6 +7,7 @@ import gzip
 import json
 import re
 import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -45,6 +46,7 @@ RELEASED = [
     for version, names in RELEASED_VERDICTS.items()
     for name in names
 ]
+ON_SIM = [one for one in RELEASED if not re.search("kazoo|controlled", one.values[0])]
 ARCHIVES = sorted(DATA.parent.glob("stored_*/*.tar.xz"))
 VIOLATED = "dead-leave-isr-at-failover"
 TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}"
@@ -61,10 +63,12 @@ def run(request):
 
 
 @pytest.fixture(params=RELEASED)
-def released_run(request):
+def released_run(request, monkeypatch):
     version, name = request.param.split("/")
     (run,) = (unpacked(version, Path(version)) / name).iterdir()
-    return run
+    monkeypatch.syspath_prepend(Path(version).absolute())
+    yield run
+    sys.modules.pop("team_rules", None)  # each test has its own copy of this plugin
 
 
 def copy_of(stored):
@@ -189,11 +193,11 @@ def test_a_run_of_a_release_keeps_its_verdicts(released_run):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("released_run", [one for one in RELEASED if "kazoo" not in one.values[0]], indirect=True)
+@pytest.mark.parametrize("released_run", ON_SIM, indirect=True)
 def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
     change(released_run / "run.json", backend="sim")  # a run on real processes would take 20 s
     original = load(released_run / "verdicts.json")
-    assert main(["replay", str(released_run)]) == (1 if original["overall"] == "violated" else 0)
+    assert main(["replay", str(released_run)]) == (1 if original["unexpected"] == "violated" else 0)
     assert by_name(replayed()) == by_name(original)
 
 
