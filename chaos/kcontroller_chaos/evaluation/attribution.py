@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from kcontroller_chaos.analysis.blame import causes_of, with_cause
 from kcontroller_chaos.analysis.choices import ELECTS, RESULTS_VALID, Choice
-from kcontroller_chaos.analysis.consequences import FOLLOWS_FROM, SAME_AS, STALLED_CONTROLLER, related
+from kcontroller_chaos.analysis.consequences import EFFECTS, FOLLOWS_FROM, SAME_AS, STALLED_CONTROLLER, related
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.analysis.subjects import Subject, subjects_of
@@ -38,6 +38,8 @@ class Attribution(NamedTuple):
     unexplained: Violation | None
     is_cause: bool = False
     """Whether they cause the known failures instead, as a selector's breaches can."""
+    possible_causes: tuple[str, ...] = ()
+    """A note for each plugin and rule whose breaches are covered only because they can cause a known failure."""
 
 
 @dataclass(slots=True, eq=False)
@@ -120,13 +122,14 @@ def attribute(
 
     attributions = {}
     for name, own in findings.items():
+        notes = _cover_possible_causes(own, known) if name in (ELECTS, RESULTS_VALID) else ()
         causes = [finding.known for finding in own if finding.known]
         if causes:
             unexplained = next((finding.violation for finding in own if not finding.known), None)
             if unexplained is not None:
                 unexplained = as_violation(with_cause(history, name, by_name[name].kind, unexplained, by_user=False))
             is_cause = name == RESULTS_VALID or (name == ELECTS and not declines_follow)
-            attributions[name] = Attribution(sorted(set(causes)), len(causes), unexplained, is_cause)
+            attributions[name] = Attribution(sorted(set(causes)), len(causes), unexplained, is_cause, notes)
     return attributions
 
 
@@ -143,6 +146,19 @@ def _cover_breaches(findings: Sequence[_Finding], breaches: Sequence[_Finding]) 
             covered.setdefault(breach.plugin_and_rule, breach.known)
     for breach in breaches:
         breach.known = breach.known or covered.get(breach.plugin_and_rule, "")
+
+
+def _cover_possible_causes(breaches: Sequence[_Finding], known: Collection[str]) -> tuple[str, ...]:
+    """Sets `known` of the further breaches of each rule that can cause a known failure, and returns notes on them."""
+    notes: dict[tuple[str, str], str] = {}
+    for breach in breaches:
+        effects = [label.partition(":")[0] for label in EFFECTS.get(breach.violation.aspect, ())]
+        expected = [name for name in effects if name in known]
+        if expected and not breach.known:
+            breach.known = expected[0]
+            note = f"accepted because it can cause the known failure {breach.known}: {breach.violation.seen}"
+            notes.setdefault(breach.plugin_and_rule, note)
+    return tuple(notes.values())
 
 
 def _cover_consequences(findings: Sequence[_Finding], known: Collection[str]) -> list[_Finding]:

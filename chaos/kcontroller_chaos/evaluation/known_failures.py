@@ -63,6 +63,7 @@ def _mark_consequences(
         attribution = attributions.get(name)
         if attribution is None:
             continue
+        verdicts["notes"].extend(attribution.possible_causes)
         causes = "; ".join(f"{cause}: {reasons[cause]}" for cause in attribution.known)
         new = attribution.unexplained
         if new is None:

@@ -7,6 +7,7 @@ from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, SAFETY
 from kcontroller_chaos.evaluation.attribution import attribute
+from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.invariants import Invariant
 from tests.tools.histories.cluster_invariants import (
     INVARIANTS,
@@ -161,16 +162,22 @@ COVERAGE = {
     "also those of a decline": (BOTH_DECLINED, LED, [rule(LED, on())], set()),
     "so does a user's rule": (UNNOTIFIED, "own", [rule("own", on(t_s=5.1), kind=SAFETY)], set()),
     "but not another rule": ([*UNNOTIFIED, breach(9, "isr")], HOSTED, [rule(HOSTED, on())], {VALID}),
-    "nor another plugin": (
+    "nor, for a user's rule, another plugin": (
         [*UNNOTIFIED, breach(9, "recipients", 1, plugin="other", reason="preferred")],
-        HOSTED,
-        [rule(HOSTED, on())],
+        "own",
+        [rule("own", on())],
         {VALID},
     ),
     "nor an invalid result": ([*UNNOTIFIED, INVALID], HOSTED, [rule(HOSTED, on())], {VALID}),
     "nor the other consequences": (UNNOTIFIED, ROLES, [rule(ROLES, on(t_s=7)), rule(HOSTED, on())], {HOSTED}),
-    "another cause hides no breach": (REPAIRED, HOSTED, [rule(HOSTED, on())], {VALID}),
-    "nor a decline": ([*OFFLINE, state(7, 2, [2], 2)], LED, [rule(LED, on())], {ELECTS}),
+    "an invariant that held covers a rule that can violate it": (REPAIRED, ROLES, [], set()),
+    "or one of its aspects": (REPAIRED, "cluster-recovers", [], set()),
+    "or a decline": (OFFLINE, LED, [], set()),
+    "but no rule that cannot": ([*REPAIRED, breach(9, "isr")], ROLES, [], {VALID}),
+    "no decline that cannot": (OFFLINE, ROLES, [], {ELECTS}),
+    "no invalid result": ([*REPAIRED, INVALID], ROLES, [], {VALID}),
+    "and no other harm of the breach": (UNNOTIFIED, ROLES, [rule(HOSTED, on())], {HOSTED}),
+    "a user's rule that held covers nothing": (UNNOTIFIED, "own", [], {VALID}),
     "a user's rule on another partition hides nothing": (UNNOTIFIED, "own", [rule("own", on(1))], {VALID}),
 }
 
@@ -178,6 +185,20 @@ COVERAGE = {
 @pytest.mark.parametrize(("events", "expected", "rules", "failing"), COVERAGE.values(), ids=COVERAGE)
 def test_what_an_entry_covers(events, expected, rules, failing):
     assert unexpected(events, expected, *rules) == failing
+
+
+@pytest.mark.parametrize(
+    ("filters", "covered"), [({}, True), ({"faults": ["pause"]}, False), ({"until": "2025-12-31"}, False)]
+)
+def test_harmless_breaches_are_covered_and_listed_within_the_filters(filters, covered):
+    history = run_of([*REPAIRED, breach(9, "isr")])
+    entry = INVARIANTS[VALID].evaluate(history)
+    parts = {"invariants": {"verdict": VIOLATED, "detail": ""}}
+    verdicts = {"invariants": [entry], "faults": [], "notes": [], "parts": parts, "ended": True, "transactions": 1}
+    known = {"invariant": "due-work-is-done", "faults": [], "reason": "a bug", "until": "2026-01-01", **filters}
+    mark_known(verdicts, {"started": "2026-01-01", "expected": [known]}, "", history, [INVARIANTS[VALID]])
+    assert bool(entry["known"]) is covered
+    assert [note.split("`")[1] for note in verdicts["notes"]] == (["recipients", "isr"] if covered else [])
 
 
 def test_the_effects_name_only_built_in_invariants():
