@@ -14,6 +14,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import are_broker_ids
 from pytest_kcontroller.model.cluster_view import LazyTopics, PlacedPartition, Row
 from pytest_kcontroller.model.rack_reads import NotesRackRead, note_rack_reads
+from pytest_kcontroller.model.request_copies import copy_topics_lazily
 
 __all__ = [
     "MAX_LISTED",
@@ -82,6 +83,9 @@ class AssignmentRequest:
     """The configs that are set for the topic, without defaults. Reading them requires `needs_config = True`."""
     topics: Mapping[str, Mapping[int, PlacedPartition]] = field(default_factory=LazyTopics, compare=False, repr=False)
     """Topic -> partition number -> replicas and leader, for the partitions that the load of `brokers` counts."""
+
+
+copy_topics_lazily(AssignmentRequest)
 
 
 class Load:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import InitVar, dataclass
 from enum import Enum, auto
+from operator import attrgetter
 from types import MappingProxyType
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pytest_kcontroller.model.cluster import NO_LEADER
 
@@ -58,8 +61,15 @@ def recorded_topics(topics: Topics) -> dict[str, dict[int, dict[str, object]]] |
     return {name: {number: placed._asdict() for number, placed in topics[name].items()} for name in topics}
 
 
+def _register_with_yaml() -> None:
+    """PyYAML's `safe_dump` rejects the named tuples in `asdict(request)` unless it knows their class."""
+    representer = getattr(sys.modules.get("yaml.representer"), "SafeRepresenter", None)
+    if representer is not None:
+        representer.add_multi_representer(PlacedPartition, representer.represent_list)
+
+
 class LazyTopics(Topics):
-    """Calls `rows` at the first read. A pickle or a deep copy is a dictionary."""
+    """Calls `rows` at the first read, which can follow the plugin's call. A pickle or a deep copy is a dictionary."""
 
     __slots__ = ("_rows", "_topics")
 
@@ -73,6 +83,7 @@ class LazyTopics(Topics):
 
     def _read(self) -> Topics:
         if self._topics is None:
+            _register_with_yaml()
             self._topics = group_rows(self._rows())
         return self._topics
 
@@ -91,6 +102,9 @@ class LazyTopics(Topics):
     def __reduce__(self) -> tuple[type, tuple[object, ...]]:
         return dict, (plain_topics(self),)
 
+    def __deepcopy__(self, memo: dict[int, object]) -> Topics:
+        return plain_topics(self)  # the partitions are immutable
+
 
 def were_topics_read(topics: Topics) -> bool:
     return isinstance(topics, LazyTopics) and topics.was_read
@@ -105,12 +119,12 @@ class ClusterSource:
     def __init__(
         self,
         controller: int = UNKNOWN_CONTROLLER,
-        out_of_sync: Mapping[int, int] = MappingProxyType({}),
-        topics: Topics = MappingProxyType({}),
+        out_of_sync: Mapping[int, int] | None = None,
+        topics: Topics | None = None,
     ) -> None:
         self.controller = controller
-        self._out_of_sync = out_of_sync
-        self._topics = topics
+        self._out_of_sync = out_of_sync or {}
+        self._topics = LazyTopics() if topics is None else topics
         self.inputs_seen: set[Input] = set()
         """The inputs that a plugin has read through any view."""
 
@@ -125,14 +139,25 @@ class ClusterSource:
         return 0
 
 
+@dataclass(init=False, repr=False, eq=False, match_args=False)
 class ClusterView:
-    """The whole cluster at one call of a selector, including the choices made earlier in the batch."""
+    """The whole cluster at one call of a selector, including the choices made earlier in the batch.
+
+    It is a dataclass without fields, so code that walks or copies a `PartitionView` does not read the cluster.
+    """
 
     __slots__ = ("_source", "_step")
+
+    # `dataclasses.replace` passes these to `__init__`.
+    source: InitVar[Any] = property(attrgetter("_source"))  # noqa: RUF009
+    step: InitVar[Any] = property(attrgetter("_step"))  # noqa: RUF009
 
     def __init__(self, source: ClusterSource | None = None, step: int = 0) -> None:
         self._source = ClusterSource() if source is None else source
         self._step = step
+
+    def __deepcopy__(self, memo: dict[int, object]) -> ClusterView:
+        return self
 
     @property
     def controller(self) -> int:

@@ -43,7 +43,22 @@ class Unavailable(Mapping[str, Any]):
         return type(None), ()
 
 
-UNDECLARED: Config = Unavailable("to read `config`, set the class attribute `needs_config = True`")
+class _Undeclared(Unavailable):
+    """Only a lookup raises, because a plugin that walks all fields of its input has not requested the config."""
+
+    __slots__ = ()
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(())
+
+    def __len__(self) -> int:
+        return 0
+
+    def __bool__(self) -> bool:
+        return True  # so that `(config or {}).get(key)` raises too
+
+
+UNDECLARED: Config = _Undeclared("to read `config`, set the class attribute `needs_config = True`")
 
 
 def needs_config(plugin: object) -> bool:

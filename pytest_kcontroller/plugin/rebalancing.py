@@ -102,7 +102,7 @@ def rebalance(
             loaded = replace(
                 request,
                 brokers=tuple(loads.broker(broker.id, broker.rack) for broker in brokers),
-                topics=LazyTopics(partial(_other_rows, placed, request.topic, numbers)),
+                topics=LazyTopics(partial(_other_rows, topics, placed, request.topic, numbers)),
             )
             result = _call(f"topic {request.topic!r}: ", limit_s, partial(_assign, strategy, loaded, draw), loaded)
             replicas = _validated(result, loaded)
@@ -111,11 +111,16 @@ def rebalance(
     return {topic: tuple(partitions.values()) for topic, partitions in placed.items()}
 
 
-def _other_rows(placed: Mapping[str, Mapping[int, tuple[int, ...]]], own: str, numbers: range) -> Iterator[Row]:
+def _other_rows(
+    initial: Topics, placed: Mapping[str, Mapping[int, tuple[int, ...]]], own: str, numbers: range
+) -> Iterator[Row]:
+    """Yields the layout as it was at one request, even after later ones. Requests are in ascending order."""
     for topic, partitions in placed.items():
         for number, replicas in partitions.items():
-            if topic != own or number not in numbers:
+            if (topic, number) < (own, numbers.start):
                 yield topic, number, replicas, None
+            elif topic != own or number not in numbers:
+                yield topic, number, initial[topic][number], None
 
 
 def _requests(

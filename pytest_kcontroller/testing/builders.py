@@ -113,7 +113,7 @@ def partition_view(
         unclean_allowed=unclean_allowed,
         previous_leader=previous_leader,
         existing=MappingProxyType(placement),
-        config=config_input(config),
+        config={} if config is None else config_input(config),
         cluster=cluster,
     )
     if not log_ends:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from types import MappingProxyType
 from typing import NamedTuple
 
 from pytest_kcontroller.controller.context import Context
@@ -38,10 +37,10 @@ class BatchCluster(ClusterSource):
     Choices are only appended, so the view of a step never changes. The context must not change until `close`.
     """
 
-    def __init__(self, context: Context, configs: Mapping[str, Config] = MappingProxyType({})) -> None:
+    def __init__(self, context: Context, configs: Mapping[str, Config] | None = None) -> None:
         super().__init__(context.node)
         self._context = context
-        self._configs = configs
+        self._configs = configs or {}
         self._closed = False
         self._steps = [_Step({}, 0)]
         self._moves: dict[str, dict[int, _Move]] = {}

@@ -1,8 +1,10 @@
 """What a selector reads about the whole cluster during a batch of elections, and how a run records it."""
 
+import copy
 import json
+import pickle
 from collections import Counter
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import pytest
@@ -15,7 +17,7 @@ from pytest_kcontroller.controller.decide.leader import Elections
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr
 from pytest_kcontroller.model.cluster_view import MAX_RECORDED_PARTITIONS, plain_topics
 from pytest_kcontroller.model.config_input import Unavailable, UnavailableInputError
-from pytest_kcontroller.model.election import ElectionReason, LeaderChoice
+from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice
 from pytest_kcontroller.plugin.manager import load_plugins
 
 DEFAULTS = load_plugins(installed=False).selectors_for({})
@@ -47,7 +49,7 @@ class Cluster:
 
     def elect(self, config=None):
         """Elects in chunks of two partitions, and then writes all results."""
-        cluster = BatchCluster(self.context, {} if config is None else {"orders": config})
+        cluster = BatchCluster(self.context, None if config is None else {"orders": config})
         counts = self.context.leader_counts()
         results = []
         for start in range(0, len(self.tps), 2):
@@ -129,6 +131,17 @@ def test_an_input_that_was_not_recorded_is_not_taken_for_an_empty_one():
     for mapping in (view.config, view.cluster.topics):
         with pytest.raises(UnavailableInputError, match="the run could not record"):
             dict(mapping)
+
+
+@pytest.mark.parametrize("convert", [asdict, copy.deepcopy, pickle.dumps])
+def test_a_view_with_plain_brokers_and_log_ends_can_be_copied(convert):
+    def select(view):
+        convert(replace(view, brokers=BrokerTable({}, {}, {}), log_ends={}))
+        return choose(view)
+
+    cluster = Cluster(select)
+    cluster.elect()
+    assert not cluster.of("selector.bad-answer")
 
 
 def test_an_undeclared_config_is_an_error():
