@@ -155,7 +155,7 @@ def test_older_attributes_named_check_and_waive_are_not_read(run):
 def test_a_misspelled_own_rule_gets_a_note(run):
     verdicts = run(OFFLINE, selector="    def kcontroller_checks(self, *call):\n        assert 0")
     (note,) = verdicts["notes"]
-    assert note.endswith("mine has `kcontroller_checks`, which nothing reads; did you mean `kcontroller_check`?")
+    assert note.endswith("mine has `kcontroller_checks`; did you mean `kcontroller_check`?")
 
 
 @pytest.mark.parametrize(
