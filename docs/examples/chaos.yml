@@ -10,6 +10,7 @@ env:
   SIM_CAMPAIGNS: builtin:plugins builtin:explore
   # A built-in campaign calls your plugin only if you choose it. For a strategy, write --assignment NAME.
   SIM_PLUGINS: --selector offline=demote:brokers=[0] --selector preferred=demote:brokers=[0]
+  PLUGIN: demote:brokers=[0] --reason offline --reason preferred
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies real-time limits, but no sleep or session timeout
@@ -64,7 +65,7 @@ jobs:
           if-no-files-found: ignore
           retention-days: 14
 
-  tests: # remove this job if you have no tests: pytest fails if it runs none
+  tests: # remove the step `test` if you have no tests: pytest fails if it runs none
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -87,6 +88,9 @@ jobs:
           pytest --junitxml=tests.xml
           --kc-require=java,toxiproxy --kc-keep=on-failure -o kc_strict_policies=true
           --basetemp=kept -o tmp_path_retention_policy=failed
+      - name: check the plugin # add --brokers, --rack-names or --layout for your cluster's names
+        if: ${{ !cancelled() }}
+        run: kcontroller plugins check $PLUGIN --scenarios
       - uses: actions/upload-artifact@v7
         if: always()
         with:

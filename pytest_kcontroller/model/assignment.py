@@ -13,7 +13,6 @@ from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import are_broker_ids
 from pytest_kcontroller.model.cluster_view import LazyTopics, PlacedPartition, Row
-from pytest_kcontroller.model.rack_reads import NotesRackRead, note_rack_reads
 from pytest_kcontroller.model.request_copies import copy_topics_lazily
 
 __all__ = [
@@ -40,7 +39,7 @@ MAX_LISTED = 10
 
 
 @dataclass(frozen=True, slots=True)
-class AssignableBroker(NotesRackRead):
+class AssignableBroker:
     """A broker that may receive replicas. `rack` is None if it has no rack or racks are ignored.
 
     `replicas`, `leaders` and `bytes` never count the partitions that the request places, even if these exist.
@@ -54,9 +53,6 @@ class AssignableBroker(NotesRackRead):
     """The number of partitions that the broker leads. A new partition without a state counts for its first replica."""
     bytes: int = field(default=0, hash=False)
     """The total size of the broker's replicas. 0 unless `kcontroller rebalance` was given sizes."""
-
-
-note_rack_reads(AssignableBroker)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -158,6 +158,13 @@ class PartitionView:
     cluster: ClusterView = field(default_factory=ClusterView, compare=False, repr=False)
     """The controller's id, the brokers' out-of-sync replicas, and all topics."""
 
+    @property
+    def candidates(self) -> tuple[int, ...]:
+        """The replicas that may lead, in replica order: the live ISR members, or all live ones in an unclean election."""
+        live = tuple(filter(self.brokers.live, dict.fromkeys(self.assignment.replicas)))
+        in_sync = tuple(broker for broker in live if broker in self.isr)
+        return live if self.unclean_allowed and not in_sync else in_sync
+
     def __str__(self) -> str:
         return f"{self.topic}-{self.partition}"
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from pytest_kcontroller.model import situations
+from pytest_kcontroller.model.wording import inflect
 
 NEVER_DIFFERED = "NEVER DIFFERED"
 _MAX_OPTIONS_LENGTH = 200
@@ -37,6 +38,13 @@ def occurred(counts: Mapping[str, int]) -> str:
 def never_occurred(counts: Mapping[str, int]) -> str:
     """Names the situations without a call."""
     return ", ".join(_label(name) for name, count in counts.items() if not count)
+
+
+def describe_choices(with_choice: int, counts: Mapping[str, int]) -> str:
+    """`counts` has the calls with a real choice by situation. Without a live ISR member, there can be none."""
+    text = f"a real choice in {with_choice:,} {inflect(with_choice, 'call')}"
+    never = never_occurred({name: count for name, count in counts.items() if name != situations.NO_LIVE_ISR})
+    return f"{text}; never with: {never}" if never else text
 
 
 def _label(situation: str) -> str:

@@ -69,13 +69,13 @@ def _racks_of(racks: object, ids: tuple[int, ...]) -> dict[int, str]:
             raise TopologyError("racks", f"racks: {key!r} is not a node of the cluster", hint)
         if node in found:
             raise TopologyError("racks", f"racks: node {node} is repeated", "give each node one rack")
-        if not _is_rack_name(name):
+        if not is_rack_name(name):
             hint = f"use a string of 1 to {MAX_RACK_LENGTH} printable characters, without leading or trailing spaces"
             raise TopologyError("racks", f"racks: {name!r} is not a valid rack name for node {node}", hint)
         found[node] = name
     return dict(sorted(found.items()))
 
 
-def _is_rack_name(name: object) -> bool:
+def is_rack_name(name: object) -> bool:
     """Kafka trims the value of `broker.rack`, so a name with outer spaces would differ between backends."""
     return isinstance(name, str) and 0 < len(name) <= MAX_RACK_LENGTH and name.isprintable() and name == name.strip()

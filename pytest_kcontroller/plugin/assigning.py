@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
-from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
-from pytest_kcontroller.model.rack_reads import was_rack_read
+from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
@@ -78,7 +77,6 @@ class Assigner:
         is_fallback = type(strategy) is type(self._fallback)
         judge = None if is_fallback else self._judge
         given = copy_request(request)
-        brokers = given.brokers
         replicas: dict[int, tuple[int, ...]] = {}
         problem = None
         traceback = ""
@@ -108,7 +106,7 @@ class Assigner:
         if problem is not None:
             replicas, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
         elif judge is not None:
-            self._record_all(judge.placed(request, replicas, read_racks=any(map(was_rack_read, brokers))))
+            self._record_all(judge.placed(request, replicas))
         return Assigned(replicas, strategy.name, problem, traceback)
 
     def _record_all(self, events: Iterable[HistoryEvent]) -> None:
@@ -119,9 +117,7 @@ class Assigner:
         self, strategy: AssignmentStrategy, given: AssignmentRequest, request: AssignmentRequest
     ) -> tuple[dict[int, tuple[int, ...]], str | None]:
         """Returns (replicas, None) or ({}, error). The strategy gets the copy `given`, so it cannot alter the check."""
-        result = strategy.assign(given, self._draw)
-        if isinstance(result, Mapping):
-            result = {partition: as_tuple(replicas) for partition, replicas in result.items()}
+        result = plain_placement(strategy.assign(given, self._draw))
         if (problem := rejection_reason(result, request)) is not None:
             return {}, problem
         return dict(sorted(result.items())), None

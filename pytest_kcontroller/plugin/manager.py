@@ -18,7 +18,8 @@ import pkgutil
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
@@ -50,6 +51,7 @@ from pytest_kcontroller.plugin.failures import (
     shadowing_hint,
     with_traceback,
 )
+from pytest_kcontroller.plugin.hook_calls import HookCall, is_wrapper
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, import_plugin, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
 from pytest_kcontroller.plugin.options import Choice as Choice
@@ -104,6 +106,11 @@ class Offers(Generic[T]):
             )
         self._offers[name] = offer
         self._plugins[name] = plugin
+
+    def keep_builtin(self, offer: Any) -> None:
+        """Counts a built-in object as replaced, unless it is registered."""
+        if self._offers.get(offer.name) is not offer:
+            self.replaced[offer.name] = offer
 
     def get(self, name: str, *, where: str = "") -> Any:
         """Returns the registered class or instance. Raises UsageError with a spelling suggestion."""
@@ -278,39 +285,61 @@ class Plugins:
         return tuple(available[name] for name in dict.fromkeys(names))
 
     def offered(self, hook: str) -> list[tuple[str, Any]]:
-        """Calls a hook one plugin at a time, so that an error can name the plugin. Returns (plugin, object) pairs."""
-        found: list[tuple[str, Any]] = []
-        # A conftest.py may import the hook of a plugin that is loaded too.
-        distinct = {
-            implementation.function: implementation
-            for implementation in reversed(getattr(self._manager.hook, hook).get_hookimpls())
-        }
-        for implementation in sorted(distinct.values(), key=lambda h: h.plugin_name):
-            module = getattr(implementation.plugin, "__name__", "")
-            try:
-                found += load_with_timeout(module, partial(_offers_of, implementation))
-            except INTERRUPTS:
-                raise
-            except BaseException as error:
-                raise UsageError(
-                    f"the plugin {implementation.plugin_name} failed in {hook}: {format_exception(error)}",
-                    where=error_location(module, error),
-                    hint=with_traceback("fix the plugin", error),
-                ) from error
-        return found
+        """Calls a hook, and returns (plugin, object) pairs. Raises a UsageError that names a failing plugin."""
+        return self._run(hook, _hook_call(hook))
+
+    def _run(self, hook: str, call: HookCall) -> list[tuple[str, Any]]:
+        caller = getattr(self._manager.hook, hook)
+        run = partial(call.run, caller)
+        wrappers = [wrapper.plugin_name for wrapper in caller.get_hookimpls() if is_wrapper(wrapper)]
+        try:
+            offered = load_with_timeout(wrappers[0], run) if wrappers else run()
+        except CallTimeoutError as timeout:
+            raise UsageError(f"{hook}, which {' and '.join(wrappers)} wraps, failed: {timeout}") from None
+        return [(implementation.plugin_name, offer) for implementation, offer in offered]
 
     def _collect(self, hook: str, offers: Offers[Any]) -> None:
-        for plugin, offer in self.offered(hook):
+        call = _hook_call(hook)
+        for plugin, offer in self._run(hook, call):
             offers.add(plugin, offer)
+        for implementation, offer in call.originals:  # the fallbacks must survive a wrapper
+            if is_builtin(implementation.plugin_name):
+                offers.keep_builtin(offer)
 
 
-def _offers_of(implementation: Any) -> list[tuple[str, Any]]:
+def _hook_call(hook: str) -> HookCall:
+    def call(implementation: pluggy.HookImpl) -> list[Any]:
+        with _blaming(hook, implementation):
+            return load_with_timeout(_module_of(implementation), partial(_offers_of, implementation))
+
+    return HookCall(call, partial(_blaming, hook))
+
+
+def _module_of(implementation: pluggy.HookImpl) -> str:
+    return getattr(implementation.plugin, "__name__", "")
+
+
+@contextmanager
+def _blaming(hook: str, implementation: pluggy.HookImpl) -> Iterator[None]:
+    try:
+        yield
+    except INTERRUPTS:
+        raise
+    except BaseException as error:
+        raise UsageError(
+            f"the plugin {implementation.plugin_name} failed in {hook}: {format_exception(error)}",
+            where=error_location(_module_of(implementation), error),
+            hint=with_traceback("fix the plugin", error),
+        ) from error
+
+
+def _offers_of(implementation: Any) -> list[Any]:
     offers = implementation.function()
     if not isinstance(offers, Iterable) and not hasattr(offers, "__getitem__"):
         returned = f"the class {offers.__name__}" if isinstance(offers, type) else safe_repr(offers)
         example = offers.__name__ if isinstance(offers, type) else "MyClass"
         raise TypeError(f"the hook returned {returned} instead of a list, as in `return [{example}]`")
-    return [(implementation.plugin_name, offer) for offer in offers]
+    return list(offers)
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,32 +26,28 @@ class PlacementJudge:
         self._name = strategy.name
         self._waived = policies.declared_waivers(strategy, policies.STRATEGY_POLICIES)
         self._own_rule = OwnRule(strategy) if has_own_rule(strategy) else None
-        self._reads_racks = False
-        self._rack_breaches: list[PluginBreach] = []
-        """They wait until a call reads a rack, because a strategy may ignore racks altogether."""
 
     def called(self, request: AssignmentRequest) -> HistoryEvent:
         counts = Counter(situations.of_request(request))
-        return PluginJudged(plugin=self._name, reason=None, situations=dict(counts))
+        has_choice = len(request.brokers) > request.replication_factor
+        return PluginJudged(
+            plugin=self._name,
+            reason=None,
+            situations=dict(counts),
+            with_choice=int(has_choice),
+            situations_with_choice=dict(counts) if has_choice else {},
+        )
 
     def rejected(self, request: AssignmentRequest, error: AssignmentError) -> Iterator[HistoryEvent]:
         problem = placement_rules.rejection_problem(request, rejected=True)
         if problem and policies.REJECTIONS not in self._waived:
             yield self._breach(policies.REJECTIONS, problem, request, f"AssignmentError: {safe_repr(error, str)}")
 
-    def placed(self, request: AssignmentRequest, placement: Placement, *, read_racks: bool) -> Iterator[HistoryEvent]:
+    def placed(self, request: AssignmentRequest, placement: Placement) -> Iterator[HistoryEvent]:
         result = _abridged(placement)
         problem = placement_rules.spread_problem(placement, request)
         if problem and policies.SPREAD not in self._waived:
             yield self._breach(policies.SPREAD, problem, request, result)
-
-        problem = placement_rules.rack_problem(placement, request)
-        if problem and policies.CONSISTENT_RACKS not in self._waived:
-            self._rack_breaches.append(self._breach(policies.CONSISTENT_RACKS, problem, request, result))
-        self._reads_racks |= read_racks
-        if self._reads_racks:
-            yield from self._rack_breaches
-            self._rack_breaches.clear()
 
         if self._own_rule is not None:
             (ruling,) = self._own_rule.apply([(copy_request(request), dict(placement))])

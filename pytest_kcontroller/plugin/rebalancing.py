@@ -12,9 +12,9 @@ from typing import TypeVar
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
-from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.cluster_view import LazyTopics, Row
 from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input, needs_config
+from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.text import printable, safe_repr
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
@@ -89,7 +89,9 @@ def rebalance(
         configs = dict.fromkeys(placed, UNDECLARED)
     requests = list(_requests(placed, brokers, sizes, configs))
     if (assign_all := getattr(strategy, "assign_all", None)) is not None:
-        results = _call("", limit_s, lambda: list(map(_copy, assign_all(list(map(copy_request, requests)), draw))))
+        results = _call(
+            "", limit_s, lambda: list(map(plain_placement, assign_all(list(map(copy_request, requests)), draw)))
+        )
         if len(results) != len(requests):
             raise StrategyFailedError(f"assign_all returned {len(results)} results for {len(requests)} requests")
         for request, result in zip(requests, results, strict=True):
@@ -147,14 +149,7 @@ def _requests(
 
 
 def _assign(strategy: AssignmentStrategy, request: AssignmentRequest, draw: Callable[[int], int]) -> object:
-    return _copy(strategy.assign(copy_request(request), draw))
-
-
-def _copy(result: object) -> object:
-    """Copies a result, so that the strategy cannot change it after the validation."""
-    if isinstance(result, Mapping):
-        return {number: as_tuple(replicas) for number, replicas in result.items()}
-    return result
+    return plain_placement(strategy.assign(copy_request(request), draw))
 
 
 def _validated(result: object, request: AssignmentRequest) -> dict[int, tuple[int, ...]]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from pytest_kcontroller.model.declared import declared_attribute
+from pytest_kcontroller.model.results import from_numpy
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
 from pytest_kcontroller.runtime.scale import scale_timeout
@@ -63,7 +64,7 @@ class OwnRule:
 
     def _apply(self, arguments: Sequence[object]) -> Ruling:
         try:
-            result = self._check(*arguments)
+            result = from_numpy(self._check(*arguments))
         except _assertion_errors() as error:
             message = safe_repr(error, _first_line)
             return Ruling(message or f"an assertion of {METHOD} failed", format_traceback(error))

@@ -15,7 +15,7 @@ import contextlib
 import ctypes
 import sys
 import threading
-from collections.abc import Awaitable, Callable, Generator, Iterator
+from collections.abc import Awaitable, Callable, Generator, Iterator, Sized
 from contextvars import copy_context
 from functools import partial
 from pathlib import Path
@@ -43,7 +43,14 @@ ABORT_WAIT_S = 0.2
 """How long to wait for an aborted call, to report whether it has stopped."""
 
 TIMED_OUT = "the call did not return within"
-"""Starts the message of a call that timed out. A run with this message may not be reproducible."""
+"""Starts the message of a call that timed out."""
+SLOW_BATCH = "the batch of calls is slow"
+"""Starts the message if calls were still returning when their shared limit expired."""
+
+
+def is_timeout(message: str) -> bool:
+    """A run with such a message may not be reproducible."""
+    return TIMED_OUT in message or SLOW_BATCH in message
 
 
 class CallTimeoutError(Exception):
@@ -381,14 +388,20 @@ def _task() -> asyncio.Task[Any]:
     return task
 
 
-def call_with_timeout(limit_s: float, call: Callable[[], T]) -> T:
-    """Returns `call()`. Aborts the call and raises CallTimeoutError after `limit_s`, not counting CPU starvation."""
+def call_with_timeout(limit_s: float, call: Callable[[], T], results: Sized = (), calls: int = 1) -> T:
+    """Returns `call()`. Aborts the call and raises CallTimeoutError after `limit_s`, not counting CPU starvation.
+
+    A batch of `calls` under `plugin_limit_s` appends to `results`. It is slow, not stuck, if these grew in the second
+    half of the time.
+    """
+    returned = []
     running = ThreadedCall(partial(call_guarded, call))
     try:
         running.start()
         for slice_s in wait_slices(limit_s, running.starved_s, running.cpu_time_s):
             if running.wait(slice_s):
                 return running.result()
+            returned.append(len(results))
     except BaseException:
         running.abort()
         raise
@@ -396,6 +409,9 @@ def call_with_timeout(limit_s: float, call: Callable[[], T]) -> T:
     stack = running.stack
     running.abort()
     ended = any(running.wait(slice_s) for slice_s in wait_slices(ABORT_WAIT_S, running.starved_s, running.cpu_time_s))
+    if returned and returned[len(returned) // 2] < returned[-1]:
+        progress = f"{returned[-1]:,} of {calls:,} calls returned within plugin_limit_s, which is {limit_s:g} s"
+        raise CallTimeoutError(f"{SLOW_BATCH}: {progress}", stack)
     raise CallTimeoutError(
         f"{TIMED_OUT} {limit_s:g} s; it was stuck at {location or 'no Python line'}"
         + ("" if ended else "; it cannot be interrupted and keeps running in a background thread"),

@@ -9,6 +9,7 @@ The contracts need the extra `testing`.
 from pytest_kcontroller.testing.builders import assignment_request, partition_view, seeded_draw
 from pytest_kcontroller.testing.contracts import AssignmentStrategyContract, LeaderSelectorContract
 from pytest_kcontroller.testing.controller_contract import ControllerContract
+from pytest_kcontroller.testing.single_call import check_selector_call, check_strategy_call
 from pytest_kcontroller.testing.validation import assignment_rejection, choice_rejection
 
 __all__ = [
@@ -17,6 +18,8 @@ __all__ = [
     "LeaderSelectorContract",
     "assignment_rejection",
     "assignment_request",
+    "check_selector_call",
+    "check_strategy_call",
     "choice_rejection",
     "partition_view",
     "seeded_draw",

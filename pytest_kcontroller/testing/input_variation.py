@@ -21,7 +21,7 @@ _CONFIGS = {
     "retention.ms": ("-1", "60000", "604800000"),
     "retention.bytes": ("-1", str(2**40)),
 }
-_TOPICS = ("audit", "payments", "__consumer_offsets")
+_TOPICS = ("audit", "eu.payments.v2", "__consumer_offsets")
 
 
 def vary_election(case: Case, inputs: Collection[Input], names: Names) -> Case:

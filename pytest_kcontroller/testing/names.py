@@ -18,7 +18,7 @@ MAX_ID = 2**31 - 1
 BROKERS = "brokers"
 RACKS = "racks"
 TOPICS = "topics"
-OTHER_TOPICS = ("", "payments", "__consumer_offsets", "a.b-c", "t")
+OTHER_TOPICS = ("", "payments", "__consumer_offsets", "a.b-c", "t", "__transaction_state", "_schemas", "eu.orders.v2")
 
 
 @dataclass(frozen=True, slots=True)

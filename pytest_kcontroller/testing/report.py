@@ -67,6 +67,15 @@ class Report:
             return verdict
         return f"{verdict}  {count:>6,} {inflect(count, 'input')}"
 
+    def total(self) -> str:
+        text = f"{len(self.rules_with(Verdict.FAILED))} of {len(self.rules.descriptions)} rules failed"
+        if self.inputs:
+            text += f" on {self.inputs:,} inputs"
+        for verdict in (Verdict.NOTED, Verdict.NEVER_EXERCISED, Verdict.WAIVED, Verdict.NOT_CHECKED):
+            if names := self.rules_with(verdict):
+                text += f"; {verdict}: {', '.join(names)}"
+        return text
+
     def name_lines(self) -> list[str]:
         """Lists the user's names, unless the plugin stopped the check before they were reported."""
         lines = [f"{kind} used: {abridge(names, limit=MAX_LISTED)}" for kind, names in self.used.items() if names]

@@ -130,6 +130,8 @@ class Violation:
     problem: str
     call: str
     result: str = ""
+    case: Case | None = None
+    """The input, if one call with it can show the breach."""
 
 
 def sampled_cases(rules: Rules, names: Names) -> list[Case]:

@@ -13,10 +13,10 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model import policies
 from pytest_kcontroller.model.choice_rules import ELECTION_RULES, choice_problems
-from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.cluster_view import Input, inputs_read
 from pytest_kcontroller.model.config_input import UNDECLARED
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.results import plain_choice
 from pytest_kcontroller.model.selection import LogEndsNeed, check_reason, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.manager import load_plugins
@@ -124,9 +124,7 @@ class SelectorRules:
         return partition_view(**arguments)
 
     def call(self, plugin: Any, case: Case, argument: PartitionView) -> Outcome:
-        choice = plugin.select(argument, ElectionReason(case["reason"]))
-        if isinstance(choice, LeaderChoice):
-            choice = LeaderChoice(choice.leader, as_tuple(choice.isr), as_tuple(choice.recipients))
+        choice = plain_choice(plugin.select(argument, ElectionReason(case["reason"])))
         return Outcome(safe_repr(choice), choice)
 
     def source(self, case: Case) -> str:

@@ -16,6 +16,8 @@ _MAX_BROKERS = 48
 _MAX_GROUPS = 3
 _SIZES = (0, 2**20, 2**40, 2**30, 2**20)
 _FULL_DISKS = (2**43, 2**47)
+_REPLICA_COUNTS = ((0,), (0, 1, 2), (0, 1, 30, 1000), (600, 900, 901, 1000))
+"""How many replicas a broker holds in an empty, a small, a lopsided and a large cluster."""
 
 _Cluster = tuple[list[int], dict[int, str]]
 """The brokers, and their racks if they have any."""
@@ -141,7 +143,7 @@ def random_case(rng: random.Random, names: Names) -> Case:
         existing = _random_topic(rng, hosts, factor, len(hosts))
         start = next((index for index, broker in enumerate(brokers) if broker >= existing[0][0]), 0)
         case |= {"first_partition": len(existing), "start_index": start, "existing": existing}
-    counts = rng.choice(((0,), (0, 1, 2), (0, 1, 30, 1000)))
+    counts = rng.choice(_REPLICA_COUNTS)
     held = {broker: count for broker in brokers if (count := rng.choice(counts))}
     stored = rng.choice(((0,), _SIZES, _FULL_DISKS)) if task == "rebalance" else ()
     return case | compact(

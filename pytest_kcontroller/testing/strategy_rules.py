@@ -10,10 +10,10 @@ from typing import Any
 
 from pytest_kcontroller.model import placement_rules, policies
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
-from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.cluster_view import Input, were_topics_read
 from pytest_kcontroller.model.config_input import UNDECLARED
 from pytest_kcontroller.model.placement_rules import Placement
+from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.runtime.own_rule import OWN_RULE
 from pytest_kcontroller.testing import strategy_cases
 from pytest_kcontroller.testing.builders import assignment_request, seeded_draw
@@ -99,8 +99,9 @@ class StrategyRules:
             result = results[len(before)] if len(results) == len(before) + 1 + len(after) else results
         else:
             result = plugin.assign(argument, draw)
+        result = plain_placement(result)
         if isinstance(result, Mapping):
-            result = {key: as_tuple(result[key]) for key in sorted(result, key=lambda key: (len(str(key)), str(key)))}
+            result = {key: result[key] for key in sorted(result, key=lambda key: (len(str(key)), str(key)))}
         return Outcome(repr(result) + origin, result)
 
     def source(self, case: Case) -> str:

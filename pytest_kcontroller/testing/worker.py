@@ -149,7 +149,7 @@ class _Checker:
         if not problems.keys().isdisjoint(self._rules.result_rules):
             self.findings.exercised.update(_names_in(case))
         return [
-            Violation(rule, problem, self._rules.source(case), outcome.text)
+            Violation(rule, problem, self._rules.source(case), outcome.text, case)
             for rule, problem in problems.items()
             if problem
         ]

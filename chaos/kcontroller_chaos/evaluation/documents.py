@@ -101,6 +101,10 @@ class PluginCalls(TypedDict):
     """The number of calls in each situation that can occur, zeros included."""
     noted: NotRequired[dict[str, int]]
     """Rule -> the number of breaches that only got a note."""
+    with_choice: NotRequired[int]
+    """The number of calls with two or more candidates. For a strategy: with more brokers than replicas."""
+    situations_with_choice: NotRequired[dict[str, int]]
+    """`situations` for those calls."""
 
 
 class FigureDescription(TypedDict):

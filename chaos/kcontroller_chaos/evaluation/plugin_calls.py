@@ -6,7 +6,15 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
-from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA, by_rule, describe_call, describe_rule, is_noted
+from kcontroller_chaos.analysis.breaches import (
+    JUDGED_SCHEMA,
+    by_rule,
+    describe_call,
+    describe_rule,
+    is_noted,
+    is_violation,
+    subject_of,
+)
 from kcontroller_chaos.evaluation.documents import PluginCalls
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._plugins import selector_calls, strategy_calls
@@ -15,12 +23,16 @@ from pytest_kcontroller.model.history import (
     PluginBreach,
     PluginChosen,
     PluginJudged,
+    SelectorBadAnswer,
     SelectorDiffered,
     SelectorReadUndeclared,
 )
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.plugin.options import PYTHON_VALUES
+from pytest_kcontroller.runtime.plugin_guard import is_timeout
+
+_CHOICES_SCHEMA = 13
 
 
 def plugin_calls(history: History) -> list[PluginCalls]:
@@ -43,12 +55,19 @@ def _add_judgements(entry: PluginCalls, history: History) -> None:
     if reason is not None:
         entry["differed"] = sum(row["reason"] == reason for row in history.rows(SelectorDiffered))
 
-    counts = Counter[str]()
-    for event in history.of(PluginJudged):
-        if event["reason"] == reason:
-            counts.update(event["situations"])
-    entry["situations"] = {name: counts[name] for name in situations.POSSIBLE.get(reason, ())}
+    batches = [event for event in history.of(PluginJudged) if event["reason"] == reason]
+    entry["situations"] = _by_situation(batches, "situations", reason)
+    if history.schema >= _CHOICES_SCHEMA:
+        entry["with_choice"] = sum(batch.get("with_choice", 0) for batch in batches)
+        entry["situations_with_choice"] = _by_situation(batches, "situations_with_choice", reason)
     entry["noted"] = dict(Counter(breach["rule"] for breach in _noted(history) if breach["reason"] == reason))
+
+
+def _by_situation(batches: Iterable[Event], field: str, reason: str | None) -> dict[str, int]:
+    counts = Counter[str]()
+    for batch in batches:
+        counts.update(batch.get(field, {}))
+    return {name: counts[name] for name in situations.POSSIBLE.get(reason, ())}
 
 
 def options_of(chosen: Event) -> str:
@@ -76,6 +95,19 @@ def breach_notes(history: History) -> Iterator[str]:
         if rule in POLICIES:
             note += f"; {waiver_hint(rule)}; to fail instead, set `strict_policies = true` under [cluster]"
         yield note
+    yield from _notes_beside_timeout(history)
+
+
+def _notes_beside_timeout(history: History) -> Iterator[str]:
+    """An invariant shows only its first violation. If that is a selector's timeout, these notes show the others."""
+    invalid = history.of(SelectorBadAnswer)
+    if not invalid or not is_timeout(invalid[0]["why"]):
+        return
+    if other := next((event for event in invalid if not is_timeout(event["why"])), None):
+        yield f"{other['plugin']} also gave an invalid result for {subject_of(other)}: {other['why']}"
+    choices = history.of(PluginChosen)
+    for breaches in by_rule(breach for breach in history.of(PluginBreach) if is_violation(breach, choices)).values():
+        yield f"{describe_rule(breaches)}; {describe_call(breaches[0])}"
 
 
 def total_calls(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
@@ -93,6 +125,9 @@ def total_calls(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
         if "situations" in entry:
             total["situations"] = _added(total["situations"], entry["situations"])
             total["noted"] = _added(total["noted"], entry["noted"])
+        if "with_choice" in entry:
+            total["with_choice"] += entry["with_choice"]
+            total["situations_with_choice"] = _added(total["situations_with_choice"], entry["situations_with_choice"])
     return list(totals.values())
 
 

@@ -12,6 +12,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.analysis.breaches import plugin_label, rule_label
 from kcontroller_chaos.analysis.failed_calls import call_lines, without_call
 from kcontroller_chaos.analysis.ownership.failovers import Failover
+from kcontroller_chaos.audit.auditors import controller_responses
 from kcontroller_chaos.checking import Outcome, plain_name, plain_text
 from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
 from kcontroller_chaos.evaluation.documents import Part, PluginCalls, Verdicts
@@ -21,7 +22,7 @@ from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.evaluation.server_lines import server_line
 from kcontroller_chaos.invariants import kcontroller_invariants
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
-from pytest_kcontroller.model.plugin_wording import describe_effect, never_occurred, occurred
+from pytest_kcontroller.model.plugin_wording import describe_choices, describe_effect, never_occurred, occurred
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
 from pytest_kcontroller.model.wording import inflect, pluralize
@@ -109,7 +110,7 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
     lines = [run.error] if run.error else []
     if details:
         lines += [f"{place}: ignored an incomplete line from a killed process" for place in details.get("cut", ())]
-        lines += run.notes
+        lines += run.notes if verbose else _actionable_notes(run)
         parts = _part_lines(run, run.parts)
         invariants = _invariant_lines(run)
         lines += [*parts, *invariants] if run.unexpected == Outcome.ENVIRONMENT else [*invariants, *parts]
@@ -136,6 +137,13 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
     return [printable_lines(line) for line in lines]
 
 
+def _actionable_notes(run: RunSummary) -> Sequence[str]:
+    """If a plugin's run holds, its author has no use for the gaps in the audit of the built-in controller's messages."""
+    if run.verdict != Outcome.HELD or not run.details or not run.details.get("plugin_calls"):
+        return run.notes
+    return [note for note in run.notes if not note.startswith(f"not checked by {controller_responses.NAME}:")]
+
+
 def failure_lines(run: RunSummary, reason: str) -> list[str]:
     """Returns those of `detail_lines` that repeat `reason`, describe failed invariants or give the command to reproduce."""
     repeated = {name: part for name, part in run.parts.items() if plain_text(part["detail"]) in reason}
@@ -156,6 +164,11 @@ def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[st
         lines = [f"{plugin_label(entry['name'], entry['reason'])}: {count}{scope}{effect}"]
         if calls:
             lines += _situation_lines(entry.get("situations", {}))
+        if calls and "with_choice" in entry:
+            counts = {
+                name: count for name, count in entry["situations_with_choice"].items() if entry["situations"][name]
+            }
+            lines.append(f"  {describe_choices(entry['with_choice'], counts)}")
         if scope:
             lines += _noted_lines(entry.get("noted", {}))
         yield from map(printable_lines, lines)

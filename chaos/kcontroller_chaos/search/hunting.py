@@ -24,7 +24,7 @@ from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerError
 from pytest_kcontroller.model.text import without_numbers
-from pytest_kcontroller.runtime.plugin_guard import TIMED_OUT
+from pytest_kcontroller.runtime.plugin_guard import is_timeout
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 MAX_FAILURES = 10
@@ -205,7 +205,7 @@ def hunt(
 
 def fingerprint(run: RunSummary) -> str:
     """The results that two runs of one seed must share. If a plugin timed out, the details depend on the machine."""
-    if not run.details or any(TIMED_OUT in str(entry["seen"]) for entry in run.invariants):
+    if not run.details or any(is_timeout(str(entry["seen"])) for entry in run.invariants):
         return run.verdict
     results = [run.verdict, run.invariants, run.details["elections"], run.details["recovery"]]
     # A worker's results have passed through JSON, where integer keys become strings and sort differently.

@@ -14,6 +14,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.compat.names import current_faults
 from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors, plan
+from pytest_kcontroller.cli.campaigns.plugin_names import print_names_in_use
 from pytest_kcontroller.cli.output.json_output import run_documented, tolerant_stdout
 from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
@@ -87,6 +88,7 @@ def run(args: argparse.Namespace) -> int:
 
     def work() -> int:
         status = batch.execute()
+        print_names_in_use(batch.runs)
         if len(batch.specs) > 1 and (failing := batch.failing_seeds()):
             names = []
             for spec, seeds in failing:

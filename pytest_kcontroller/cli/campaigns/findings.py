@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -11,6 +12,7 @@ from pytest_kcontroller.cli.campaigns.plan import table
 from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import KControllerError, UsageError
+from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.text import printable_lines
 
 if TYPE_CHECKING:
@@ -45,6 +47,16 @@ def write_test(shrink: Shrink, file: Path, screen: Screen) -> Path | None:
         details.append(f"wherever you copy it, it must be able to import {', '.join(shrink.spec.plugins)}")
     screen.print(f"regression test: {file}", details)
     return file
+
+
+@best_effort()
+def offer_call_test(directory: Path, plugins: Sequence[str], screen: Screen) -> None:
+    """Prints a test without a cluster, if one call of a plugin failed in the run."""
+    from kcontroller_chaos.history.read import read_history
+    from pytest_kcontroller.testing.call_regression import regression_test_of_run
+
+    if test := regression_test_of_run(read_history(directory / "history"), plugins):
+        screen.print("one call shows the bug, so this shorter test fails too:", test)
 
 
 @dataclass(slots=True)
@@ -85,6 +97,7 @@ class Finding:
             unfinished = "; `kcontroller shrink` may remove more" if shrink.stopped else ""
             screen.print(f"shrunk to {count}{unfinished}", schedule_lines(shrink))
             self.test = write_test(shrink, directory / regression.file_name(spec.name), screen)
+            offer_call_test(directory, spec.plugins, screen)
             shrink.export(executor, str(file := directory / CAMPAIGN_FILE))
         if shrink.exported is None:
             screen.print(printable_lines(shrink.export_error))

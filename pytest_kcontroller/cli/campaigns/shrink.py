@@ -121,6 +121,7 @@ class _Command:
             self._write(shrink.exported)
         file = self.output.with_name(regression.file_name(self.output.stem))
         self.test = findings.write_test(shrink, file, Screen(sys.stdout))
+        findings.offer_call_test(self.directory, shrink.spec.plugins, Screen(sys.stdout))
         return ExitCode.OK
 
     def _minimize(self, executor: Executor) -> None:

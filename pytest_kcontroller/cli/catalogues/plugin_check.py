@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import argparse
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
@@ -15,8 +15,9 @@ if TYPE_CHECKING:
     from pytest_kcontroller.plugin.manager import Plugins
     from pytest_kcontroller.testing.names import Names
     from pytest_kcontroller.testing.report import Report
+    from pytest_kcontroller.testing.rules import Violation
 
-HELP = "check a leader selector or an assignment strategy against its contract, without a cluster"
+HELP = "check a leader selector or an assignment strategy against its contract, and in simulated scenarios"
 
 _SELECTOR = "selector"
 _STRATEGY = "strategy"
@@ -27,6 +28,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "name", metavar="NAME", help="a leader selector or an assignment strategy, or NAME:KEY=VALUE,..."
     )
     arguments.add_plugin(parser)
+    text = "also run builtin:plugins in simulation with your names, and give one verdict; implies --strict-policies"
+    parser.add_argument("--scenarios", action="store_true", help=text)
     parser.add_argument(
         "--reason",
         action="append",
@@ -48,7 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         ("--waive", "RULE,...", "do not check these policy rules"),
     ):
         parser.add_argument(flag, action="append", default=[], metavar=metavar, help=text)
-    text = "also use the broker ids and topics of this layout file"
+    text = "also use the broker ids and topics of this layout file; with --scenarios, time a broker's failure in it"
     parser.add_argument("--layout", type=arguments.nonempty_path, metavar="FILE", help=text)
     parser.add_argument(
         "--racks",
@@ -64,14 +67,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--limit-s", type=arguments.seconds, metavar="S", help="time limit of a batch of calls (default: 1)"
     )
-    arguments.add_json(parser)
+    arguments.add_output(parser)
     arguments.add_epilog(
         parser,
         examples=[
             "kcontroller plugins check offline --brokers 1001-1003,1007",
+            "kcontroller plugins check same-rack --scenarios --rack-names east,west",
             "kcontroller plugins check rack-aware --balanced --waive spread",
         ],
-        statuses="0 no rule is broken, 1 a rule is broken, 2 invalid name or option, 4 the plugin returned no result",
+        statuses="0 no rule is broken, 1 a rule is broken, 2 invalid name or option, 4 the plugin returned no result,\n"
+        "or a scenario gave no verdict, 6 a scenario could not run",
     )
 
 
@@ -105,12 +110,22 @@ def run(args: argparse.Namespace) -> int:
     for note in notes:
         print_note(note)
     waived = checked_waivers(_split(args.waive), rules, where="--waive")
-    rules = replace(rules, waived=waived, strict_policies=args.strict_policies)
-    report = check(
-        Recipe.registered(args.plugin, kind == _SELECTOR, choice), rules, args.limit_s or LIMIT_S, _names(args)
-    )
+    rules = replace(rules, waived=waived, strict_policies=args.strict_policies or args.scenarios)
+    names = _names(args)
+    report = check(Recipe.registered(args.plugin, kind == _SELECTOR, choice), rules, args.limit_s or LIMIT_S, names)
+    document = {"name": args.name, "kind": kind, **_document(report)}
+    if args.scenarios:
+        from kcontroller_chaos.evaluation.outcome import exit_code
+        from pytest_kcontroller.cli.catalogues.plugin_verdict import PluginVerdict
+
+        verdict = PluginVerdict.reach(args, plugins, choice, report, names)
+        if args.json:
+            print_json(document | verdict.document())
+        else:
+            print("\n".join(map(printable, verdict.lines(subject))))
+        return exit_code(verdict.outcome)
     if args.json:
-        print_json({"name": args.name, "kind": kind, **_document(report)})
+        print_json(document)
     else:
         print("\n".join(map(printable, _lines(subject, report))))
     return ExitCode.VIOLATED if report.violations else ExitCode.UNKNOWN if report.checked_nothing else ExitCode.OK
@@ -161,11 +176,11 @@ def _lines(subject: str, report: Report) -> list[str]:
         lines += ["", *report.explain(rule, "--strict-policies").splitlines()]
     if report.checked_nothing:
         return [*lines, "", *report.explain_nothing("--brokers, --rack-names or --layout").splitlines()]
-    total = f"{len(broken)} of {len(rules)} rules failed" + (f" on {report.inputs:,} inputs" if report.inputs else "")
-    for verdict in (Verdict.NOTED, Verdict.NEVER_EXERCISED, Verdict.WAIVED):
-        if names := report.rules_with(verdict):
-            total += f"; {verdict}: {', '.join(names)}"
-    return [*lines, "", total]
+    return [*lines, "", report.total()]
+
+
+def _violation_document(violation: Violation) -> dict[str, str]:
+    return {"rule": violation.rule, "problem": violation.problem, "call": violation.call, "result": violation.result}
 
 
 def _document(report: Report) -> dict[str, Any]:
@@ -177,7 +192,7 @@ def _document(report: Report) -> dict[str, Any]:
             "policy": rule in report.rules.policies,
             "verdict": report.verdict(rule).lower(),
             "inputs": report.evaluated.get(rule, 0),
-            "violation": asdict(report.violations[rule]) if rule in report.violations else None,
+            "violation": _violation_document(report.violations[rule]) if rule in report.violations else None,
         }
         for rule in report.rules.descriptions
     ]
@@ -185,7 +200,7 @@ def _document(report: Report) -> dict[str, Any]:
         "passed": not report.violations and not report.checked_nothing,
         "inputs": report.inputs,
         "rules": rules,
-        "noted": [asdict(violation) for violation in report.noted.values()],
+        "noted": [_violation_document(violation) for violation in report.noted.values()],
         "waived": report.rules_with(Verdict.WAIVED),
         "names": report.used,
         "unused_names": report.unused,

@@ -23,18 +23,16 @@ KINDS = {
         "noun": "leader selector",
         "contract": "LeaderSelectorContract",
         "setting": 'selectors = {{ offline = "{name}" }}',
-        "option": "--selector offline={name}",
         "variants": "--a selectors.offline=offline --b selectors.offline={name}",
     },
     "strategy": {
         "noun": "assignment strategy",
         "contract": "AssignmentStrategyContract",
         "setting": 'assignment = "{name}"',
-        "option": "--assignment {name}",
         "variants": "--a assignment=rack-aware --b assignment={name}",
     },
 }
-"""Each kind's values for the templates. `setting` chooses the plugin in `[cluster]`, and `option` in a command."""
+"""Each kind's values for the templates. `setting` chooses the plugin in `[cluster]`."""
 
 STRICT = "strict_policies = true              # fail if the plugin breaks a policy rule that it does not waive"
 
@@ -44,7 +42,7 @@ Next:
   pip install -e .
   pytest
   kcontroller campaign run campaign.toml --backend {backend}
-  kcontroller campaign run builtin:plugins --backend {backend} {option}"""
+  kcontroller plugins check {name} --scenarios"""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -70,11 +68,10 @@ def run(args: argparse.Namespace) -> int:
         except BaseException:
             shutil.rmtree(directory, ignore_errors=True)
             raise
-    option = KINDS[args.kind]["option"].format(name=args.name)
     print(
         "Wrote:",
         *(f"  {directory / file}" for file in files),
-        NEXT_STEPS.format(backend=backends.simulated().name, name=args.name, option=option),
+        NEXT_STEPS.format(backend=backends.simulated().name, name=args.name),
         sep="\n",
     )
     return ExitCode.OK
@@ -105,7 +102,6 @@ def _files(name: str, kind: str) -> dict[str, str]:
         "module": module,
         "cls": "".join(word.capitalize() for word in words),
         "plugins": KINDS[kind]["setting"].format(name=name) + f"\n{STRICT}",
-        "option": KINDS[kind]["option"].format(name=name),
         "variants": KINDS[kind]["variants"].format(name=name),
         "version": __version__,
     }

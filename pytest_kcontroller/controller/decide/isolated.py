@@ -7,8 +7,8 @@ from types import MappingProxyType
 
 from pytest_kcontroller.controller.decide.watched_dict import EmptyWatchedDict
 from pytest_kcontroller.hookspecs import LeaderSelector
-from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.results import plain_choice
 
 
 class IsolatedSelector:
@@ -36,7 +36,5 @@ class IsolatedSelector:
             self._table, self._table_copy = partition.brokers, partition.brokers.copy()
         log_ends = partition.log_ends if self._log_ends is None else self._log_ends
         view = replace(partition, assignment=replace(partition.assignment), brokers=self._table_copy, log_ends=log_ends)
-        choice = self._selector.select(view, reason)
-        if not isinstance(choice, LeaderChoice):
-            return choice
-        return LeaderChoice(choice.leader, as_tuple(choice.isr), as_tuple(choice.recipients))
+        choice: LeaderChoice | None = plain_choice(self._selector.select(view, reason))
+        return choice

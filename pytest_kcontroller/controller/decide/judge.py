@@ -56,11 +56,17 @@ class ChoiceJudge:
     def judge(self, context: Context, calls: Iterable[Call]) -> None:
         """Judges one batch. The leader counts in a call's view are valid only until the next call is read."""
         counts = Counter[str]()
+        counts_with_choice = Counter[str]()
+        with_choice = 0
         breaches = Counter[str]()
         differing: dict[TopicPartition, int] = {}
         for_own_rule: list[Call] = []
         for call in calls:
-            counts.update(self._situations(context, call))
+            occurred = list(self._situations(context, call))
+            counts.update(occurred)
+            if len(call.view.candidates) > 1:
+                with_choice += 1
+                counts_with_choice.update(occurred)
             if not call.valid:
                 continue
             if self._own_rule is not None:
@@ -81,7 +87,15 @@ class ChoiceJudge:
         reason = self._reason.value
         if differing:
             self._record(SelectorDiffered.of_leaders(differing, plugin=self._name, reason=reason, epoch=context.epoch))
-        self._record(PluginJudged(plugin=self._name, reason=reason, situations=dict(sorted(counts.items()))))
+        self._record(
+            PluginJudged(
+                plugin=self._name,
+                reason=reason,
+                situations=dict(sorted(counts.items())),
+                with_choice=with_choice,
+                situations_with_choice=dict(sorted(counts_with_choice.items())),
+            )
+        )
 
     def _situations(self, context: Context, call: Call) -> Iterator[str]:
         yield from situations.of_election(call.view, self._reason)

@@ -285,8 +285,9 @@ class Elections:
         hang = self._disabled.get(selector.name)
         if hang is None:
             isolated = IsolatedSelector(selector, watch_log_ends=self._needs[batch.reason] is LogEndsNeed.NEVER)
+            select_all = partial(self._select_remaining, batch, isolated, selections)
             try:
-                call_with_timeout(self._limit_s, partial(self._select_remaining, batch, isolated, selections))
+                call_with_timeout(self._limit_s, select_all, selections, len(batch.states))
             except CallTimeoutError as timeout:
                 selections = selections[:]  # the abandoned call may still append to the original list
                 hang = SelectorFailure(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import field
 from typing import Annotated
 
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -23,6 +24,10 @@ class PluginJudged(HistoryEvent):
     plugin: Plugin
     reason: Reason
     situations: Annotated[Mapping[str, int], About("situation -> the number of calls in it")]
+    with_choice: Annotated[int, About("the calls with two or more candidates, or with more brokers than replicas")] = 0
+    situations_with_choice: Annotated[Mapping[str, int], About("`situations` for those calls")] = field(
+        default_factory=dict
+    )
 
 
 @event

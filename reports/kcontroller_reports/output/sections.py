@@ -7,6 +7,8 @@ import io
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import groupby
 from numbers import Number
 from typing import Any
 
@@ -18,6 +20,7 @@ from kcontroller_reports.output.table import Table, text_table
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import ReportSection
 from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception
+from pytest_kcontroller.plugin.hook_calls import HookCall
 from pytest_kcontroller.plugin.manager import load_plugins, new_manager, register, third_party_sources
 
 MAX_SECTIONS = 10
@@ -57,10 +60,17 @@ def collect(tables: Mapping[str, DataFrame], modules: Sequence[str] = ()) -> Col
     """Calls the hook of the installed plugins and of `modules`, in the order of their names."""
     sections: list[Section] = []
     remarks: list[str] = []
-    for hook in _hooks(modules, remarks):
-        offers: Sequence[object] = ()
-        with _as_remark(hook, "added no section", remarks):
-            offers = _call(hook, tables)
+
+    def call(hook: pluggy.HookImpl) -> Sequence[object]:
+        offers: list[object] = []
+        with blame(hook):
+            offers += _call(hook, tables)
+        return offers
+
+    blame = partial(_as_remark, outcome="added no section", remarks=remarks)
+    offered = HookCall(call, blame, {"tables": dict(tables)}).run(_hook(modules, remarks))
+    for hook, pairs in groupby(offered, key=lambda pair: pair[0]):
+        offers = [offer for _, offer in pairs]
         room = MAX_SECTIONS - len(sections)
         for number, offer in enumerate(offers[:room], 1):
             with _as_remark(hook, f"could not add its section {number}", remarks):
@@ -73,7 +83,7 @@ def collect(tables: Mapping[str, DataFrame], modules: Sequence[str] = ()) -> Col
     return Collected(tuple(sections), tuple(remarks))
 
 
-def _hooks(modules: Sequence[str], remarks: list[str]) -> list[pluggy.HookImpl]:
+def _hook(modules: Sequence[str], remarks: list[str]) -> pluggy.HookCaller:
     manager = new_manager()
     for source in third_party_sources(modules):
         try:
@@ -82,8 +92,7 @@ def _hooks(modules: Sequence[str], remarks: list[str]) -> list[pluggy.HookImpl]:
             remarks.append(f"{error.what}; the report has no section from it")
             if manager.has_plugin(source.name):
                 manager.unregister(name=source.name)
-    distinct = {hook.function: hook for hook in reversed(manager.hook.kcontroller_report_sections.get_hookimpls())}
-    return sorted(distinct.values(), key=lambda hook: hook.plugin_name)
+    return manager.hook.kcontroller_report_sections
 
 
 @contextmanager

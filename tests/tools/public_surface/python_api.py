@@ -20,7 +20,7 @@ from pytest_kcontroller.compat import aliases
 from pytest_kcontroller.compat.imports import former_names
 
 ROOT = Path(__file__).parents[3]
-OURS = ("pytest_kcontroller", "kcontroller_chaos", "kcontroller_reports")
+OURS = ("pytest_kcontroller", "kcontroller_chaos", "kcontroller_plugins", "kcontroller_reports")
 MODULES = (
     "pytest_kcontroller",
     "pytest_kcontroller.cluster.capabilities",
@@ -45,6 +45,7 @@ MODULES = (
     "kcontroller_chaos.workloads",
     "kcontroller_chaos.search",
     "kcontroller_chaos.znode_invariants",
+    "kcontroller_plugins",
     "kcontroller_reports",
 )
 """The names in their `__all__` are public."""

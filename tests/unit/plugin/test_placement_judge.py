@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import copy
-import pickle
-from dataclasses import asdict, replace
+from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
@@ -12,8 +10,7 @@ import pytest
 from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
 from kcontroller_plugins.assignments.striped import StripedStrategy
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError
-from pytest_kcontroller.model.rack_reads import was_rack_read
+from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.plugin.assigning import Assigner
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
@@ -70,11 +67,7 @@ def waiving(strategy, *rules):
     [
         (RackAwareStrategy, [NEW, ADDED], []),
         (FirstTwo, [NEW, ADDED], []),
-        (ForgetsRacksWhenAdding, [NEW], []),
-        (ForgetsRacksWhenAdding, [NEW, ADDED], ["consistent-racks"]),
-        (ForgetsRacksWhenAdding, [ADDED, NEW, NEW], ["consistent-racks"]),
-        (waiving(ForgetsRacksWhenAdding, "racks"), [NEW, ADDED], []),
-        (waiving(ForgetsRacksWhenAdding, "spread"), [NEW, ADDED], ["consistent-racks"]),
+        (ForgetsRacksWhenAdding, [NEW, ADDED], []),  # only a contract can see that racks change its result
         (FirstTwo, [replace(NEW, partitions=79)], []),
         (FirstTwo, [replace(NEW, partitions=80)], ["spread"]),
         (FirstTwo, [replace(ADDED, partitions=80)], []),
@@ -101,15 +94,6 @@ def test_the_own_rule_gets_copies_and_draws_nothing():
     assert checked == plain
     assert (breach.rule, breach.why) == ("own-rule", "broker 0 is cordoned")
     assert breach.result.startswith("{0: (0, ") and '"replication_factor": 2' in breach.input
-
-
-def test_only_a_plugins_own_read_of_a_rack_counts():
-    broker = AssignableBroker(1, "a")
-    assert broker == replace(broker) == copy.deepcopy(broker) == pickle.loads(pickle.dumps(broker))
-    assert asdict(broker)["rack"] == "a" and "rack='a'" in repr(broker) and broker in {broker}
-    assert not was_rack_read(broker)
-    assert broker.rack == "a"
-    assert was_rack_read(broker) and not was_rack_read(replace(broker))
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,44 @@
+"""The base class of a selector that only ranks the candidates."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from dataclasses import replace
+from types import MappingProxyType
+from typing import Any
+
+from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+
+
+class RankingSelector(ABC):
+    """Elects the candidate with the lowest `rank`, for any election reason. Ties go to the earlier replica."""
+
+    name: str
+
+    @abstractmethod
+    def rank(self, partition: PartitionView, broker: int) -> Any:
+        """Returns a sort key for one of `partition.candidates`, such as a number, a boolean or a tuple.
+
+        In a `preferred` election, `partition.brokers.leaders` does not count this partition. Otherwise a rank by load
+        would move the leader back and forth.
+        """
+
+    def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
+        """Returns the best candidate, and the ISR without the brokers that are not live."""
+        candidates = partition.candidates
+        if not candidates:
+            return None
+        if reason == ElectionReason.PREFERRED:
+            partition = _without_own_load(partition)
+        leader = min(candidates, key=lambda broker: self.rank(partition, broker))
+        if leader not in partition.isr:
+            return LeaderChoice(leader, (leader,))
+        return LeaderChoice(leader, tuple(filter(partition.brokers.live, partition.isr)))
+
+
+def _without_own_load(partition: PartitionView) -> PartitionView:
+    counts = dict(partition.brokers.leader_counts)
+    if counts.get(partition.leader, 0) <= 0:
+        return partition
+    counts[partition.leader] -= 1
+    return replace(partition, brokers=replace(partition.brokers, leader_counts=MappingProxyType(counts)))
