@@ -37,10 +37,7 @@ def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_projec
     project = docs_project([])
     project.path /= "project"  # only its parent is on PYTHONPATH
     project.path.mkdir()
-    assert walk_through(project, GETTING_STARTED) == [0, 0, 0]
-    (builtin,) = (command for command in commands("kcontroller", GETTING_STARTED) if "builtin:" in command.text)
-    ran = project.kcontroller(*builtin.words[1:], "--seeds", "4")
-    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert walk_through(project, GETTING_STARTED) == [0, 0, 0, 0]
     (compare,) = (command for command in commands("kcontroller", GETTING_STARTED) if "compare" in command.words)
     ran = project.kcontroller(*compare.words[1:], "--seeds", "1")
     assert "1 of 1 pair compared" in ran.stdout, ran.stdout + ran.stderr

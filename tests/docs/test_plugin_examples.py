@@ -67,7 +67,7 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     new, generated, failing, fixed, campaign, comparison, *_ = [
         block for block in blocks(GUIDE) if block.language == "console"
     ]
-    bug, fix, rule = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
+    rule, fix = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
     project = docs_project([])
     site = project.path  # on PYTHONPATH
     run_as_shown(project, new)
@@ -75,13 +75,11 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     run_as_shown(project, generated)
 
     selector = project.path / "fewest_leaders_selector.py"
-    for line, console, status in ((bug, failing, 1), (fix, fixed, 0)):
-        selector.write_text(re.sub(r"leader = .*\n", line.text, selector.read_text()))
-        run_as_shown(project, console, status)
-
     own_rule = textwrap.indent(rule.text, "    ")
     selector.write_text(re.sub(r"(?s)    def kcontroller_check.*?\n(?=\n\n@)", own_rule, selector.read_text()))
     assert own_rule in selector.read_text()
+    run_as_shown(project, failing, 1)
+    selector.write_text(re.sub(r"return .*# your rule goes here\n", fix.text, selector.read_text()))
     run_as_shown(project, fixed)
 
     install(project.path, site)
@@ -91,8 +89,12 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     assert ran.returncode == 0, ran.stdout + ran.stderr
     printed = without_figures(ran.stdout)
     assert [line for line in shown if line != "..." and without_figures(line) not in printed] == [], ran.stdout
-    searches = [command.words[1:] for command in commands("kcontroller", GUIDE) if "builtin:" in command.text]
-    for words, limit in zip(searches, (("--seeds", "4"), ("--max-runs", "2")), strict=True):
+    searches = [
+        command.words[1:]
+        for command in commands("kcontroller", GUIDE)
+        if command.words[1] == "hunt" or "--scenarios" in command.words
+    ]
+    for words, limit in zip(searches, ((), ("--max-runs", "2")), strict=True):
         ran = project.kcontroller(*words, *limit)
         assert ran.returncode == 0, ran.stdout + ran.stderr
 

@@ -48,6 +48,7 @@ def run_job(job, workspace, artifacts):
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     env |= ENV | {"PYTHONPATH": str(workspace / "site")}
     env |= {"SEEDS": "1..2", "PIP_DRY_RUN": "1", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
+    env |= {"PLUGIN": "demote:brokers=[0] --reason controlled_shutdown"}  # the smallest contract
     env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
     env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
     for step in JOBS[job]["steps"]:
