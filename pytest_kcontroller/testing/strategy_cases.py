@@ -1,4 +1,12 @@
-"""The inputs of the strategy contract: requests that pass Kafka's checks, as only those reach a strategy."""
+"""The inputs of the strategy contract: requests that pass Kafka's checks, as only those reach a strategy.
+
+For example, this case places an existing partition again, and drains broker 2:
+
+    {"brokers": [0, 1], "partitions": 1, "replication_factor": 2, "existing": {0: [2, 1]}}
+
+*Plain* cases cover every small cluster, *named* cases use the user's names, and *random* cases vary every field.
+A value that a tuple repeats is used more often.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +19,33 @@ from pytest_kcontroller.model.placement_rules import MANY
 from pytest_kcontroller.testing.names import OTHER_TOPICS, Names
 from pytest_kcontroller.testing.rules import Case, compact
 
+_MIB = 2**20
+_GIB = 2**30
+_TIB = 2**40
+_SIZES = (0, _MIB, _TIB, _GIB, _MIB)
+_MAX_PLAIN_BROKERS = 4
+
+# Named cases
 _GENERATED_BROKERS = 12
+"""The size of the largest random cluster. A larger named cluster gets only small requests."""
 _MAX_BROKERS = 48
 _MAX_GROUPS = 3
-_SIZES = (0, 2**20, 2**40, 2**30, 2**20)
-_FULL_DISKS = (2**43, 2**47)
+"""How many of the user's lists of brokers, and of racks, get dedicated clusters."""
+_MAX_FACTOR = 4
+_MAX_FACTOR_WITH_NAMED_RACKS = 9
+_BROKERS_PER_RACK = (1, 2, 3, 4)
+_UNNAMED_BROKER_COUNTS = (0, 1, 3)
+_MIXED_CLUSTER_SIZES = (1, 2, 2, 3, 3, 4, 5, 6)
+_NAMED_RACK_SHARE = 0.7
+"""The probability that a broker of a mixed cluster is in one of the user's racks."""
+
+# Random cases
+_SEEDS = 1000
+_MAX_USUAL_FACTOR = 5
+_DEAD_OR_DRAINED_COUNTS = (0, 0, 1, 2)
+_NEW_PARTITION_COUNTS = (1, 2, 5, 20, 50)
+_EXISTING_PARTITION_COUNTS = (1, 2, 3, 6, 12)
+_FULL_DISKS = (8 * _TIB, 128 * _TIB)
 _REPLICA_COUNTS = ((0,), (0, 1, 2), (0, 1, 30, 1000), (600, 900, 901, 1000))
 """How many replicas a broker holds in an empty, a small, a lopsided and a large cluster."""
 
@@ -30,9 +60,9 @@ def small_cases(names: Names) -> Iterator[Case]:
 
 def _plain_cases(*, thinned: bool) -> Iterator[Case]:
     """Covers 1 to 4 brokers, with every replication factor and rack layout."""
-    for size in range(1, 5):
+    for size in range(1, _MAX_PLAIN_BROKERS + 1):
         brokers = list(range(size))
-        firsts = (1,) if thinned and size == 4 else (1, size + 1)
+        firsts = (1,) if thinned and size == _MAX_PLAIN_BROKERS else (1, size + 1)
         for layout, factor in product(["", *_rack_layouts(size)], range(1, size + 1)):
             cluster = brokers, dict(enumerate(layout))
             for count in sorted({*range(1, size + 2), 2 * size}):
@@ -54,19 +84,20 @@ def _named_cases(names: Names) -> Iterator[Case]:
         brokers, racks = cluster
         size = len(brokers)
         unused = [broker for broker in (*names.brokers.all, *others) if broker not in brokers]
-        for factor in range(1, min(size, 9 if racks and names.racks else 4) + 1):
-            count = min(size + 1, 13)
+        max_factor = _MAX_FACTOR_WITH_NAMED_RACKS if racks and names.racks else _MAX_FACTOR
+        for factor in range(1, min(size, max_factor) + 1):
+            count = min(size, _GENERATED_BROKERS) + 1
             drained = names.pick_ids(rng, 1, unused)[0]
             cases = [
                 _request(cluster, 1, factor),
                 _request(cluster, count, factor),
-                _added(cluster, 2, factor, count, rng.randrange(size)),
+                _added(cluster, count=2, factor=factor, first=count, index=rng.randrange(size)),
                 _replaced(cluster, count, factor, [unused[0] if drained in brokers else drained, *brokers]),
                 _replaced(cluster, count, factor, rng.sample(brokers, max(size - 1, factor))),
             ]
-            if size <= _GENERATED_BROKERS and factor <= 4:  # a larger request could exceed the time limit
+            if size <= _GENERATED_BROKERS and factor <= _MAX_FACTOR:  # a larger request could exceed the time limit
                 cases.append(_request(cluster, MANY * size, factor))
-            if size <= _GENERATED_BROKERS and factor == 3:
+            if size <= _GENERATED_BROKERS and factor == 3:  # two replicas are drained, and one stays
                 cases.append(_drained_twice(cluster, factor, unused[:2]))
             yield from (case | compact(topic=names.pick_topic(rng)) for case in cases)
 
@@ -79,18 +110,19 @@ def _named_clusters(names: Names, rng: random.Random, others: Sequence[int]) -> 
 
     named = names.racks.all or ("a", "b", "c")
     lists = [group for group in names.racks.groups if len(group) > 1][:_MAX_GROUPS]
-    for racks, per_rack in product(dict.fromkeys([named, *lists, (*named, "other")]), (1, 2, 3, 4)):
+    for racks, per_rack in product(dict.fromkeys([named, *lists, (*named, "other")]), _BROKERS_PER_RACK):
         if per_rack == 1 or len(racks) * per_rack <= _MAX_BROKERS // 2:
             size = min(len(racks) * per_rack, _MAX_BROKERS)
             yield spread(names.pick_ids(rng, size, others), rng.sample(racks, len(racks)))
-    for group, extra in product(dict.fromkeys([names.brokers.all, *names.brokers.groups[:_MAX_GROUPS]]), (0, 1, 3)):
+    groups = dict.fromkeys([names.brokers.all, *names.brokers.groups[:_MAX_GROUPS]])
+    for group, extra in product(groups, _UNNAMED_BROKER_COUNTS):
         if group:
             brokers = [*rng.sample(group, min(len(group), _MAX_BROKERS)), *rng.sample(others, extra)]
             yield spread(brokers, ())
             yield spread(brokers, named)
-    for size in (1, 2, 2, 3, 3, 4, 5, 6):
+    for size in _MIXED_CLUSTER_SIZES:
         brokers = names.pick_ids(rng, size, others)
-        yield spread(brokers, [names.racks.pick(rng, "abc", 0.7) for _ in brokers])
+        yield spread(brokers, [names.racks.pick(rng, "abc", _NAMED_RACK_SHARE) for _ in brokers])
 
 
 def _request(cluster: _Cluster, count: int, factor: int) -> Case:
@@ -131,12 +163,13 @@ def random_case(rng: random.Random, names: Names) -> Case:
     """Returns a request for a cluster of up to 12 brokers, in which every field varies."""
     hosts = names.pick_cluster(rng)
     task = rng.choice(("create", "add", "rebalance", "rebalance"))
-    brokers = sorted(hosts[rng.choice((0, 0, 1, 2)) % len(hosts) :])  # the others are dead or drained
+    brokers = sorted(hosts[rng.choice(_DEAD_OR_DRAINED_COUNTS) % len(hosts) :])
     racks = names.pick_racks(rng, brokers)
     factor = _random_factor(rng, len(brokers))
     partial = 0 < len(racks) < len(brokers)
-    case = _request((brokers, {} if partial and task == "rebalance" else racks), rng.choice((1, 2, 5, 20, 50)), factor)
-    case |= compact(topic=names.pick_topic(rng, OTHER_TOPICS), seed=rng.randrange(1000) or None)
+    partitions = rng.choice(_NEW_PARTITION_COUNTS)
+    case = _request((brokers, {} if partial and task == "rebalance" else racks), partitions, factor)
+    case |= compact(topic=names.pick_topic(rng, OTHER_TOPICS), seed=rng.randrange(_SEEDS) or None)
     if task == "rebalance":
         case |= _rebalanced(rng, hosts, len(brokers), case.get("topic", "orders"))
     elif task == "add":
@@ -155,14 +188,14 @@ def random_case(rng: random.Random, names: Names) -> Case:
 
 
 def _random_factor(rng: random.Random, most: int) -> int:
-    """Most topics have up to 5 replicas, but one may be on every broker."""
-    return rng.randint(1, min(most, 5)) if rng.randrange(8) < 7 else most
+    """Seven topics in eight have a usual replication factor, and the eighth is on every broker."""
+    return rng.randint(1, min(most, _MAX_USUAL_FACTOR)) if rng.randrange(8) < 7 else most
 
 
 def _random_topic(rng: random.Random, hosts: list[int], factor: int, most: int) -> dict[int, list[int]]:
     """Partition 0 has `factor` replicas. In some topics, other partitions have 1 to `most`."""
-    factors = rng.choice(((factor,), range(1, min(most, 5) + 1)))
-    count = rng.choice((1, 2, 3, 6, 12))
+    factors = rng.choice(((factor,), range(1, min(most, _MAX_USUAL_FACTOR) + 1)))
+    count = rng.choice(_EXISTING_PARTITION_COUNTS)
     return {number: rng.sample(hosts, rng.choice(factors) if number else factor) for number in range(count)}
 
 

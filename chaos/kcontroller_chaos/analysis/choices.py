@@ -1,4 +1,17 @@
-"""The recorded choices of selectors that can do harm, each with the time for which it shaped its partition."""
+"""The recorded choices of selectors that can do harm, each with the time for which it shaped its partition.
+
+For example, at 5 s a selector elects broker 1 and drops the live broker 2 from the ISR. The controller writes that
+state, and at 8 s the leader adds broker 2 again. The choice breaks the ISR rule, and its span is 5 s to 8 s.
+
+    the selector                       the span ends when
+    declined an `offline` election     a registered broker leads
+    declined another election          the leader changes
+    chose a wrong ISR                  a later write changes the ISR's members
+    moved a preferred leader           a later write keeps the leader, or leaves none
+    broke another rule                 a later write changes the leader epoch
+
+Deleting the partition ends every span.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +66,17 @@ def declines(history: History) -> Iterator[Choice]:
         for tp in [TopicPartition(topic, int(number)) for topic, _, number in names] or [_partition(event)]:
             span = _states(history).span(AVAILABILITY, tp, event["t_us"])
             breach = calls.pop((event["writer"], tp), None)
-            yield Choice(event["plugin"], "offline", AVAILABILITY, tp, span, "no leader", event, breach, ELECTS)
+            yield Choice(
+                plugin=event["plugin"],
+                reason="offline",
+                rule=AVAILABILITY,
+                tp=tp,
+                span=span,
+                result="no leader",
+                event=event,
+                breach=breach,
+                reported_by=ELECTS,
+            )
 
 
 @lru_cache(maxsize=1)  # each violated invariant asks
@@ -75,7 +98,17 @@ def _breaches(history: History) -> Iterator[Choice]:
         span = _states(history).span(rule, tp, event["t_us"])
         result = "no leader" if event["result"] == repr(None) else event["result"]
         reported_by = RESULTS_VALID if is_violation(event, chosen) else ""
-        yield Choice(event["plugin"], event["reason"], rule, tp, span, result, event, event, reported_by)
+        yield Choice(
+            plugin=event["plugin"],
+            reason=event["reason"],
+            rule=rule,
+            tp=tp,
+            span=span,
+            result=result,
+            event=event,
+            breach=event,
+            reported_by=reported_by,
+        )
 
 
 def _differences(history: History) -> Iterator[Choice]:
@@ -94,7 +127,7 @@ def _differences(history: History) -> Iterator[Choice]:
         else:
             continue
         span = _states(history).span(rule, tp, row["t_us"])
-        yield Choice(row["plugin"], row["reason"], rule, tp, span, result, row)
+        yield Choice(plugin=row["plugin"], reason=row["reason"], rule=rule, tp=tp, span=span, result=result, event=row)
 
 
 def _partition(event: Event) -> TopicPartition:

@@ -1,4 +1,19 @@
-"""Finds the identity of a client's report that has no record in the log, and that may lack a key, a value or headers."""
+"""Finds the identity of a client's report that has no record in the log, and that may lack a key, a value or headers.
+
+The test's `identity` function takes a whole record, so its result counts only as far as the report determines it. For
+example, a consumer reports only the value b"7", and the test expects a message with the identity b"7":
+
+    identity                       result  reason
+    record.value                   b"7"    it reads only a reported field
+    record.key or record.value     b"7"    a null key is common, and gives an expected identity
+    (record.key, record.value)     None    a null key gives an unexpected identity, and another key changes it
+
+`find` takes up to three steps:
+
+1. Call the function with only the reported fields. If it raises, the log's records that fit the report decide.
+2. Call it on a whole record whose missing fields are null.
+3. Put samples from the log into each missing field. If the result changes, step 2 guessed that field.
+"""
 
 from __future__ import annotations
 
