@@ -124,3 +124,5 @@ nav:
       - Seams: api/internals.md
       - Architecture: architecture.md
       - Contributing: contributing.md
+      - Add a built-in feature: development/adding.md
+      - Maintain the project: development/maintaining.md

@@ -29,12 +29,15 @@ def run(project):
     return only_run(project / "runs")
 
 
-def test_the_readmes_failover_passes_on_a_real_zookeeper(tmp_path):
-    (example,) = (block for block in blocks(ROOT / "README.md") if block.language == "python")
-    (tmp_path / "test_failover.py").write_text(example.text)
+def test_the_readmes_selector_decides_in_a_failover_on_a_real_zookeeper(tmp_path):
+    *files, console = blocks(ROOT / "README.md")
+    for file in files:
+        (tmp_path / file.title).write_text(file.text)
     ran = run_pytest("test_failover.py", "--kc-backend=process", "--kc-require=java,toxiproxy", cwd=tmp_path)
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "1 passed" in ran.stdout
+    _command, selector_calls, _duration = console.text.splitlines()
+    assert selector_calls in ran.stdout
 
 
 def test_a_selector_holds_under_a_session_expiry_and_a_partition(run):

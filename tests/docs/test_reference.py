@@ -183,7 +183,9 @@ def test_the_manual_can_be_read_without_building_the_site() -> None:
 
 
 def test_the_readme_reaches_every_page_except_those_that_need_the_site() -> None:
-    reached = [ROOT / "README.md"]
+    """Through any number of links. CONTRIBUTING.md only names its pages, because the site has it in another folder."""
+    named = [page for page in DEVELOPMENT if str(page.relative_to(ROOT)) in paths(CONTRIBUTING)]
+    reached = [ROOT / "README.md", *named]
     for page in reached:
         for link in re.findall(r"\]\(([\w./-]+\.md)[#)]", page.read_text()):
             target = (page.parent / link).resolve()
@@ -321,6 +323,7 @@ def test_the_architecture_names_seven_files_to_read() -> None:
 
 
 ARCHITECTURE, CONTRIBUTING = ROOT / "ARCHITECTURE.md", ROOT / "CONTRIBUTING.md"
+DEVELOPMENT = sorted((ROOT / "docs/development").glob("*.md"))
 PATH_ROOTS = (ROOT, ROOT / "pytest_kcontroller", ROOT / "pytest_kcontroller/controller")
 """Directories that paths in these pages may be relative to."""
 
@@ -335,7 +338,7 @@ def paths(page: Path) -> list[str]:
     ]
 
 
-@pytest.mark.parametrize("page", [ARCHITECTURE, CONTRIBUTING], ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [ARCHITECTURE, CONTRIBUTING, *DEVELOPMENT], ids=lambda page: page.name)
 def test_paths_named_in_the_page_exist(page: Path) -> None:
     named = paths(page)
     assert len(named) > 20
@@ -343,6 +346,14 @@ def test_paths_named_in_the_page_exist(page: Path) -> None:
     assert [
         name for name in named if name not in left_by_runs and not any((root / name).exists() for root in PATH_ROOTS)
     ] == []
+
+
+@pytest.mark.parametrize("folder", ["plugins", "chaos", "reports", "tests"])
+def test_paths_named_in_a_folders_readme_exist(folder: str) -> None:
+    roots = (ROOT / folder, ROOT / folder / f"kcontroller_{folder}")
+    named = paths(ROOT / folder / "README.md")
+    assert named
+    assert [name for name in named if not any((root / name).exists() for root in roots)] == []
 
 
 def test_architecture_lists_every_package() -> None:

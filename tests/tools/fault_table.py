@@ -53,6 +53,8 @@ It is scaled like any timeout. `bounce` gets its own cluster, because other faul
 """
 PROGRAMS_ONLY = "only with `[system]`"
 """These clusters have brokers. tests/integration/system/test_zookeeper_events.py runs such a fault."""
+PROMPT_S = 3
+"""The table omits a fault that every supporting backend observes within this time."""
 SLOT_S = 4
 """The time slot of each armed fault, in which a topic is created to trigger it."""
 
@@ -181,14 +183,17 @@ def format_results(results: Sequence[RunResult]) -> str:
 
 
 def table() -> str:
-    """Returns the stored times as a Markdown table."""
+    """Returns the stored times of the slow or unobserved faults as a Markdown table."""
     times: dict[str, dict[str, float]] = json.loads(TIMES.read_text(encoding="utf-8"))
     names = [backend for backend in backends.BACKENDS if backend.name in times]
     lines = ["| fault | " + " | ".join(f"`{backend.name}`" for backend in names) + " |", "|---|" + "---|" * len(names)]
     for name in FAULTS:
+        measured = [times[backend.name].get(name) for backend in names if name not in unsupported(backend)]
+        if all(seconds is not None and seconds <= PROMPT_S for seconds in measured):
+            continue
         cells = [_cell(times[backend.name].get(name), unsupported(backend).get(name)) for backend in names]
         lines.append(f"| `{name}` | {' | '.join(cells)} |")
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines) + f"\n\nEvery other measured fault is observed within {PROMPT_S} s.\n"
 
 
 def _cell(seconds: float | None, missing: str | None) -> str:
