@@ -26,6 +26,7 @@ from pytest_kcontroller.zookeeper.session import (
 from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import (
     CLUSTER_ID,
+    DEFAULT_LISTENERS,
     PERSISTENT_PATHS,
     broker_path,
     decode_cluster_id,
@@ -71,7 +72,7 @@ async def register(
     *,
     previous_session: int = 0,
     wait_us: int = 0,
-    listeners: Sequence[str] | None = None,
+    listeners: Sequence[str] = DEFAULT_LISTENERS,
 ) -> int:
     """Creates /brokers/ids/<id> in `session` and returns the broker epoch, which is that znode's czxid.
 

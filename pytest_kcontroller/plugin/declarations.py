@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from types import FunctionType
+from types import FunctionType, MemberDescriptorType
 
 from pytest_kcontroller.model.declared import class_attributes, declared_attribute, resembled_name
 from pytest_kcontroller.model.election import ElectionReason
@@ -14,12 +14,13 @@ from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.own_rule import METHOD as OWN_RULE
 
+CONFIG = "needs_config"
 LOG_ENDS = "needs_log_ends"
 PREFERRED = "defines_preferred_leader"
 REASONS = "reasons"
 _METHODS = ("select", "assign", "assign_all")
-_OF_SELECTOR = ("select", LOG_ENDS, PREFERRED, REASONS, OWN_RULE, WAIVE)
-_OF_STRATEGY = ("assign", "assign_all", OWN_RULE, WAIVE)
+_OF_SELECTOR = ("select", CONFIG, LOG_ENDS, PREFERRED, REASONS, OWN_RULE, WAIVE)
+_OF_STRATEGY = ("assign", "assign_all", CONFIG, OWN_RULE, WAIVE)
 _VALID = {LOG_ENDS: (True, False, "unclean"), PREFERRED: (True, False)}
 
 
@@ -51,6 +52,8 @@ def _misspellings(plugin: object, known: Collection[str]) -> Iterator[str]:
     attributes = _own_attributes(plugin)
     for name in sorted(attributes):
         meant = resembled_name(name, known)
+        if meant == REASONS and name in getattr(plugin, "__dict__", ()):
+            continue  # an option or a state of the instance
         if meant is not None and meant not in attributes and _suits(meant, attributes[name]):
             yield f"has `{name}`; did you mean `{meant}`?"
 
@@ -59,6 +62,8 @@ def _suits(name: str, value: object) -> bool:
     """Whether a known name takes such a value. Ordinary words, such as `reason`, also have other uses."""
     if name in _METHODS:
         return isinstance(value, FunctionType)
+    if name == CONFIG:
+        return value is True
     if name == REASONS:
         items = value if isinstance(value, tuple | list | set | frozenset) else [value]
         return any(isinstance(item, str) and item in tuple(ElectionReason) for item in items)
@@ -71,6 +76,8 @@ def _invalid_values(selector: object) -> Iterator[str]:
         LOG_ENDS: "unclean" if need is LogEndsNeed.UNCLEAN else need is LogEndsNeed.ALWAYS,
         PREFERRED: defines_preferred_leader(type(selector)),
     }
+    if isinstance(getattr(type(selector), LOG_ENDS, None), MemberDescriptorType):
+        del in_effect[LOG_ENDS]  # a slot hides the value in the body of the class
     for name, effective in in_effect.items():
         value = declared_attribute(selector, name)
         if value is None or value == effective:

@@ -6,7 +6,7 @@ from pytest_kcontroller.model.declared import class_attributes, resembled_name
 from pytest_kcontroller.model.text import safe_repr
 
 _SWITCHES = ("balanced", "may_reject", "rack_aware", "strict_policies")
-_OF_PLUGIN = ("defines_preferred_leader", "kcontroller_check", "kcontroller_waive", "needs_log_ends")
+_OF_PLUGIN = ("defines_preferred_leader", "kcontroller_check", "kcontroller_waive", "needs_config", "needs_log_ends")
 
 
 def attribute_notes(test_class: type) -> list[str]:
@@ -16,11 +16,12 @@ def attribute_notes(test_class: type) -> list[str]:
     notes = []
     for name, value in attributes.items():
         is_method = hasattr(type(value), "__get__")  # or a fixture
-        meant = None if is_method else resembled_name(name, known)
+        meant = None if is_method else resembled_name(name, [*known, *_OF_PLUGIN])
         if name in _OF_PLUGIN:
             notes.append(f"{test_class.__name__} has `{name}`, which the contract reads only in the plugin's class")
         elif meant is not None and meant not in attributes:
-            notes.append(f"{test_class.__name__} has `{name}`; did you mean `{meant}`?")
+            place = " in the plugin's class" if meant in _OF_PLUGIN else ""
+            notes.append(f"{test_class.__name__} has `{name}`; did you mean `{meant}`{place}?")
         elif name in known and name in _SWITCHES and value not in (True, False, None):
             notes.append(f"{test_class.__name__}.{name} is {safe_repr(value)}; use True or False")
     return notes

@@ -11,7 +11,7 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
@@ -193,11 +193,23 @@ def decode_controller_epoch(data: bytes, path: str = CONTROLLER_EPOCH) -> int:
         raise CorruptZnodeError(path, data, "is not a decimal number") from None
 
 
-def encode_broker(broker: Broker, timestamp_ms: int, listeners: Sequence[str] | None = None) -> bytes:
+DEFAULT_LISTENERS: Sequence[str] = ["PLAINTEXT"]
+"""Compared by identity, because an equal argument replaces a broker's endpoints."""
+
+
+class _DecodedEndpoints(tuple[Endpoint, ...]):
+    """Marks endpoints that the caller did not choose. The first PLAINTEXT one has the decoded address."""
+
+    def __new__(cls, items: Iterable[Endpoint]) -> Any:
+        """`asdict` passes a generator, and gets a plain tuple, which serialisers accept."""
+        return super().__new__(cls, items) if isinstance(items, tuple) else tuple(items)
+
+
+def encode_broker(broker: Broker, timestamp_ms: int, listeners: Sequence[str] = DEFAULT_LISTENERS) -> bytes:
     """Encodes /brokers/ids/<id> in version 5 (IBP >= 2.7).
 
     All `listeners` have the broker's address. Without them, the broker's `endpoints` are written. If it has none, or
-    they would hide a changed address, it gets one PLAINTEXT listener.
+    has a new address beside the endpoints from `decode_broker`, it gets one PLAINTEXT listener.
     """
     host, port = broker.address.host, broker.address.port
     endpoints = _choose_endpoints(broker, listeners)
@@ -212,14 +224,11 @@ def encode_broker(broker: Broker, timestamp_ms: int, listeners: Sequence[str] | 
     return json_bytes(value)
 
 
-def _choose_endpoints(broker: Broker, listeners: Sequence[str] | None) -> Sequence[Endpoint]:
-    if listeners is not None:
+def _choose_endpoints(broker: Broker, listeners: Sequence[str]) -> Sequence[Endpoint]:
+    plain = next((endpoint.address for endpoint in broker.endpoints if endpoint.protocol == "PLAINTEXT"), None)
+    has_moved = isinstance(broker.endpoints, _DecodedEndpoints) and plain != broker.address
+    if has_moved or listeners is not DEFAULT_LISTENERS or not broker.endpoints:
         return [Endpoint(name, broker.address) for name in listeners]
-    has_address = any(endpoint.address == broker.address for endpoint in broker.endpoints)
-    has_plaintext = any(endpoint.protocol == "PLAINTEXT" for endpoint in broker.endpoints)
-    hides_address = has_plaintext and not has_address  # a PLAINTEXT endpoint outranks `host` and `port`
-    if hides_address or not broker.endpoints:
-        return [Endpoint("PLAINTEXT", broker.address)]
     return broker.endpoints
 
 
@@ -236,7 +245,7 @@ def decode_broker(broker: int, data: bytes, czxid: int) -> Broker:
         listeners = _listeners(value)
         plain = next((address for _, protocol, address in listeners if protocol == "PLAINTEXT"), None)
         if plain is not None:
-            endpoints = _endpoints(listeners)
+            endpoints = _DecodedEndpoints(_endpoints(listeners))
             return Broker(id=broker, address=Address.parse(plain), epoch=czxid, rack=rack, endpoints=endpoints)
         if listeners and value.get("host") is None:
             protocols = ", ".join(dict.fromkeys(protocol for _, protocol, _ in listeners))

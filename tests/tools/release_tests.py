@@ -67,10 +67,13 @@ def pytest_addoption(parser):
 
 
 def pytest_configure():
-    """Restores the internal names that have moved, because one failed import would hide all tests of a file."""
+    """Restores the internal names that have moved or gone, because one failed import would hide all tests of a file."""
     for former, module in read_data()["moved"].items():
         former_module, _, name = former.rpartition(".")
         setattr(importlib.import_module(former_module), name, getattr(importlib.import_module(module), name))
+    for former in read_data()["deleted"]:
+        former_module, _, name = former.rpartition(".")
+        setattr(importlib.import_module(former_module), name, None)
 
 
 def pytest_ignore_collect(collection_path, config):

@@ -64,3 +64,7 @@ def describe_rule(breaches: Sequence[Event]) -> str:
     first = breaches[0]
     calls = "1 call" if len(breaches) == 1 else f"{len(breaches):,} calls"
     return f"{plugin_label(first['plugin'], first['reason'])} broke {rule_label(first['rule'])} in {calls}"
+
+
+def describe_rule_failure(failure: Event) -> str:
+    return f"the own rule of {plugin_label(failure['plugin'], failure['reason'])} gave no verdict: {failure['why']}"

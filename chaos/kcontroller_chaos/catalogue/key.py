@@ -30,6 +30,8 @@ MAX_NUMBER = 10**9
 
 REQUIRED: Any = object()
 """The default of a required key."""
+_UNEVALUATED = object()
+"""Stands for an annotation that cannot be evaluated."""
 
 _TYPES: Mapping[str, tuple[type, ...]] = {
     "string": (str,),
@@ -48,6 +50,8 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
     "replicas": (list,),
     "range": (list,),
     "date": (datetime.date,),
+    "scalar": (str, int, float),
+    "any": (str, int, float, list, dict),
 }
 _TUPLES = ("nodes", "names", "tables")
 """The types whose lists become tuples."""
@@ -57,6 +61,7 @@ _TYPE_NAMES |= {"names": "a list of names", "nodes": "a list of node ids", "rang
 _TYPE_NAMES |= {"integer or ids": "an integer or a list of node ids", "replicas": "a list of replica lists"}
 _TYPE_NAMES |= {"date": "a date (without quotes: 2027-03-01)", "integer or string": "an integer or a string"}
 _TYPE_NAMES |= {"file": "a file name", "tables": "a list of tables"}
+_TYPE_NAMES |= {"scalar": "a string, a number or a boolean", "any": "a string, number, boolean, list or table"}
 PARAMETER_TYPES: Mapping[Any, str] = {str: "string", int: "integer", float: "number", bool: "boolean"}
 """The types allowed for a fault's parameters."""
 ACTION_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, tuple[int, ...]: "nodes", str | Mapping[str, Any]: "file"}
@@ -90,10 +95,8 @@ class Key:
     def check(self, value: Any) -> tuple[str, str] | None:
         """Returns a message and a hint if the value is invalid, otherwise None."""
         invalid = self.type == "names" and isinstance(value, list) and not all(isinstance(name, str) for name in value)
-        invalid = (
-            invalid or (isinstance(value, bool) and self.type != "boolean") or isinstance(value, datetime.datetime)
-        )
-        if invalid or not isinstance(value, _TYPES[self.type]):
+        invalid = invalid or (isinstance(value, bool) and self.type not in ("boolean", "scalar", "any"))
+        if invalid or isinstance(value, datetime.datetime) or not isinstance(value, _TYPES[self.type]):
             return f"{short_repr(value)} is not {_TYPE_NAMES[self.type]}", self.help
         if self.type == "plugin" and isinstance(value, dict) and not isinstance(value.get("name"), str):
             return "the table has no `name`", self.help
@@ -177,24 +180,27 @@ def _types_of(declared: type) -> Mapping[str, Any]:
 
 
 def _field_type(declared: type, field: dataclasses.Field[Any]) -> Any:
-    """Returns the field's annotation or, if that cannot be evaluated, the type of its default."""
+    """Returns the field's annotation or, if that cannot be evaluated, the type that its default implies."""
     annotated = SimpleNamespace(__annotations__={field.name: field.type})
     for cls in declared.__mro__:
         with suppress(Exception):
             return get_type_hints(annotated, vars(sys.modules[cls.__module__]))[field.name]
-    return field.type if field.default is dataclasses.MISSING else type(field.default)
+    return type(field.default) if type(field.default) in (bool, float) else _UNEVALUATED
 
 
 def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str]) -> Key:
-    if kind not in types:
+    type_name = types.get(kind)
+    if kind is _UNEVALUATED:
+        type_name = "scalar" if types is PARAMETER_TYPES else "any"
+    if type_name is None:
         raise TypeError(f"the type of {field.name} is {kind!r}, not str, int, float or bool")
     metadata = field.metadata
     default = REQUIRED if field.default is dataclasses.MISSING else field.default
-    if types[kind] == "object" and field.default_factory is not dataclasses.MISSING:
+    if type_name in ("object", "any") and field.default_factory is not dataclasses.MISSING:
         default = field.default_factory()
     key = Key(
         metadata.get(KEY, field.name),
-        types[kind],
+        type_name,
         metadata.get("help", ""),
         default,
         metadata.get("unit", ""),
@@ -204,7 +210,8 @@ def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str
     )
     if default is REQUIRED and types is PARAMETER_TYPES:
         raise TypeError(f"{field.name} has no default")
-    if default is not REQUIRED and (problem := key.check(list(default) if key.type in _TUPLES else default)):
+    is_list = isinstance(default, tuple) if key.type == "any" else key.type in _TUPLES
+    if default is not REQUIRED and (problem := key.check(list(default) if is_list else default)):
         raise TypeError(f"invalid default for {field.name}: {problem[0]}")
     return key
 
@@ -278,4 +285,5 @@ def check_values(
         if key.default is REQUIRED and name not in values:
             raise InvalidKeyError(kind, name, f"the key `{name}` is missing", key.help)
     convert: dict[str, Any] = {**dict.fromkeys(_TUPLES, tuple), "number": float}
+    convert["any"] = lambda value: tuple(value) if isinstance(value, list) else value
     return {name: convert.get(by_name[name].type, lambda same: same)(value) for name, value in values.items()}

@@ -84,7 +84,7 @@ def _problem(offer: Any) -> str | None:
         return "needs a method `async def run(self, on)`"
     try:
         names = [key.name for key in parameters(offer, WORKLOAD_TYPES)]
-    except Exception as error:  # noqa: BLE001 - an undefined annotation raises NameError
+    except Exception as error:  # noqa: BLE001 - the field's metadata is plugin code
         return f"has a field that cannot be a key: {error}"
     reserved = [name for name in names if name in _RESERVED_KEYS]
     return f"has a field `{reserved[0]}`, which is a reserved key of [[workload]]" if reserved else None

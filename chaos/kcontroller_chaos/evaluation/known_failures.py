@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from kcontroller_chaos.analysis.breaches import describe_rule_failure
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.attribution import Attribution, attribute
 from kcontroller_chaos.evaluation.documents import KnownFailure, Verdicts
@@ -12,6 +13,8 @@ from kcontroller_chaos.evaluation.outcome import overall_verdict
 from kcontroller_chaos.evaluation.windows import violation_start_us
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller.model.history import PluginRuleFailed
+from pytest_kcontroller.model.wording import inflect
 
 
 def mark_known(
@@ -36,11 +39,19 @@ def mark_known(
     violated = [entry for entry in verdicts["invariants"] if entry["verdict"] == Outcome.VIOLATED]
     for entry in violated:
         entry["known"] = reasons.get(entry["name"], "")
+    expired = [known["invariant"] for known in matching if known not in valid]
+    bugs = list(run.get("kafka_compat", ()))
+    if run.get("mutant"):
+        bugs.append(run["mutant"])
+    would_cover: list[str] = []
+    if history is not None and expired:
+        for attribution in attribute(history, invariants, violated, expired, bugs).values():
+            would_cover += attribution.known
     if history is not None and reasons:
-        bugs = list(run.get("kafka_compat", ()))
-        if run.get("mutant"):
-            bugs.append(run["mutant"])
-        _mark_consequences(verdicts, reasons, history, attribute(history, invariants, violated, reasons, bugs))
+        attributions = attribute(history, invariants, violated, reasons, bugs)
+        _mark_consequences(verdicts, reasons, history, attributions)
+        if any(attribution.possible_causes for attribution in attributions.values()):
+            shortfall = shortfall or next(map(describe_rule_failure, history.of(PluginRuleFailed)), "")
 
     if shortfall and violated and all(entry.get("known") for entry in violated):
         verdicts["parts"]["invariants"].update({"verdict": Outcome.UNKNOWN, "detail": shortfall})
@@ -50,7 +61,8 @@ def mark_known(
     occurred = sorted({name for entry in violated for name in (entry["name"], *entry.get("follows_from", ()))})
     passed = verdicts["unexpected"] == Outcome.HELD
     verdicts["expected"] = [f"{name}: {reasons[name]}" for name in occurred if passed and name in reasons]
-    verdicts["lapsed"] = [_label(known) for known in matching if known not in valid and known["invariant"] in occurred]
+    relevant = {*occurred, *would_cover}
+    verdicts["lapsed"] = [_label(known) for known in matching if known not in valid and known["invariant"] in relevant]
     verdicts["did_not_come"] = [_label(known) for known in valid if known["invariant"] not in occurred]
 
 
@@ -67,7 +79,8 @@ def _mark_consequences(
         causes = "; ".join(f"{cause}: {reasons[cause]}" for cause in attribution.known)
         new = attribution.unexplained
         if new is None:
-            entry["known"] = f"causes {causes}" if attribution.is_cause else f"follows from {causes}"
+            verb = "can cause" if attribution.possible_causes else "causes"
+            entry["known"] = f"{verb} {causes}" if attribution.is_cause else f"follows from {causes}"
             entry["follows_from"] = attribution.known
             continue
 
@@ -76,11 +89,10 @@ def _mark_consequences(
         entry.update({"seen": new.seen, "where": new.where, "witness": new.witness})
         entry["began_us"] = violation_start_us(history, entry)
 
-        if attribution.explained == 1:
-            count = "1 other violation that follows"
-        else:
-            count = f"{attribution.explained:,} other violations that follow"
-        verdicts["notes"].append(f"{name} has {count} from the known failure {causes}")
+        count = f"{attribution.explained:,} other {inflect(attribution.explained, 'violation')}"
+        follow = "follows from" if attribution.explained == 1 else "follow from"
+        verb = "can cause" if attribution.possible_causes else follow
+        verdicts["notes"].append(f"{name} has {count} that {verb} the known failure {causes}")
 
 
 def _reason(known: KnownFailure) -> str:

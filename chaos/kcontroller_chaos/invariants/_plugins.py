@@ -10,8 +10,8 @@ from kcontroller_chaos.analysis.breaches import (
     by_rule,
     describe_call,
     describe_rule,
+    describe_rule_failure,
     is_violation,
-    plugin_label,
     subject_of,
 )
 from kcontroller_chaos.analysis.failed_calls import call_witness
@@ -59,7 +59,7 @@ def verdict_on_results(
         return first_of(violations, checks, why)
 
     first = failures[0]
-    seen = f"the own rule of {plugin_label(first['plugin'], first['reason'])} gave no verdict: {first['why']}"
+    seen = describe_rule_failure(first)
     if violations:  # an `[[expected]]` entry may cover them
         return first_of(violations, checks).except_for([f"the results for which {seen}"])
     return replace(Verdict.unknown(seen), checks=checks, witness=call_witness(first, choices) or None)

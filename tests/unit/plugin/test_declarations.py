@@ -50,6 +50,8 @@ def notes_on(monkeypatch):
 @pytest.mark.parametrize(
     ("body", "expected"),
     [
+        ("need_config = True", "did you mean `needs_config`?"),
+        ("needs_configs = True", "did you mean `needs_config`?"),
         ("need_log_ends = True", "did you mean `needs_log_ends`?"),
         ("def __init__(self): self.needs_logends = True", "did you mean `needs_log_ends`?"),
         ("def __init__(self): self.needs_log_ends = True", "`needs_log_ends = True` on its instance"),
@@ -85,6 +87,9 @@ def test_a_helper_of_a_strategy_gets_no_note(notes_on):
         ("needs_log_ends = True | def __init__(self): self.needs_log_ends = True", {}),
         ("def __init__(self): self.reasons = []", {}),
         ("defines_preferred_leader = True | needs_config = True", {}),
+        ("def __init__(self): self.reason = 'offline'", {}),
+        ("def need_config(self): pass", {}),
+        ("__slots__ = ('needs_log_ends',) | def __init__(self): self.needs_log_ends = False", {}),
         ("keep_preferred = True | balanced = True | use_log_ends = True", {}),
         ("reason = 'maintenance' | REASONS = ('offline',) | selects = 0", {}),
         ("def check(self, a, b, c): pass | def _select(self, a, b): pass", {}),
@@ -104,6 +109,8 @@ def test_a_correct_selector_gets_no_note(notes_on, body, options):
         (LeaderSelectorContract, {"kcontroller_waive": []}, "in the plugin's class"),
         (LeaderSelectorContract, {"needs_log_ends": True}, "in the plugin's class"),
         (LeaderSelectorContract, {"kcontroller_check": lambda *call: True}, "in the plugin's class"),
+        (AssignmentStrategyContract, {"needs_config": True}, "in the plugin's class"),
+        (AssignmentStrategyContract, {"need_config": True}, "`needs_config` in the plugin's class?"),
         (AssignmentStrategyContract, {"balanced": "no"}, "use True or False"),
         (ControllerContract, {"scenario": "recordings"}, "did you mean `scenarios`?"),
     ],

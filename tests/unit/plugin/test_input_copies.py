@@ -35,6 +35,11 @@ def test_asdict_keeps_the_attributes_of_a_partition():
     assert asdict(assignment_request([1, 2], **INPUTS))["topics"]["audit"][0].leader == 1
 
 
+def test_asdict_accepts_a_built_view_without_the_read_only_fields_of_0_6_0():
+    view = replace(partition_view([1, 2]), brokers=None, existing={}, log_ends={})
+    assert asdict(view)["config"] == {}
+
+
 def test_walking_a_view_does_not_read_the_cluster():
     view = partition_view([1, 2], **INPUTS)
     document = json.loads(json.dumps(walk(view)))

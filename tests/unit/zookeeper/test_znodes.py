@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
+from copy import deepcopy
+from dataclasses import asdict, replace
 from typing import Any
 
 import pytest
@@ -225,15 +226,18 @@ def test_a_registration_is_written_as_kafka_writes_it() -> None:
         ({"address": Address("h", 3)}, ["A", "B"], ["A://h:3", "B://h:3"]),
         ({}, ("PLAINTEXT",), ["PLAINTEXT://h:1"]),
         ({}, (), []),
+        ({"address": Address("h", 2)}, None, ["PLAINTEXT://h:2"]),
+        ({"endpoints": (Endpoint("NEW", Address("h", 3)),)}, None, ["NEW://h:3"]),
         ({"endpoints": (Endpoint("SSL", Address("h", 2), "SSL"),)}, None, ["SSL://h:2"]),
     ],
 )
 def test_endpoints_stay_unless_the_address_changes_or_listeners_are_given(changes, listeners, written) -> None:
     endpoints = (Endpoint("INTERNAL", Address("h", 1)), Endpoint("SSL", Address("h", 2), "SSL"))
-    broker = replace(Broker(id=1, address=Address("h", 1), endpoints=endpoints), **changes)
-    data = encode_broker(broker, 0, listeners)
+    decoded = decode_broker(1, encode_broker(Broker(id=1, address=Address("h", 1), endpoints=endpoints), 0), 0)
+    broker = replace(deepcopy(decoded), **changes)
+    data = encode_broker(broker, 0) if listeners is None else encode_broker(broker, 0, listeners)
     assert json.loads(data)["endpoints"] == written
-    assert decode_broker(1, data, 0).address == broker.address
+    assert type(asdict(broker)["endpoints"]) is tuple
 
 
 @pytest.mark.parametrize(

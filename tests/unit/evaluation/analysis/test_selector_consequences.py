@@ -187,18 +187,36 @@ def test_what_an_entry_covers(events, expected, rules, failing):
     assert unexpected(events, expected, *rules) == failing
 
 
+def marked(events, **changed):
+    """Returns the verdicts of a run with one `[[expected]]` entry."""
+    history = run_of(events)
+    entries = [INVARIANTS[VALID].evaluate(history), rule(ROLES).evaluate(history)]
+    parts = {"invariants": {"verdict": VIOLATED, "detail": ""}}
+    verdicts = {"invariants": entries, "faults": [], "notes": [], "parts": parts, "ended": True, "transactions": 1}
+    known = {"invariant": "due-work-is-done", "faults": [], "reason": "a bug", "until": "2026-01-01", **changed}
+    mark_known(verdicts, {"started": "2026-01-01", "expected": [known]}, "", history, [INVARIANTS[VALID]])
+    return verdicts
+
+
 @pytest.mark.parametrize(
     ("filters", "covered"), [({}, True), ({"faults": ["pause"]}, False), ({"until": "2025-12-31"}, False)]
 )
 def test_harmless_breaches_are_covered_and_listed_within_the_filters(filters, covered):
-    history = run_of([*REPAIRED, breach(9, "isr")])
-    entry = INVARIANTS[VALID].evaluate(history)
-    parts = {"invariants": {"verdict": VIOLATED, "detail": ""}}
-    verdicts = {"invariants": [entry], "faults": [], "notes": [], "parts": parts, "ended": True, "transactions": 1}
-    known = {"invariant": "due-work-is-done", "faults": [], "reason": "a bug", "until": "2026-01-01", **filters}
-    mark_known(verdicts, {"started": "2026-01-01", "expected": [known]}, "", history, [INVARIANTS[VALID]])
-    assert bool(entry["known"]) is covered
+    verdicts = marked([*REPAIRED, breach(9, "isr")], **filters)
+    assert verdicts["unexpected"] == ("held" if covered else VIOLATED)
+    assert verdicts["invariants"][0]["known"].startswith("can cause") is covered
     assert [note.split("`")[1] for note in verdicts["notes"]] == (["recipients", "isr"] if covered else [])
+
+
+@pytest.mark.parametrize(("broken", "listed"), [("recipients", True), ("isr", False)])
+def test_an_expired_entry_is_listed_if_it_would_cover_a_breach(broken, listed):
+    assert bool(marked([breach(5, broken)], invariant=ROLES, until="2025-12-31")["lapsed"]) is listed
+
+
+@pytest.mark.parametrize(("expected", "verdict"), [(ROLES, "unknown"), (VALID, "held")])
+def test_a_possible_cause_does_not_hide_an_own_rule_without_a_verdict(expected, verdict):
+    crash = of_node(9, 1, "plugin.rule-failed", plugin="mine", reason="offline", why="it raised")
+    assert marked([*REPAIRED, crash], invariant=expected)["unexpected"] == verdict
 
 
 def test_the_effects_name_only_built_in_invariants():
