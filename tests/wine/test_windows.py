@@ -78,14 +78,19 @@ def test_getting_started_gives_the_histories_of_linux(project):
             (project.path / block.title).write_text(block.text, newline="\r\n")
     install(project.path, project.site)
     for command, shown in shown_by_command.items():
+        if "--scenarios" in command:  # the next test runs it
+            continue
         output = project.on_windows(*shlex.split(command)[1:])
         printed = [stable(line) for line in output.splitlines()]
         assert [line for line in shown if line != "..." and stable(line) not in printed] == [], output
 
-    own, builtin = (command.words for command in commands("kcontroller", GETTING_STARTED) if "sim" in command.words)
+    (own,) = (command.words for command in commands("kcontroller", GETTING_STARTED) if "sim" in command.words)
     project.on_linux(*own, "--out", "linux")
     assert project.histories("runs") == project.histories("linux")
 
+    builtin = shlex.split(
+        "kcontroller campaign run builtin:plugins --backend sim --selector offline=demote:brokers=[0]"
+    )
     project.on_windows(*builtin, "--seeds", "4", "--out", "builtin-windows")
     project.on_linux(*builtin, "--seeds", "4", "--out", "builtin-linux")
     assert project.histories("builtin-windows") == project.histories("builtin-linux")
@@ -97,12 +102,13 @@ def test_a_new_plugin_passes_until_it_is_broken_and_the_failure_replays(project)
     project.path /= "sticky"
     install(project.path, project.site)
     assert " passed" in project.on_windows("pytest")
+    project.on_windows("kcontroller", "plugins", "check", "sticky", "--scenarios")
 
     for folder in (project.path, project.site):
         selector = folder / "sticky_selector.py"
-        selector.write_text(selector.read_text().replace("in_sync[0]", "partition.assignment.replicas[0]"))
-    failures = project.on_windows("pytest", "-k", "safety", status=1)
-    assert "safety: FAILED" in failures
+        selector.write_text(selector.read_text().replace("return partition.", "return -partition."))
+    failures = project.on_windows("pytest", "-k", "own-rule", status=1)
+    assert "own-rule: FAILED" in failures
 
     campaign = ("kcontroller", "campaign", "run", "campaign.toml", "--backend", "sim", "--seeds", "1")
     project.on_windows(*campaign, "--out", "windows", status=1)

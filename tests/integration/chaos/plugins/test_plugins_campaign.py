@@ -100,14 +100,30 @@ class Lopsided(Cordon):
     kcontroller_waive = ["rejections"]
 
 
+class ComparesText(First):
+    name = "compares-text"
+    needs_config = True
+
+    def ranked(self, partition, live):
+        return live if partition.config.get("min.insync.replicas", 1) > 1 else live[::-1]
+
+
+class SortsRacks(Cordon):
+    name = "sorts-racks"
+
+    def assign(self, request, draw):
+        sorted({broker.rack for broker in request.brokers})
+        return super().assign(request, draw)
+
+
 @hookimpl
 def kcontroller_leader_selectors():
-    return [First, Highest, Declining, Restless, SkipsZero, NeedsRacks]
+    return [First, Highest, Declining, Restless, SkipsZero, NeedsRacks, ComparesText]
 
 
 @hookimpl
 def kcontroller_assignment_strategies():
-    return [Cordon, Lopsided]
+    return [Cordon, Lopsided, SortsRacks]
 '''
 
 
@@ -162,6 +178,8 @@ def test_it_holds_with_a_selector_that_waives_the_elections_that_it_declines(run
         ("--selector=offline=skips-zero", OUTAGE, "unclean-election"),
         ("--selector=offline=needs-racks", HEALTHY, "TypeError"),
         ("--assignment=lopsided", PLACEMENT, "spread"),
+        ("--selector=offline=compares-text", OUTAGE, "TypeError"),
+        ("--assignment=sorts-racks", "19", "TypeError"),
     ],
 )
 def test_it_finds_a_bug_that_needs_a_rare_input(run, option, seed, evidence):
