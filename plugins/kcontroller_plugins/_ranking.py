@@ -19,8 +19,8 @@ class RankingSelector(ABC):
     def rank(self, partition: PartitionView, broker: int) -> Any:
         """Returns a sort key for one of `partition.candidates`, such as a number, a boolean or a tuple.
 
-        In a `preferred` election, `partition.brokers.leaders` does not count this partition. Otherwise a rank by load
-        would move the leader back and forth.
+        In a `preferred` election, `partition.brokers.leaders` does not count this partition, here and in
+        `kcontroller_check`. Otherwise a rank by load would move the leader back and forth.
         """
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
@@ -28,17 +28,17 @@ class RankingSelector(ABC):
         candidates = partition.candidates
         if not candidates:
             return None
-        if reason == ElectionReason.PREFERRED:
-            partition = _without_own_load(partition)
+        partition = self._kcontroller_view(partition, reason)
         leader = min(candidates, key=lambda broker: self.rank(partition, broker))
         if leader not in partition.isr:
             return LeaderChoice(leader, (leader,))
         return LeaderChoice(leader, tuple(filter(partition.brokers.live, partition.isr)))
 
-
-def _without_own_load(partition: PartitionView) -> PartitionView:
-    counts = dict(partition.brokers.leader_counts)
-    if counts.get(partition.leader, 0) <= 0:
-        return partition
-    counts[partition.leader] -= 1
-    return replace(partition, brokers=replace(partition.brokers, leader_counts=MappingProxyType(counts)))
+    @staticmethod
+    def _kcontroller_view(partition: PartitionView, reason: ElectionReason) -> PartitionView:
+        """Returns the view for `rank` and for the own rule, which must agree."""
+        if reason != ElectionReason.PREFERRED or partition.brokers.leaders(partition.leader) <= 0:
+            return partition
+        counts = dict(partition.brokers.leader_counts)
+        counts[partition.leader] -= 1
+        return replace(partition, brokers=replace(partition.brokers, leader_counts=MappingProxyType(counts)))

@@ -44,7 +44,7 @@ def describe_choices(with_choice: int, counts: Mapping[str, int]) -> str:
     """`counts` has the calls with a real choice by situation. Without a live ISR member, there can be none."""
     text = f"a real choice in {with_choice:,} {inflect(with_choice, 'call')}"
     never = never_occurred({name: count for name, count in counts.items() if name != situations.NO_LIVE_ISR})
-    return f"{text}; never with: {never}" if never else text
+    return f"{text}; situations without one: {never}" if never else text
 
 
 def _label(situation: str) -> str:

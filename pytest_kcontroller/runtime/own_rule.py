@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from pytest_kcontroller.model.declared import declared_attribute
+from pytest_kcontroller.model.election import PartitionView
 from pytest_kcontroller.model.results import from_numpy
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
@@ -36,6 +37,7 @@ class OwnRule:
 
     def __init__(self, plugin: object) -> None:
         self._check: Callable[..., object] = getattr(plugin, METHOD)
+        self._view_of = declared_attribute(plugin, "_kcontroller_view")  # of a RankingSelector
         self._disabled: Ruling | None = None
         if sys.flags.optimize:
             self._disabled = Ruling(f"Python runs with -O, which removes the assertions of {METHOD}", decided=False)
@@ -63,6 +65,9 @@ class OwnRule:
         return self._disabled or self._apply(arguments)
 
     def _apply(self, arguments: Sequence[object]) -> Ruling:
+        if callable(self._view_of) and isinstance(arguments[0], PartitionView):
+            view, reason, choice = arguments
+            arguments = self._view_of(view, reason), reason, choice
         try:
             result = from_numpy(self._check(*arguments))
         except _assertion_errors() as error:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+import zlib
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 
@@ -10,7 +12,7 @@ from kcontroller_chaos.analysis.breaches import is_noted
 from kcontroller_chaos.history import History
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import PluginChosen
-from pytest_kcontroller.plugin.options import Choice, decode_choice
+from pytest_kcontroller.plugin.options import Choice, decode_choice, split_choice
 from pytest_kcontroller.runtime.own_rule import LIMIT_S
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 from pytest_kcontroller.testing.recipe import create_registered
@@ -50,11 +52,13 @@ def regression_test(
             arguments[-1] += f" {argument}"
         else:
             arguments.append(argument)
+    name = re.sub(r"[^A-Za-z0-9]+", "_", f"{split_choice(choice)[0]}_{violation.rule}")
+    checksum = zlib.crc32(repr(case).encode()) & 0xFFFF  # a test with the same name would replace an earlier one
     return [
         f"from pytest_kcontroller.testing import {check.__name__}",
         "",
         "",
-        f"def test_{violation.rule.replace('-', '_')}():",
+        f"def test_{name}_{checksum:04x}():",
         f"    {check.__name__}(",
         *(f"        {line}" for line in arguments),
         "    )",

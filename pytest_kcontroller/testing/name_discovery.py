@@ -48,7 +48,15 @@ def discover_names(plugin: object, options: Mapping[str, Any]) -> Names:
         Pool.of(*(names.brokers.all for names in found)),
         Pool.of(*(names.racks.all for names in found)),
         Pool.of(*(names.topics.all for names in found)),
+        Pool.of(value for _, value in settings if type(value) is int),
     )
+
+
+def matching_topics(options: Mapping[str, Any]) -> Names:
+    """Returns a topic for each glob or simple regular expression among the options, such as `payments.*`."""
+    patterns = re.findall(r"[\w.-]*\*[\w.*-]*", repr(options).replace("\\", ""))
+    topics = [pattern.replace("*", "x") for pattern in patterns]
+    return Names(topics=Pool.of(topic for topic in topics if topic_name_error(topic) is None))
 
 
 def _defaults(kind: type, options: Mapping[str, Any]) -> Iterator[tuple[str, object]]:

@@ -51,6 +51,8 @@ class Names:
     brokers: Pool[int] = Pool()
     racks: Pool[str] = Pool()
     topics: Pool[str] = Pool()
+    numbers: Pool[int] = Pool()
+    """The plugin's integer settings, which may be limits of a broker's load."""
 
     @classmethod
     def given(cls, brokers: object, racks: object, layout: object, where: Callable[[str], str]) -> Names:
@@ -77,10 +79,19 @@ class Names:
         return bool(self.brokers or self.racks or self.topics)
 
     def __add__(self, other: Names) -> Names:
-        return Names(self.brokers + other.brokers, self.racks + other.racks, self.topics + other.topics)
+        return Names(
+            self.brokers + other.brokers,
+            self.racks + other.racks,
+            self.topics + other.topics,
+            self.numbers + other.numbers,
+        )
 
     def by_kind(self) -> dict[str, tuple[int | str, ...]]:
         return {BROKERS: self.brokers.all, RACKS: self.racks.all, TOPICS: self.topics.all}
+
+    def loads_at_limits(self, most: int) -> list[tuple[int, int, int]]:
+        """Returns each number with its two neighbours, up to `most`."""
+        return [(number - 1, number, min(number + 1, most)) for number in self.numbers.all if 0 < number <= most]
 
     def other_ids(self, number: int) -> list[int]:
         """Returns `number` small ids that are not named, and as many above the named ones."""

@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from kcontroller_chaos.analysis.breaches import subject_of
 from pytest_kcontroller.model.history import PluginBreach, SelectorBadAnswer, StrategyBadAnswer
 from pytest_kcontroller.runtime.plugin_guard import is_timeout
 from pytest_kcontroller.testing.rules import TIME, Case, Violation, compact
@@ -24,9 +25,10 @@ def violations_in(events: Iterable[Json]) -> Iterator[Violation]:
         if "rule" not in event and is_timeout(event["why"]):
             yield Violation(TIME, event["why"], "")
             continue
+        subject = subject_of({"partition": None, **event})
         given = json.loads(event["input"])
         case = _view_case(given, event["reason"]) if event.get("reason") else _request_case(given)
-        yield Violation(event.get("rule", INVALID_RESULT), event["why"], "", event.get("result", ""), case)
+        yield Violation(event.get("rule", INVALID_RESULT), event["why"], subject, event.get("result", ""), case)
 
 
 def _view_case(view: Json, reason: str) -> Case:

@@ -67,12 +67,12 @@ class Report:
             return verdict
         return f"{verdict}  {count:>6,} {inflect(count, 'input')}"
 
-    def total(self) -> str:
+    def total(self, irrelevant: Collection[str] = ()) -> str:
         text = f"{len(self.rules_with(Verdict.FAILED))} of {len(self.rules.descriptions)} rules failed"
         if self.inputs:
             text += f" on {self.inputs:,} inputs"
         for verdict in (Verdict.NOTED, Verdict.NEVER_EXERCISED, Verdict.WAIVED, Verdict.NOT_CHECKED):
-            if names := self.rules_with(verdict):
+            if names := [rule for rule in self.rules_with(verdict) if rule not in irrelevant]:
                 text += f"; {verdict}: {', '.join(names)}"
         return text
 

@@ -75,8 +75,8 @@ def names_in(scenario: Document) -> dict[str, list[Any]]:
 def _brokers(roles: Sequence[int], configured: Names, given: Names, turn: int) -> dict[int, int]:
     """A policy needs brokers that it does not name too, so the configured ones get half of the roles at first."""
     half = len(roles) // 2
-    named = list(_mixed(configured.brokers, turn * half))
-    others = [broker for broker in _mixed(given.brokers, turn * half) if broker not in named]
+    named = list(_mixed(configured.brokers, turn, half))
+    others = [broker for broker in _mixed(given.brokers, turn, half) if broker not in named]
     rest = [broker for broker in named if broker in given.brokers.all]
     spare = [broker for broker in (*roles, *configured.other_ids(len(roles))) if broker not in named]
     usable = (broker for broker in chain(named[:half], others, rest, spare) if broker <= _HIGHEST_ID)
@@ -97,19 +97,26 @@ def _racks(own: Sequence[str], configured: Names, given: Names, turn: int) -> di
 def _topics(own: Sequence[str], named: Pool[str], turn: int) -> dict[str, str]:
     """Renames up to half of the topics. A scenario lists those with the most choices first."""
     roles = [topic for topic in own if not topic.startswith("__") and topic not in named.all][: len(own) // 2]
+    roles = _rotated(roles, turn)
     taken = list(own)
     renamed = {}
-    for name in _mixed(named, turn * len(roles)):
+    for name in _mixed(named, turn, len(roles)):
         if roles and not any(name == other or collide(name, other) for other in taken):
             renamed[roles.pop(0)] = name
             taken.append(name)
     return renamed
 
 
-def _mixed(pool: Pool[T], offset: int) -> Iterator[T]:
-    """Yields one name of each group in turn, starting `offset` names into each."""
-    groups = [group[offset % len(group) :] + group[: offset % len(group)] for group in pool.groups]
+def _mixed(pool: Pool[T], turn: int, wanted: int = 1) -> Iterator[T]:
+    """Yields one name of each group alternately, starting after the `wanted` names of each earlier turn."""
+    offset = turn * max(1, wanted // max(1, len(pool.groups)))
+    groups = [_rotated(group, offset) for group in pool.groups]
     return iter(_distinct(name for names in zip_longest(*groups) for name in names if name is not None))
+
+
+def _rotated(names: Sequence[T], offset: int) -> list[T]:
+    start = offset % max(1, len(names))
+    return [*names[start:], *names[:start]]
 
 
 def _distinct(names: Iterable[T]) -> list[T]:

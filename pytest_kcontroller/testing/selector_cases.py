@@ -18,7 +18,7 @@ from pytest_kcontroller.testing.rules import Case, compact
 _STATES = _LIVE, _DEAD, _STOPPING = "live", "dead", "shutting down"
 _SMALL_RACKS = ((), ("a", "b", "a"), ("c", "d", "e"))
 _MAX_REPEATS = 30
-_LEADER_COUNTS = ((None, 0, 1, 1, 500), (None, 0, 1, 2, 9, 10), (95, 120, 300, 300, 301, 850, 1200))
+_LEADER_COUNTS: Sequence[Sequence[int | None]] = ((None, 0, 1, 1, 500), range(12), (95, 120, 300, 300, 301, 500))
 """How many partitions a broker leads in a lopsided, a small and a large cluster. None: the broker has no entry."""
 _EMPTY_LOG = (-1, 0)
 _SMALL_LOG_ENDS = (
@@ -101,7 +101,7 @@ def random_case(rng: random.Random, reasons: Sequence[ElectionReason], names: Na
     count = rng.choice((1, 2, 2, 3, 4, 12))
     partition = rng.randrange(count)
     epoch = rng.choice((0, 1, 5000))
-    loads = rng.choice(_LEADER_COUNTS)
+    loads = rng.choice([*_LEADER_COUNTS, *names.loads_at_limits(500)])
     leaders = {broker: led for broker in (NO_LEADER, *cluster) if (led := rng.choice(loads)) is not None}
     if leader != NO_LEADER:
         leaders[leader] = leaders.get(leader) or 1

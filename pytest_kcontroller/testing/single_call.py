@@ -22,10 +22,9 @@ def check_selector_call(
 ) -> None:
     """Raises AssertionError if the result for `partition_view(**view)` breaks a rule that is not waived.
 
-    `selector` is an instance, or a name or table as in a marker. `plugins` are the modules to load for a name.
+    `selector` is a class, an instance, or a name or table as in a marker. `plugins` are the modules to load for a name.
     """
-    if isinstance(selector, str | Mapping):
-        selector = create_registered(plugins, True, selector)
+    selector = _instance(selector, plugins, is_selector=True)
     leader = next(iter(view.get("isr", view.get("replicas", ()))), -1)
     case = {"reason": "offline", "leader": leader, "isr": view.get("replicas"), **view}
     _check(selector, SelectorRules.of(selector, [case["reason"]], where="reason"), case, waive)
@@ -35,9 +34,14 @@ def check_strategy_call(
     strategy: object, *, plugins: Sequence[str] = (), waive: Collection[str] = (), **request: Any
 ) -> None:
     """Like `check_selector_call`, for `assignment_request(**request)`. The further keyword `seed` determines `draw`."""
-    if isinstance(strategy, str | Mapping):
-        strategy = create_registered(plugins, False, strategy)
+    strategy = _instance(strategy, plugins, is_selector=False)
     _check(strategy, StrategyRules(), request, [*waive, CONSISTENT_RACKS])  # that rule compares several requests
+
+
+def _instance(plugin: object, modules: Sequence[str], *, is_selector: bool) -> object:
+    if isinstance(plugin, str | Mapping):
+        return create_registered(modules, is_selector, plugin)
+    return plugin() if isinstance(plugin, type) else plugin
 
 
 def _check(plugin: object, rules: Rules, case: Case, waive: Collection[str]) -> None:

@@ -176,7 +176,7 @@ def random_case(rng: random.Random, names: Names) -> Case:
         existing = _random_topic(rng, hosts, factor, len(hosts))
         start = next((index for index, broker in enumerate(brokers) if broker >= existing[0][0]), 0)
         case |= {"first_partition": len(existing), "start_index": start, "existing": existing}
-    counts = rng.choice(_REPLICA_COUNTS)
+    counts = rng.choice([*_REPLICA_COUNTS, *names.loads_at_limits(1000)])
     held = {broker: count for broker in brokers if (count := rng.choice(counts))}
     stored = rng.choice(((0,), _SIZES, _FULL_DISKS)) if task == "rebalance" else ()
     return case | compact(

@@ -87,6 +87,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.runtime.own_rule import has_own_rule
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
     from pytest_kcontroller.testing.checking import check
+    from pytest_kcontroller.testing.name_discovery import matching_topics
     from pytest_kcontroller.testing.recipe import Recipe
     from pytest_kcontroller.testing.rules import checked_waivers
     from pytest_kcontroller.testing.selector_rules import SelectorRules
@@ -112,6 +113,8 @@ def run(args: argparse.Namespace) -> int:
     waived = checked_waivers(_split(args.waive), rules, where="--waive")
     rules = replace(rules, waived=waived, strict_policies=args.strict_policies or args.scenarios)
     names = _names(args)
+    if args.scenarios:
+        names += matching_topics(choice)
     report = check(Recipe.registered(args.plugin, kind == _SELECTOR, choice), rules, args.limit_s or LIMIT_S, names)
     document = {"name": args.name, "kind": kind, **_document(report)}
     if args.scenarios:

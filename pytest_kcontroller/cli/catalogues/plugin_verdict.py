@@ -14,6 +14,7 @@ from kcontroller_chaos.evaluation.outcome import exit_code, worst_exit_code
 from kcontroller_chaos.search import RunSpec, describe
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.infra.limits import MAX_PLUGIN_LIMIT_S, MIN_PLUGIN_LIMIT_S
+from pytest_kcontroller.model.choice_rules import AVAILABILITY
 from pytest_kcontroller.model.plugin_wording import describe_choices, describe_effect
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.wording import abridge, inflect
@@ -111,7 +112,8 @@ class PluginVerdict:
     def lines(self, subject: str) -> Iterator[str]:
         """The verdict comes last, where a terminal shows it."""
         yield from self._problem_lines()
-        yield f"contract   {self.report.total()}"
+        irrelevant = () if "offline" in self.scenarios.spec.selectors else (AVAILABILITY,)
+        yield f"contract   {self.report.total(irrelevant)}"
         held = sum(run.verdict == Outcome.HELD for run in self.scenarios.runs)
         yield f"scenarios  {held} of {len(self.scenarios.runs)} held" if self.scenarios.runs else "scenarios  not run"
         yield from (f"  {line}" for line in self._coverage_lines())
@@ -153,7 +155,7 @@ class PluginVerdict:
         named = self.names.by_kind()
         for kind, used in self.scenarios.used.items():
             if shown := sorted(used.intersection(named[kind])):
-                yield f"your {kind}: {abridge(shown, limit=_MAX_LISTED)} ({len(shown)} of {len(named[kind])})"
+                yield f"your values used as {kind}: {abridge(shown, limit=_MAX_LISTED)} ({len(shown)} of {len(named[kind])})"
 
     def document(self) -> dict[str, Any]:
         """Returns the keys that `--json` has besides the contract's."""

@@ -19,13 +19,17 @@ class Lightest(RankingSelector):
     def rank(self, partition, broker):
         return partition.brokers.leaders(broker)
 
+    def kcontroller_check(self, partition, reason, choice):
+        leaders = partition.brokers.leaders
+        assert choice is None or leaders(choice.leader) == min(map(leaders, partition.candidates))
+
 
 @pytest.mark.parametrize("reason", ElectionReason)
 def test_a_rank_by_load_breaks_no_rule(reason):
     rules = SelectorRules.of(Lightest, [reason], where="")
     rng = random.Random(1)
     for _ in range(150):
-        check_selector_call(Lightest(), **rules.random_case(rng))
+        check_selector_call(Lightest, **rules.random_case(rng))
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.testing import assignment_request
-from pytest_kcontroller.testing.name_discovery import discover_names
+from pytest_kcontroller.testing.name_discovery import discover_names, matching_topics
 from pytest_kcontroller.testing.names import Names, Pool
 from pytest_kcontroller.testing.rules import Outcome
 from pytest_kcontroller.testing.selector_rules import SelectorRules
@@ -230,3 +230,10 @@ def test_run_selector_applies_the_contract(
     command = ["run-selector", f"notifies:recipients={recipients}", str(view), "--reason", reason, *PLUGIN, "--json"]
     assert main(command) == status
     assert [rule["rule"] for rule in json.loads(capsys.readouterr().out)["broken_rules"]] == rules
+
+
+def test_patterns_give_topics_and_integers_give_loads():
+    options = {"topics": ["payments.*", "*-changelog", "ledger"], "cap": 350, "most": 4000}
+
+    assert matching_topics(options).topics.all == ("payments.x", "x-changelog")
+    assert discover_names(object(), options).loads_at_limits(500) == [(349, 350, 351)]

@@ -73,7 +73,10 @@ def project(tmp_path, monkeypatch):
 
 
 def run_test(source):
-    exec(f"{source}\ntest_own_rule()", {})
+    names = {}
+    exec(source, names)
+    (test,) = (value for name, value in names.items() if name.startswith("test_"))
+    test()
 
 
 @pytest.mark.slow
