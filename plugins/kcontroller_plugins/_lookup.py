@@ -27,9 +27,9 @@ def builtin_strategy(name: str, /, **options: Any) -> AssignmentStrategy:
 @cache
 def _find(folder: str, hook: str, name: str) -> Any:
     package = importlib.import_module(f"{__package__}.{folder}")
-    classes = {}
+    classes: dict[str, Any] = {}
     for entry in pkgutil.iter_modules(package.__path__, f"{package.__name__}."):
-        offered = getattr(importlib.import_module(entry.name), hook, list)()
+        offered: list[Any] = getattr(importlib.import_module(entry.name), hook, list)()
         classes |= {cls.name: cls for cls in offered}
     if name not in classes:
         raise UsageError(f"{name!r} is not one of the built-in {folder}", hint=nearest(name, sorted(classes)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random  # noqa: TID251 - seeded below
+from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, cycle, zip_longest
@@ -115,8 +116,9 @@ def _mixed(pool: Pool[T], turn: int, wanted: int = 1) -> Iterator[T]:
 
 
 def _rotated(names: Sequence[T], offset: int) -> list[T]:
-    start = offset % max(1, len(names))
-    return [*names[start:], *names[:start]]
+    rotated = deque(names)
+    rotated.rotate(-offset)
+    return list(rotated)
 
 
 def _distinct(names: Iterable[T]) -> list[T]:
