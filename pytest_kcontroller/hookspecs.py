@@ -232,8 +232,8 @@ def kcontroller_report_sections(tables: Mapping[str, Any]) -> Sequence[ReportSec
     """Adds sections to a report.
 
     Called once by `kcontroller report`, on the Spark driver. `tables` maps `runs`, `faults`, `elections`,
-    `invariants` and `figures` to Spark DataFrames of the reported runs. Returns ReportSection values. An exception or an
-    invalid section becomes a remark that names the plugin, and the report is still written.
+    `invariants`, `figures` and `plugin_calls` to Spark DataFrames of the reported runs. Returns ReportSection values. An
+    exception or an invalid section becomes a remark that names the plugin, and the report is still written.
 
         @hookimpl
         def kcontroller_report_sections(tables):

@@ -52,10 +52,21 @@ _UNVERSIONED = {name: setting for name, setting in SETTINGS.items() if name != "
     "program": ("program ", f"if(info.system IS NULL, NULL, concat_ws(' ', {_UNTAGGED}, info.system.command))"),
     "kafka_release": ("Kafka ", f"concat(info.versions.kafka, {_CONTROLLERS})"),
 }
+#: The default placement depends on the racks, which may vary by seed. Only a chosen strategy records its calls.
+DEFAULT_ASSIGNMENT = """coalesce(info.assignment IN ('striped', 'rack-aware')
+    AND NOT exists(result.plugin_calls.reason, reason -> reason IS NULL) <=> true, false)"""
+_CHOSEN_ASSIGNMENT = f"if({DEFAULT_ASSIGNMENT}, NULL, {SETTINGS['assignment'][1]})"
+
+
+def _joined(settings: dict[str, tuple[str, str]]) -> str:
+    labelled = ", ".join(f"concat('{prefix}', {value})" for prefix, value in settings.values())
+    return f"concat_ws(' · ', {labelled})"
+
+
 #: The setup without the versions of the code under test: the commit, the plugins, a digest and a program's image tag.
-LINEAGE = (
-    "concat_ws(' · ', " + ", ".join(f"concat('{prefix}', {value})" for prefix, value in _UNVERSIONED.values()) + ")"
-)
+LINEAGE = _joined(_UNVERSIONED)
+#: The lineage without a default that the user did not choose.
+SETUP_KEY = _joined(_UNVERSIONED | {"assignment": ("assignment ", _CHOSEN_ASSIGNMENT)})
 
 #: By the host's wall clock, which may have been stepped during the run.
 DURATION_US = "(unix_micros(try_cast(info.ended AS timestamp)) - unix_micros(try_cast(info.started AS timestamp)))"

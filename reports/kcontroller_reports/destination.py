@@ -20,7 +20,9 @@ MARKDOWN = "report.md"
 JUNIT = "junit.xml"
 SUMMARY = "summary.json"
 TABLES = "tables"
-_PARTS = frozenset({PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES})
+CAMPAIGNS = "campaigns-to-repeat"  # only if a command needs it
+_REQUIRED = frozenset({PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES})
+_PARTS = _REQUIRED | {CAMPAIGNS}
 _UNFINISHED = ".unfinished-report-"
 
 
@@ -69,7 +71,7 @@ def _unwritable(where: Path, error: OSError) -> UsageError:
 
 
 @contextmanager
-def replacing(out: Location, written: Collection[str] = _PARTS) -> Iterator[Location]:
+def replacing(out: Location, written: Collection[str] = _REQUIRED) -> Iterator[Location]:
     """Yields a directory for the parts `written`, which replace `out` if the block succeeds. Its parent is temporary."""
     check_output(out)
     destination = Location.of(out.local.absolute()) if out.local else out
@@ -100,7 +102,7 @@ def local_file(target: Location) -> Iterator[Path]:
         raise _unwritable(Path(target.parent.text if target.local else tempfile.gettempdir()), error) from None
 
 
-def _replace(out: Location, new: Location, older: Location, written: Collection[str] = _PARTS) -> None:
+def _replace(out: Location, new: Location, older: Location, written: Collection[str] = _REQUIRED) -> None:
     """Moves the report in `new` to `out`, and the old one to `older`. A failure or interrupt restores the old one.
 
     An existing directory is kept and only its contents move, because it may be the current directory, a mount point, or
@@ -111,6 +113,8 @@ def _replace(out: Location, new: Location, older: Location, written: Collection[
         older.mkdirs()
         moves = [(out / name, older / name) for name in sorted(_PARTS) if (out / name).exists()]
         moves += [(new / name, out / name) for name in sorted(written)]
+        if (new / CAMPAIGNS).exists():
+            moves.append((new / CAMPAIGNS, out / CAMPAIGNS))
     started: list[tuple[Location, Location]] = []
     try:
         for source, target in moves:

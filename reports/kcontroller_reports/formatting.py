@@ -6,6 +6,9 @@ import math
 
 from pytest_kcontroller.model.text import printable
 
+#: A command that is cut does not work, and the options of a plugin can be long.
+MAX_COMMAND = 20_000
+
 
 def shorten(text: str, max_length: int) -> str:
     """Returns one printable line of at most `max_length` characters. Cuts the middle, as names differ at their ends."""

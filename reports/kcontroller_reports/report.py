@@ -19,9 +19,11 @@ from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_reports.aggregates.collect import summarize
 from kcontroller_reports.aggregates.failures import with_cause
 from kcontroller_reports.aggregates.listing import Examples, all_remarks, all_runs, with_messages
-from kcontroller_reports.aggregates.summary import SHOWN_REMARKS, Run, StoreCounts, Summary
+from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.summary import SHOWN_REMARKS, StoreCounts, Summary
 from kcontroller_reports.destination import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES, check_output, local_file, replacing
 from kcontroller_reports.inputs.read import Sources, read_rows, reading_errors
+from kcontroller_reports.output.campaign_files import with_portable_campaigns
 from kcontroller_reports.output.junit import write_junit
 from kcontroller_reports.output.markdown import report_md
 from kcontroller_reports.output.overview import Overview, build_overview
@@ -41,7 +43,7 @@ __all__ = [
     "write_report",
 ]  # fmt: skip
 
-_THREADS = 8  # one for each table and aggregate
+_THREADS = 9  # one for each table and aggregate
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +113,7 @@ def write_report(
             summary, of_failures
         )
         progress("drawing the page")
+        summary = with_portable_campaigns(summary, new, out)
         overview = _write_pages(new, summary, sources.comparisons if sources else (), added.sections)
         progress("writing the tables")
         for write in writes:

@@ -18,6 +18,7 @@ from pyspark.sql.types import (
     StringType,
     StructField,
     StructType,
+    TimestampType,
 )
 
 
@@ -55,6 +56,15 @@ _INVARIANT = {
     "known": _TEXT,
 }
 _FIGURE = {**_strings("label", "unit"), "lower_is_better": BooleanType()}
+_PLUGIN_CALLS = {
+    **_strings("name", "reason"),
+    "calls": _NUMBER,
+    "options": _TEXT,
+    "differed": _NUMBER,
+    **dict.fromkeys(("situations", "noted"), MapType(_TEXT, _NUMBER)),
+    "with_choice": _NUMBER,
+    "situations_with_choice": MapType(_TEXT, _NUMBER),
+}
 
 RUN_JSON: Final = _struct(
     schema=_NUMBER,
@@ -77,6 +87,7 @@ RUN_JSON: Final = _struct(
         max_seconds=DoubleType(),
         fail_fast=BooleanType(),
     ),
+    plugins=ArrayType(_TEXT),
 )
 
 VERDICTS_JSON: Final = _struct(
@@ -96,15 +107,7 @@ VERDICTS_JSON: Final = _struct(
     failovers=ArrayType(_struct(**_strings("fault", "kind", "mode", "path", "outcome"), elapsed_us=_NUMBER)),
     respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
     plugin_figures=ArrayType(_struct(name=_TEXT, **_FIGURE)),
-    plugin_calls=ArrayType(
-        _struct(
-            **_strings("name", "reason"),
-            calls=_NUMBER,
-            options=_TEXT,
-            differed=_NUMBER,
-            **dict.fromkeys(("situations", "noted"), MapType(_TEXT, _NUMBER)),
-        )
-    ),
+    plugin_calls=ArrayType(_struct(**_PLUGIN_CALLS)),
 )
 
 #: One line of a shard summary (docs/formats.md).
@@ -141,7 +144,10 @@ RUNS: Final = _struct(
     **_strings("campaign_file", "campaign_sha256", "commit", "started", "ended"),
     duration_us=_NUMBER,
 )
+#: The last columns of `runs`, which follow the built-in figures.
+RUNS_END: Final = _struct(**_strings("setup_key", "branch", "cause", "cause_key"), started_at=TimestampType())
 FAULTS: Final = _struct(**_KEY, fault=_TEXT, **FAULT_FIELDS, **RECOVERY_FIELDS)
 ELECTIONS: Final = _struct(**_KEY, **_ELECTION)
 INVARIANTS: Final = _struct(**_KEY, invariant=_TEXT, **_INVARIANT)
 FIGURES: Final = _struct(**_KEY, figure=_TEXT, **_FIGURE, value=DoubleType())
+PLUGIN_CALLS: Final = _struct(**_KEY, **_PLUGIN_CALLS)

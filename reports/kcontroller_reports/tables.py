@@ -12,7 +12,15 @@ from pyspark.sql import DataFrame
 from kcontroller_chaos.evaluation.figures import FIGURES
 from kcontroller_chaos.evaluation.measuring import MAX_VALUE
 from kcontroller_reports import schemas
-from kcontroller_reports.columns import DETAIL, DURATION_US, SETTINGS, UNFINISHED, VERDICT
+from kcontroller_reports.columns import (
+    DEFAULT_ASSIGNMENT,
+    DETAIL,
+    DURATION_US,
+    SETTINGS,
+    SETUP_KEY,
+    UNFINISHED,
+    VERDICT,
+)
 
 PARTS = schemas.PARTS
 _KEY = schemas.RUN_KEY.fieldNames()
@@ -21,7 +29,7 @@ RUN_ORDER = (*_KEY, "started")
 
 
 class Tables(Mapping[str, DataFrame]):
-    """The tables by name, from the rows of `with_run_columns` without duplicates.
+    """The tables by name, from the rows of `with_cause` without duplicates.
 
     Spark analyses a DataFrame when it is created, so a table is created only when it is looked up.
     """
@@ -64,7 +72,10 @@ _RUN_COLUMNS = {
     **{name: f"info.versions.{name}" for name in ("kcontroller", "python", "java")},
     **{name: f"info.host.{name}" for name in ("cpus", "system")},
     **{f"campaign_{name}": f"info.campaign.{name}" for name in ("file", "sha256")},
-    **{name: f"info.{name}" for name in ("commit", "started", "ended")},
+    **{name: f"info.{name}" for name in ("commit", "branch", "started", "ended")},
+    "started_at": "try_to_timestamp(info.started)",
+    "setup_key": SETUP_KEY,
+    "default_assignment": DEFAULT_ASSIGNMENT,
     "duration_us": f"if({DURATION_US} >= 0, {DURATION_US}, NULL)",
     **{figure.name: f"result.figures.{figure.name}" for figure in FIGURES},
 }
@@ -77,7 +88,8 @@ def with_run_columns(rows: DataFrame) -> DataFrame:
 
 def run_table(runs: DataFrame) -> DataFrame:
     """Returns one row per run, with its settings, its verdict, any damage to its files, and its figures."""
-    return runs.selectExpr(*schemas.RUNS.fieldNames(), *(figure.name for figure in FIGURES))
+    figures = (figure.name for figure in FIGURES)
+    return runs.selectExpr(*schemas.RUNS.fieldNames(), *figures, *schemas.RUNS_END.fieldNames())
 
 
 def fault_table(rows: DataFrame) -> DataFrame:
@@ -134,12 +146,18 @@ def figure_table(rows: DataFrame) -> DataFrame:
     )
 
 
+def plugin_call_table(rows: DataFrame) -> DataFrame:
+    """Returns one row per chosen strategy of a run, and per chosen selector and election reason."""
+    return rows.selectExpr(*_KEY, "inline(result.plugin_calls)").where("name IS NOT NULL AND calls IS NOT NULL")
+
+
 _TABLES = {
     "runs": run_table,
     "faults": fault_table,
     "elections": election_table,
     "invariants": invariant_table,
     "figures": figure_table,
+    "plugin_calls": plugin_call_table,
 }
 
 

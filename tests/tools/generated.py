@@ -88,6 +88,12 @@ def _summary_schema() -> str:
     return _json(summary_schema())
 
 
+def _parquet_columns() -> str:
+    from tests.tools.parquet_reference import columns_table  # imports pyspark
+
+    return columns_table()
+
+
 def _campaign_schema() -> str:
     return _json(campaign_reference.json_schema(load_catalogue(installed=False)))
 
@@ -110,6 +116,7 @@ FILES = (
     Generated("docs/campaign.schema.json", _campaign_schema),
     Generated("reports/kcontroller_reports/summary.schema.json", _summary_schema),
     Generated("docs/summary.schema.json", _summary_schema),
+    Generated("docs/reports.md", _parquet_columns, part="parquet-columns"),
     Generated("docs/campaigns.md", campaign_reference.actions_table, part="admin-actions"),
     Generated("docs/invariants.md", campaign_reference.invariants_table, part="znode-invariants"),
     Generated("docs/services.md", campaign_reference.placeholders_table, part="placeholders"),

@@ -9,7 +9,8 @@ from typing import Any
 
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.listing import Examples
-from kcontroller_reports.aggregates.summary import FACTS, SHOWN_FAILURES, Run, Seeds, Summary
+from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.summary import FACTS, SHOWN_FAILURES, Seeds, Summary
 from kcontroller_reports.aggregates.totals import Tally, totals
 from kcontroller_reports.output.junit import write_junit
 from kcontroller_reports.output.summary_json import summary_writer

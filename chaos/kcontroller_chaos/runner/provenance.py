@@ -167,6 +167,27 @@ def web_url(text: str | None) -> str | None:
     return quote(url._replace(netloc=host).geturl(), safe="%/:?#=&+~,;", errors="replace")
 
 
+def compare_url(commit_url: str | None, good: str, bad: str) -> str | None:
+    """Returns the page of the commits after `good` up to `bad`, given the page of any commit of the repository."""
+    found = re.fullmatch(r"(.+)/(commits?)/[^/]+", commit_url or "")
+    if found is None:
+        return None
+    repository, path = found.groups()
+    if path == _COMMIT_PATHS["bitbucket.org"]:
+        return web_url(f"{repository}/branches/compare/{bad}%0D{good}")
+    if repository.startswith("https://dev.azure.com/"):
+        return web_url(f"{repository}/branchCompare?baseVersion=GC{good}&targetVersion=GC{bad}")
+    return web_url(f"{repository}/compare/{good}...{bad}")
+
+
+def tracked_path(file: str) -> str:
+    """Returns the file's path from the working directory if git tracks it, and otherwise ""."""
+    if not file.isprintable() or not _in_checkout():
+        return ""
+    listed = _git(_working_directory(), "--literal-pathspecs", "ls-files", "-z", "--", file)
+    return listed.output.partition("\0")[0]
+
+
 def _commits_url(remote: str) -> str | None:
     """Converts a git remote on a known host to the URL under which its commits are."""
     found = re.fullmatch(r"(?:[a-z+]+://)?(?:.*@)?([\w.-]+)(?::\d+/|[:/])([\w./%-]+?)(?:\.git)?/?", remote)

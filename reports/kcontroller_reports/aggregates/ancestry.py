@@ -90,6 +90,17 @@ class Ancestry:
         """The line of `name` without presumed ancestors."""
         return self._proven[name]
 
+    def count_between(self, start: str, end: str) -> int | None:
+        """Returns the number of commits in `start..end`, or None if the recorded ancestors do not show it."""
+        ancestors = self._tested[end].ancestors
+        older = self._tested[start].ancestors
+        short = start[:ABBREVIATED]
+        if short not in ancestors:
+            return None
+        if ancestors[-1] not in (short, *older):  # a shallow clone cut one of the lists
+            return None
+        return len(set(ancestors) - set(older))  # `start` counts in place of `end`
+
     def last_tested(self, names: Iterable[str]) -> str:
         """Returns the last tested commit among `names`, or the last day if none is a commit."""
         ordered = sorted(names, key=self.places.__getitem__)

@@ -22,7 +22,9 @@ from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
 from kcontroller_reports.aggregates.plugin_calls import sum_plugin_calls
 from kcontroller_reports.aggregates.records import sum_records
+from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.service import Service, summarize_service
+from kcontroller_reports.aggregates.stored_failures import example_runs
 from kcontroller_reports.aggregates.summary import (
     SHOWN_FAILURES,
     Fault,
@@ -31,7 +33,6 @@ from kcontroller_reports.aggregates.summary import (
     FigureRange,
     Invariant,
     Recovery,
-    Run,
     Setup,
     Summary,
 )
@@ -39,6 +40,8 @@ from kcontroller_reports.aggregates.totals import count_runs
 from kcontroller_reports.columns import VERDICTS
 from kcontroller_reports.tables import fault_table, figure_table, invariant_table
 from pytest_kcontroller.errors import UsageError
+
+_EXAMPLE = f"struct({', '.join(RUN_FIELDS)})"
 
 
 def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> tuple[Summary, list[Run]]:
@@ -59,7 +62,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     records = threads.submit(sum_records, runs) if summary.runs_with_records else None
     plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
-    found = failure_rows(runs, f"struct({', '.join(RUN_FIELDS)})").collect() if summary.failing else []
+    found = failure_rows(runs, _EXAMPLE).collect() if summary.failing else []
     summary = replace(summary, setups=_newest_first(summary.setups, history.result()))
     failures = _ordered([(_failure(row), row) for row in found], summary.setups)
     shown = failures[:SHOWN_FAILURES]
@@ -67,6 +70,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     summary = replace(
         summary,
         failures=tuple(failure for failure, _ in failures),
+        stored_failures=_stored_failures(runs if stored is None else stored, history.result(), found),
         failure_faults={failure.directory: _example_faults(row) for failure, row in shown},
         recovery=recovery,
         fault_kinds=fault_kinds,
@@ -80,7 +84,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         plugin_calls=plugin_calls.result() if plugin_calls else (),
         service=service.result() if service else Service(),
     )
-    return summary, [run_of(row["example"]) for _, row in shown]
+    return summary, [failure.example for failure, _ in shown if failure.example]
 
 
 def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> History:
@@ -92,6 +96,21 @@ def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> His
     scope = runs.selectExpr(*schemas.RUN_ROWS.fieldNames(), "verdict", "cause_key")
     plans = stored is not None or summary.may_lack_runs
     return build_history(scope if stored is None else stored, scope, failed=failed, revisions=revisions, plans=plans)
+
+
+def _stored_failures(stored: DataFrame, history: History, reported: Sequence[Row]) -> tuple[Failure, ...]:
+    """Describes the open failures that the `reported` rows of `failure_rows` lack. Most reports need no query."""
+    described = {(row["setup_key"], row["example"]["verdict"], row["cause_key"]) for row in reported}
+    lacking = [entry for entry in history.grouped.open if not (entry.reported and entry.origin.identity in described)]
+    if not lacking:
+        return ()
+    origins = {(entry.origin.setup, entry.origin.verdict, entry.origin.cause_key): entry.origin for entry in lacking}
+    failures = []
+    for failure in map(_failure, failure_rows(example_runs(stored, lacking), _EXAMPLE).collect()):
+        if origin := origins.get((failure.setup, failure.verdict, failure.cause_key)):
+            runs = sum(occurrence.runs for occurrence in origin.occurrences)
+            failures.append(replace(failure, runs=runs, known=runs if failure.outcome == "known" else 0))
+    return tuple(sorted(failures, key=lambda failure: (failure.cause_key, failure.setup, failure.verdict)))
 
 
 def _newest_first(setups: Sequence[Setup], history: History) -> tuple[Setup, ...]:
@@ -152,7 +171,8 @@ def _failure(row: Row) -> Failure:
         for name, runs in sorted(row["later"], key=lambda consequence: (-consequence["runs"], consequence["name"]))
     )
     given = {
-        **{name: row[name] for name in ("cause", "cause_key", "runs", "known")},
+        **{name: row[name] for name in ("cause", "cause_key", "setup_key", "runs", "known")},
+        "example": run_of(row["example"]),
         **{name: first.get(name) for name in (*_CONSEQUENCE, "expected")},
         "parts": row["example"]["parts"].asDict(),
         "faults": tuple(name for _, _, name in applied),

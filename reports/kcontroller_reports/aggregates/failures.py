@@ -10,6 +10,7 @@ from pyspark.sql import functions as F
 from kcontroller_chaos.analysis.failed_calls import call_lines
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
+from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
 from pytest_kcontroller.model.text import json_or_none
 
@@ -60,6 +61,8 @@ class Failure:
     consequences: tuple[Consequence, ...]
     cause_key: str = ""  # the value of `cause_key()`, which identifies the cause across seeds
     location: str | None = None  # the example's path or URL; None if it is packed
+    setup_key: str = ""
+    example: Run | None = None
 
     @property
     def outcome(self) -> str:
@@ -117,7 +120,7 @@ def failure_rows(runs: DataFrame, example: str) -> DataFrame:
     The first undamaged run is the example. The row has its `cause`, its `violations`, its `faults` as JSON, and the
     value of the SQL expression `example`. `later` counts the runs of each later violation.
     """
-    details = f"struct({example} AS example, cause, violations, to_json(result.faults) AS faults)"
+    details = f"struct({example} AS example, setup_key, cause, violations, to_json(result.faults) AS faults)"
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"
     return aggregate(
         runs.where("cause IS NOT NULL")

@@ -11,7 +11,7 @@ from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.history_facts import ancestor_rows, group_rows, run_facts
 from kcontroller_reports.aggregates.history_types import Flaky, History
 from kcontroller_reports.aggregates.missing import Part, missing_runs, part_rows
-from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, nights_of
+from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, history_by_key, nights_of
 from kcontroller_reports.aggregates.trends import MAX_TRENDS, trend_of, trend_rows
 from kcontroller_reports.spark.cluster import is_local
 
@@ -66,6 +66,7 @@ def build_history(
         missing=missing,
         skipped=skipped,
         commits=tested.commits,
+        by_setup_key=history_by_key(groups, tested),
     )
 
 

@@ -7,7 +7,7 @@ from pyspark.sql import functions as F
 
 from kcontroller_chaos import backends
 from kcontroller_reports.aggregates.failures import CAUSE_KEY
-from kcontroller_reports.columns import LINEAGE, SETTINGS, UNFINISHED, VERDICT
+from kcontroller_reports.columns import LINEAGE, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
 from kcontroller_reports.schemas import PARTS
 
 _STARTED_US, _ENDED_US, _PLANNED_US = (
@@ -22,6 +22,7 @@ _FAULTS_WORKED = " AND ".join(
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
     "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
+    "setup_key",
 )  # fmt: skip
 
 
@@ -49,7 +50,7 @@ def group_rows(facts: DataFrame) -> DataFrame:
     """
     recorded = "seed IS NOT NULL AND campaign_sha256 IS NOT NULL AND schedule_sha256 IS NOT NULL"
     identity = f"if({recorded}, xxhash64(setup, campaign, version, seed, campaign_sha256, schedule_sha256), NULL)"
-    campaign = "OVER (PARTITION BY base_setup, campaign)"
+    campaign = "OVER (PARTITION BY setup_key, campaign)"
     return (
         facts.selectExpr(
             "* EXCEPT (held)",
@@ -92,6 +93,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         "directory",
         "setup",
         f"{LINEAGE} AS base_setup",
+        f"{SETUP_KEY} AS setup_key",
         f"{verdict} AS verdict",
         f"{cause_key} AS cause_key",
         f"if({verdict} = 'violated', {_invariants('violated')}, array()) AS violated",

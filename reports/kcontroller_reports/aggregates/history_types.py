@@ -41,6 +41,16 @@ class Absence:
 
 
 @dataclass(frozen=True, slots=True)
+class CommitRange:
+    """The commits after `start` up to `end`, as in `git log START..END`. Their number is None if it is not known."""
+
+    start: str
+    end: str
+    commits: int | None
+    url: str | None
+
+
+@dataclass(frozen=True, slots=True)
 class Occurrence:
     """The report's runs of one campaign that have a failure. `seeds` are the lowest ones."""
 
@@ -80,6 +90,17 @@ class Origin:
     commit_url: str | None = None  # of the commit of `setup`
     job_url: str | None = None  # the CI job of the report's last run with this failure
     past: Literal["other history", "campaign retired"] | None = None  # why the state is `past`
+    broke_in: CommitRange | None = None  # from `last_held` to `first_bad`
+    setup_key: str = ""
+
+    @property
+    def has_ended(self) -> bool:
+        return self.state == "past" or (self.gone is not None and self.gone.ends_failure and not self.returned)
+
+    @property
+    def identity(self) -> tuple[str, str, str]:
+        """Identifies the failure across commits and defaults."""
+        return self.setup_key, self.verdict, self.cause_key
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +114,28 @@ class Gone:
     first_bad: Revision
     last_bad: Revision
     gone: Absence  # the first revision without it, and the runs since `last_bad`
+    broke_in: CommitRange | None = None
+    fixed_in: CommitRange | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class OpenFailure:
+    """A failure that no later run has ended. `origin` describes its last bad revision, which may not be `reported`."""
+
+    origin: Origin
+    reported: bool
+    campaign: str  # of the example run
+    last_ran: str  # the last day on which that campaign ran with this setup
+    example_started_us: int
+
+
+@dataclass(frozen=True, slots=True)
+class GroupedHistory:
+    """The history of failures by `setup_key`. `open` also covers the stored runs that the report was not given."""
+
+    origins: tuple[Origin, ...]
+    gone: tuple[Gone, ...]
+    open: tuple[OpenFailure, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,6 +201,12 @@ class History:
     missing: tuple[Missing, ...] = ()  # of the report's batches, newest first
     skipped: tuple[Missing, ...] = ()  # runs that a job was meant to skip, as with --fail-fast; not missing
     commits: tuple[str, ...] = ()  # of the report's runs, the last tested one last; may be empty if there is only one
+    by_setup_key: GroupedHistory | None = None
+
+    @property
+    def grouped(self) -> GroupedHistory:
+        """The history that people read."""
+        return self.by_setup_key or GroupedHistory(self.origins, self.gone)
 
     @property
     def missing_runs(self) -> int:

@@ -8,6 +8,7 @@ from dataclasses import fields, replace
 from pyspark.sql import DataFrame, Row
 
 from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import (
     FAILING,
     OUTCOMES,
@@ -15,7 +16,6 @@ from kcontroller_reports.aggregates.summary import (
     SHOWN_HELD_RUNS,
     SHOWN_NOTES,
     SHOWN_RUNS,
-    Run,
     Summary,
 )
 from kcontroller_reports.aggregates.totals import COUNTS
@@ -26,6 +26,9 @@ _DERIVED = {
     "parts": f"struct({', '.join(PARTS)})",
     "coverage": f"struct({', '.join(COUNTS)})",
     "reason": "coalesce(damage, detail)",
+    # An older store lacks `plugins`. An installed plugin's version is a distribution, a space and a number.
+    "plugin_modules": """array_compact(coalesce(info.plugins,
+        map_keys(map_filter(info.plugin_versions, (name, version) -> NOT contains(version, ' '))), array()))""",
 }
 #: The fields of a Run, as SQL over the rows of `with_run_columns`.
 RUN_FIELDS = [f"{_DERIVED.get(field.name, field.name)} AS {field.name}" for field in fields(Run)]

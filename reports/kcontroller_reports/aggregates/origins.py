@@ -10,10 +10,20 @@ from itertools import pairwise
 from typing import Literal, TypeVar
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_chaos.runner.provenance import web_url
+from kcontroller_chaos.runner.provenance import compare_url, web_url
 from kcontroller_reports.aggregates.ancestry import Ancestry, Tested
 from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, state_of
-from kcontroller_reports.aggregates.history_types import Gone, Night, Occurrence, Origin, Revision
+from kcontroller_reports.aggregates.history_types import (
+    Absence,
+    CommitRange,
+    Gone,
+    GroupedHistory,
+    Night,
+    Occurrence,
+    OpenFailure,
+    Origin,
+    Revision,
+)
 
 MAX_NIGHTS = 30
 MAX_GONE = 50
@@ -57,6 +67,7 @@ class Group:
     campaign_file: str | None = None
     branch: str | None = None
     pipeline: str | None = None
+    setup_key: str = ""
 
     @property
     def revision(self) -> str:
@@ -124,6 +135,18 @@ class Revisions:
         """Returns the descendant up to which the history of a revision is followed."""
         return self.ancestry.tip(self.last if self.leads_to_last(name) else name)
 
+    def between(self, start: Revision | Absence | None, end: Revision | Absence) -> CommitRange | None:
+        """Returns the range between two revisions, if both are commits."""
+        if start is None or not start.commit or not end.commit:
+            return None
+        count = self.ancestry.count_between(start.commit, end.commit)
+        return CommitRange(start.commit, end.commit, count, compare_url(end.url, start.commit, end.commit))
+
+    def has_left_setup(self, groups: Sequence[Group]) -> bool:
+        """Whether the campaign of `groups` has run only with other setups for unusually long."""
+        latest_us = max(group.first_us for group in self._campaigns[groups[0].campaign])
+        return _is_long_pause({group.first_us for group in groups}, latest_us)
+
     def is_retired(self, campaign: str) -> bool:
         """Whether a campaign no longer runs: its file runs under a new name, or it has paused for unusually long."""
         if campaign not in self._retired:
@@ -144,11 +167,13 @@ class Revisions:
         )
 
     def _is_overdue(self, groups: Sequence[Group]) -> bool:
-        times = sorted(
-            {group.first_us for group in groups} | {us for _, us in self._planned.get(groups[0].campaign, ())}
-        )
-        longest = max((later - earlier for earlier, later in pairwise(times)), default=0)
-        return self._now_us - times[-1] > max(RETIRED_AFTER_US, 2 * longest)
+        planned = {us for _, us in self._planned.get(groups[0].campaign, ())}
+        return _is_long_pause({group.first_us for group in groups} | planned, self._now_us)
+
+
+def _is_long_pause(times_us: set[int], now_us: int) -> bool:
+    longest = max((later - earlier for earlier, later in pairwise(sorted(times_us))), default=0)
+    return now_us - max(times_us) > max(RETIRED_AFTER_US, 2 * longest)
 
 
 def _by_time(runs: Mapping[str, Sequence[Group]]) -> list[str]:
@@ -182,13 +207,27 @@ def _tested(groups: Sequence[Group], recorded: Sequence[str | None]) -> Tested:
 
 
 def failure_history(groups: Sequence[Group], revisions: Revisions) -> tuple[tuple[Origin, ...], tuple[Gone, ...]]:
-    origins: list[Origin] = []
-    gone: list[Gone] = []
-    for its in grouped(groups, lambda group: group.base_setup).values():
-        if any(group.given for group in its):
-            lineage = _Lineage(its, revisions)
-            origins += lineage.origins()
-            gone += lineage.gone()
+    lineages = _lineages(grouped(groups, lambda group: group.base_setup), revisions)
+    return _history(lineages, until_fixed=False)
+
+
+def history_by_key(groups: Sequence[Group], revisions: Revisions) -> GroupedHistory:
+    """Like `failure_history`, but runs that differ only in a default are evidence for each other."""
+    lineages = _lineages(grouped(groups, lambda group: group.setup_key), revisions)
+    unfixed = [failure for lineage in lineages for failure in lineage.open()]
+    unfixed.sort(key=lambda failure: failure.origin.identity)
+    return GroupedHistory(*_history(lineages, until_fixed=True), tuple(unfixed))
+
+
+def _lineages(by_setup: Mapping[str, Sequence[Group]], revisions: Revisions) -> list[_Lineage]:
+    """Returns the setups that ever had a failure."""
+    failed = (name for name, its in by_setup.items() if any(group.cause_key is not None for group in its))
+    return [_Lineage(name, by_setup[name], revisions) for name in sorted(failed)]
+
+
+def _history(lineages: Sequence[_Lineage], *, until_fixed: bool) -> tuple[tuple[Origin, ...], tuple[Gone, ...]]:
+    origins = [origin for lineage in lineages for origin in lineage.origins()]
+    gone = [failure for lineage in lineages for failure in lineage.gone(until_fixed=until_fixed)]
     origins.sort(key=lambda origin: (origin.setup, origin.verdict, origin.cause_key))
     gone.sort(key=lambda failure: (failure.state, failure.setup, failure.cause_key))
     return tuple(origins), tuple(gone[:MAX_GONE])
@@ -197,12 +236,14 @@ def failure_history(groups: Sequence[Group], revisions: Revisions) -> tuple[tupl
 class _Lineage:
     """The runs of one setup at all revisions."""
 
-    def __init__(self, groups: Sequence[Group], revisions: Revisions) -> None:
+    def __init__(self, name: str, groups: Sequence[Group], revisions: Revisions) -> None:
+        self._name = name
         self._tested = revisions
         self._revisions = revisions.by_name
         self._ancestry = revisions.ancestry
         ordered = sorted(
-            groups, key=lambda group: (self._ancestry.places[group.revision], group.first_us, group.campaign)
+            groups,
+            key=lambda group: (self._ancestry.places[group.revision], group.first_us, group.campaign, group.setup),
         )
         self._given = [group for group in ordered if group.given]
         # A run with a damaged copy in the report can have another result in the store.
@@ -218,48 +259,80 @@ class _Lineage:
 
     def origins(self) -> Iterator[Origin]:
         failed = (group for group in self._given if group.cause_key is not None)
-        for (setup, verdict, cause), its in grouped(failed, lambda g: (g.setup, g.verdict, g.cause_key or "")).items():
-            last = its[-1]
-            timeline, episodes = self._episodes((verdict, cause), last)
-            bad = [evidence for evidence in timeline.values() if evidence.failed]
-            at = timeline[last.revision]
-            number, episode = next(
-                (n, episode) for n, episode in enumerate(episodes) if any(at is evidence for evidence in episode.bad)
-            )
-            first = next(
-                group
-                for group in self._counted
-                if self._revisions[group.revision] is bad[0].revision and group.fails((verdict, cause))
-            )
-            latest = episodes[-1]
-            is_back = latest is not episode and not (latest.gone and latest.gone.ends_failure)
-            state = state_of(episode, returned=number > 0, at=at, night=max(group.day for group in its))
-            ended = episode.gone is not None and episode.gone.ends_failure
-            past = None if ended else self._why_past(last.revision, timeline.values())
-            yield Origin(
-                setup=setup,
-                verdict=verdict,
-                cause_key=cause,
-                new=at is bad[0],
-                first_commit=first.commit,
-                first_day=first.day,
-                first_campaign=first.campaign,
-                earlier_runs=sum(evidence.passed_runs for evidence in episodes[0].before),
-                last_held=episode.last_good,
-                runs=sum(evidence.failed_runs for evidence in bad),
-                revisions=len(bad),
-                last_day=max(bad[-1].failed_nights),
-                later_runs=sum(evidence.passed_runs for evidence in latest.after),
-                state="past" if past else state,
-                first_bad=episode.bad[0].revision,
-                gone=episode.gone,
-                episodes=number + 1,
-                returned=latest.bad[0].revision if is_back else None,
-                occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda group: group.campaign).items()))),
-                commit_url=at.revision.url,
-                job_url=_last_url(its, lambda group: group.job_url),
-                past=past,
-            )
+        return map(self._origin, grouped(failed, lambda group: (group.setup, group.verdict, group.cause_key)).values())
+
+    def open(self) -> Iterator[OpenFailure]:
+        """Yields the failures in the history of the last tested revision that have not ended, except those of mutants."""
+        line = [group for group in self._counted if not group.altered and self._tested.leads_to_last(group.revision)]
+        campaigns = grouped(line, lambda group: group.campaign)
+        last_us = {campaign: max(group.first_us for group in its) for campaign, its in campaigns.items()}
+        reported = {(group.revision, group.verdict, group.cause_key, group.known) for group in self._given}
+        failed = (group for group in line if group.cause_key is not None)
+        for its in grouped(failed, lambda group: (group.verdict, group.cause_key)).values():
+            latest = [group for group in its if group.revision == its[-1].revision]
+            if all(self._tested.has_left_setup(campaigns[group.campaign]) for group in latest):
+                continue
+            # The example comes last: an unexpected failure, in the campaign that has waited longest for a run.
+            latest.sort(key=lambda group: (not group.known, -last_us[group.campaign]))
+            example = latest[-1]
+            origin = self._origin(latest)
+            if not origin.has_ended:
+                yield OpenFailure(
+                    origin=origin,
+                    reported=(example.revision, example.verdict, example.cause_key, example.known) in reported,
+                    campaign=example.campaign,
+                    last_ran=max(group.day for group in campaigns[example.campaign]),
+                    example_started_us=example.first_us,
+                )
+
+    def _origin(self, its: Sequence[Group]) -> Origin:
+        """Returns the origin of the failure that these groups have, as seen from the last one."""
+        last = its[-1]
+        verdict = last.verdict
+        cause = last.cause_key or ""
+        timeline, episodes = self._episodes((verdict, cause), last)
+        bad = [evidence for evidence in timeline.values() if evidence.failed]
+        at = timeline[last.revision]
+        number, episode = next(
+            (n, episode) for n, episode in enumerate(episodes) if any(at is evidence for evidence in episode.bad)
+        )
+        first = next(
+            group
+            for group in self._counted
+            if self._revisions[group.revision] is bad[0].revision and group.fails((verdict, cause))
+        )
+        latest = episodes[-1]
+        is_back = latest is not episode and not (latest.gone and latest.gone.ends_failure)
+        state = state_of(episode, returned=number > 0, at=at, night=max(group.day for group in its))
+        ended = episode.gone is not None and episode.gone.ends_failure
+        past = None if ended else self._why_past(last.revision, timeline.values())
+        last_good = episode.last_good
+        return Origin(
+            setup=last.setup,
+            verdict=verdict,
+            cause_key=cause,
+            new=at is bad[0],
+            first_commit=first.commit,
+            first_day=first.day,
+            first_campaign=first.campaign,
+            earlier_runs=sum(evidence.passed_runs for evidence in episodes[0].before),
+            last_held=last_good,
+            runs=sum(evidence.failed_runs for evidence in bad),
+            revisions=len(bad),
+            last_day=max(bad[-1].failed_nights),
+            later_runs=sum(evidence.passed_runs for evidence in latest.after),
+            state="past" if past else state,
+            first_bad=episode.bad[0].revision,
+            gone=episode.gone,
+            episodes=number + 1,
+            returned=latest.bad[0].revision if is_back else None,
+            occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda group: group.campaign).items()))),
+            commit_url=at.revision.url,
+            job_url=_last_url(its, lambda group: group.job_url),
+            past=past,
+            broke_in=self._tested.between(last_good, episode.bad[0].revision),
+            setup_key=last.setup_key,
+        )
 
     def _why_past(self, name: str, timeline: Iterable[Evidence]) -> Literal["other history", "campaign retired"] | None:
         if not self._tested.leads_to_last(name):
@@ -273,8 +346,13 @@ class _Lineage:
         retired = [self._tested.is_retired(campaign) for campaign, failed in failing.items() if failed]
         return "campaign retired" if retired and all(retired) and name != self._tested.last else None
 
-    def gone(self) -> Iterator[Gone]:
-        """Yields the violations that the report's last revision shows to be fixed, or is the first to lack."""
+    def gone(self, *, until_fixed: bool) -> Iterator[Gone]:
+        """Yields the violations that the report's last revision shows to be fixed, or is the first to lack.
+
+        `until_fixed` adds those whose seeds passed earlier without proving a fix.
+        """
+        if not self._given:
+            return
         last = max(reversed(self._given), key=lambda group: self._tested.leads_to_last(group.revision))
         now = self._revisions[last.revision]
         causes = {group.cause_key for group in self._counted if group.verdict == Outcome.VIOLATED and not group.altered}
@@ -282,11 +360,19 @@ class _Lineage:
             episodes = self._episodes((Outcome.VIOLATED, cause), last)[1]
             if not episodes or (gone := (episode := episodes[-1]).gone) is None:
                 continue
-            if now is (episode.proved_at or episode.after[0].revision):
+            is_news = now is (episode.proved_at or episode.after[0].revision)
+            if is_news or (until_fixed and gone.ends_failure and self._awaits_proof(episode)):
                 first = episode.bad[0].revision
                 final = episode.bad[-1].revision
                 state: Literal["fixed", "not seen"] = "fixed" if gone.conclusive else "not seen"
-                yield Gone(last.base_setup, Outcome.VIOLATED.value, cause, state, first, final, gone)
+                good = episode.last_good
+                broke_in = self._tested.between(good, first) if good and good.conclusive else None
+                fixed_in = self._tested.between(final, gone) if gone.conclusive else None
+                yield Gone(self._name, Outcome.VIOLATED.value, cause, state, first, final, gone, broke_in, fixed_in)
+
+    def _awaits_proof(self, episode: Episode) -> bool:
+        retired = (self._tested.is_retired(campaign) for campaign, _ in episode.bad[-1].failed)
+        return episode.fix is None and not all(retired)
 
     def _episodes(self, failure: Failure, at: Group) -> tuple[dict[str, Evidence], list[Episode]]:
         """Returns the evidence of a chain of revisions through `at`, by name, and its episodes."""
@@ -305,7 +391,7 @@ class _Lineage:
 
         def evaluate(names: list[str]) -> tuple[dict[str, Evidence], list[Episode]]:
             timeline = {revision: evidence[revision] for revision in names}
-            return timeline, episodes_of(list(timeline.values()), deterministic=self._given[0].simulated)
+            return timeline, episodes_of(list(timeline.values()), deterministic=at.simulated)
 
         if (*key, tip) not in self._chains:
             self._chains[*key, tip] = evaluate(chain(tip, evidence))

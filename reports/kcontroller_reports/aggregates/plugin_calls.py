@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from dataclasses import dataclass
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 from pyspark.sql import DataFrame
 
 from kcontroller_reports.aggregates.figures import aggregate
+from kcontroller_reports.tables import plugin_call_table
 
 _KEY = ("setup", "name", "reason", "options")
 _COUNTS = ("situations", "noted")
@@ -38,7 +40,7 @@ class PluginCalls:
 
 def sum_plugin_calls(runs: DataFrame) -> tuple[PluginCalls, ...]:
     """Returns the plugins without a call first, then those that never differed, then those with the fewest calls."""
-    entries = runs.selectExpr("setup", "inline(result.plugin_calls)").where("name IS NOT NULL AND calls IS NOT NULL")
+    entries = plugin_call_table(runs)
     totals = aggregate(
         entries.groupBy(*_KEY),
         calls="sum(calls)",
@@ -55,6 +57,30 @@ def sum_plugin_calls(runs: DataFrame) -> tuple[PluginCalls, ...]:
         maps = {field: counts.get((*key, field), {}) if row[field] else None for field in _COUNTS}
         plugins.append(PluginCalls(**row.asDict() | maps))
     return tuple(sorted(plugins, key=_importance))
+
+
+def added_calls(rows: Sequence[PluginCalls], setup: str) -> PluginCalls:
+    """Adds the rows of one plugin. A count is unknown if it is in any row."""
+    differed = [row.differed for row in rows]
+    return replace(
+        rows[0],
+        setup=setup,
+        calls=sum(row.calls for row in rows),
+        runs=sum(row.runs for row in rows),
+        runs_without_calls=sum(row.runs_without_calls for row in rows),
+        differed=None if None in differed else sum(filter(None, differed)),
+        situations=_added([row.situations for row in rows]),
+        noted=_added([row.noted for row in rows]),
+    )
+
+
+def _added(maps: Sequence[dict[str, int] | None]) -> dict[str, int] | None:
+    total = Counter[str]()
+    for counts in maps:
+        if counts is None:
+            return None
+        total.update(counts)
+    return dict(total)
 
 
 def _importance(plugin: PluginCalls) -> tuple[bool, bool, int, str, str, str]:

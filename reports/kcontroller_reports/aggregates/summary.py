@@ -16,6 +16,7 @@ from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.aggregates.records import Records
+from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.service import Service
 
 #: The number of failures that are shown in full. The tables have all of them.
@@ -33,52 +34,6 @@ FAILING = OUTCOMES[:3]
 
 
 @dataclass(frozen=True, slots=True)
-class Run:
-    campaign: str
-    seed: int | None
-    run: str
-    directory: str
-    setup: str
-    verdict: str
-    parts: dict[str, str | None]
-    coverage: dict[str, int | None]  # `injected_count`, `injected_of`, ...: the counts of each part of the verdict
-    notes: str | None  # explanations of anomalies, such as a clock step
-    unfinished: bool
-    known: str | None  # why the campaign expects its violations
-    reason: str | None  # damaged files, or the details of the verdict's parts
-    overloaded: int  # the number of sessions that expired without a fault
-    backend: str | None
-    zookeeper: str | None
-    kcontroller: str | None
-    python: str | None
-    java: str | None
-    cpus: str | None
-    system: str | None
-    selectors: str | None
-    assignment: str | None
-    kafka_release: str | None  # if the nodes are Kafka brokers
-    kafka_compat: str | None  # the Kafka bugs that built-in nodes reproduce
-    program: str | None  # the command of `[system]`
-    plugins: str | None  # third-party plugins, with their versions
-    campaign_file: str | None
-    mutant: str | None
-    noop_fault: str | None
-    commit: str | None
-    started: str | None
-    ended: str | None
-    duration_us: int | None
-    location: str | None = None  # the directory's absolute path or URL; None for a packed run
-
-    @property
-    def outcome(self) -> str:
-        return "unfinished" if self.verdict == Outcome.UNKNOWN and self.unfinished else self.verdict
-
-    @property
-    def is_known(self) -> bool:
-        return self.verdict == Outcome.VIOLATED and self.known is not None
-
-
-@dataclass(frozen=True, slots=True)
 class Setup:
     """Runs that share all settings that affect figures. `label` has only the settings that differ in the report."""
 
@@ -89,6 +44,8 @@ class Setup:
     counts: dict[str, int]  # the sums of `Run.coverage`
     commit: str | None
     last_started: str | None
+    key: str = ""  # `columns.SETUP_KEY`
+    plugins: str | None = None
 
     @property
     def total(self) -> int:
@@ -114,7 +71,7 @@ class Setup:
 
 _COVERAGE_LABELS = {
     "injected": "faults applied", "operations": "operations succeeded", "observed": "effects observed",
-    "invariants": "invariants exercised", "healed": "faults healed",
+    "healed": "faults healed",
 }  # fmt: skip
 
 
@@ -252,6 +209,7 @@ class Summary:
     plotted: tuple[Run, ...] = ()  # the failures' examples, other failed runs, then one passing run per campaign
     noted: tuple[Run, ...] = ()  # the first SHOWN_NOTES runs with notes
     failures: tuple[Failure, ...] = ()
+    stored_failures: tuple[Failure, ...] = ()  # the open ones that only the store has
     recovery: tuple[Recovery, ...] = ()
     invariants: tuple[Invariant, ...] = ()
     fault_kinds: tuple[FaultKind, ...] = ()

@@ -38,6 +38,7 @@ class Tally:
     with_records: int = 0
     with_plugins: int = 0
     with_service: int = 0
+    key: str = ""
 
 
 def count_runs(rows: DataFrame) -> Summary:
@@ -59,6 +60,7 @@ def count_runs(rows: DataFrame) -> Summary:
         "with_plugins": "count_if(size(result.plugin_calls) > 0)",
         "with_records": "count(result.records.acknowledged)",
         "with_service": f"count_if({HAS_SERVICE_FIGURES})",
+        "key": "max(setup_key)",
     }
     groups = rows.selectExpr("* EXCEPT (setup)", *(f"{value} AS {name}" for name, value in keys.items())).groupBy(*keys)
     (total,) = (
@@ -135,7 +137,9 @@ def _setup(group: Sequence[Tally], differ: Sequence[str]) -> Setup:
         outcomes={outcome: sum(tally.runs for tally in by_outcome[outcome]) for outcome in sorted(by_outcome)},
         counts={name: sum(tally.counts.get(name) or 0 for tally in group) for name in COUNTS},
         commit=facts["commit"],
+        plugins=facts["plugins"],
         last_started=max((tally.last_started for tally in group if tally.last_started), default=None),
+        key=max(tally.key for tally in group),
     )
 
 

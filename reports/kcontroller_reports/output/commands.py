@@ -5,13 +5,15 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from kcontroller_reports.aggregates.summary import Run
+from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS
 
 _BETWEEN_SELECTORS = re.compile(f", (?=(?:{'|'.join(ElectionReason)})=)")  # an option can contain a comma too
 _DIGEST = re.compile(r" \(sha256:[0-9a-f]+\)$")
@@ -35,7 +37,21 @@ def replay_command(directory: str, seed: int | None) -> str | None:
 def reproduce(run: Run) -> Reproduction:
     """Prefers `replay`, which uses the recorded schedule, to `campaign run`, which generates it again from the seed."""
     found = replay(run.directory, run.location, run.seed)
-    return found if found.command else _from_seed(run, found.note)
+    if found.command:
+        return found
+    if (command := _from_seed(run)) is None:
+        return Reproduction(None)
+    needs = [f"commit {run.commit[:10]}" if run.commit else "", f"the plugins {run.plugins}" if run.plugins else ""]
+    versions = f" with {' and '.join(filter(None, needs))}" if any(needs) else ""
+    return Reproduction(command, f"{found.note}, so run its seed again{versions}")
+
+
+def repeat(failure: Failure) -> Reproduction:
+    """Returns a command that needs only the checkout and the report, or else one that needs the run's directory."""
+    run = failure.example
+    if run is None or (command := _from_seed(replace(run, campaign_file=failure.campaign_file))) is None:
+        return replay(failure.directory, failure.location, failure.seed)
+    return Reproduction(command, f"to repeat it at commit {run.commit[:10]}" if run.commit else "to repeat it")
 
 
 def replay(directory: str, location: str | None, seed: int | None) -> Reproduction:
@@ -52,15 +68,17 @@ def replay(directory: str, location: str | None, seed: int | None) -> Reproducti
     return Reproduction(replay_command(directory if same else str(at), seed))
 
 
-def _from_seed(run: Run, why: str) -> Reproduction:
+def _from_seed(run: Run) -> str | None:
     if run.seed is None or not run.campaign_file:
-        return Reproduction(None)
-    from kcontroller_chaos.search.describe import run_command  # slow, and most runs have a directory
+        return None
+    from kcontroller_chaos.search.describe import run_command  # slow, and a passing report seldom needs it
     from kcontroller_chaos.search.spec import RunSpec
 
     choices = (choice.partition("=") for choice in _BETWEEN_SELECTORS.split(run.selectors or "") if choice)
     kafka = _KAFKA.fullmatch(run.kafka_release or "")
     assert kafka is not None
+    # The default with racks differs from the chosen strategy of its name. A run does not show if it chose `striped`.
+    is_implied = run.default_assignment and run.assignment == DEFAULT_WITH_RACKS
     try:
         spec = RunSpec(
             campaign="",
@@ -69,7 +87,7 @@ def _from_seed(run: Run, why: str) -> Reproduction:
             backend=run.backend or "",
             mutant=run.mutant,
             noop_fault=run.noop_fault,
-            assignment=run.assignment,
+            assignment=None if is_implied else run.assignment,
             selectors={reason: choice for reason, _, choice in choices},
             kafka_release=_DIGEST.sub("", kafka["source"]) or None,
             controllers=int(kafka["controllers"]) if kafka["controllers"] else None,
@@ -77,7 +95,7 @@ def _from_seed(run: Run, why: str) -> Reproduction:
         )
         command = run_command(spec)
     except UsageError:  # run.json is damaged, or has a backend of a later release
-        return Reproduction(None)
-    needs = [f"commit {run.commit[:10]}" if run.commit else "", f"the plugins {run.plugins}" if run.plugins else ""]
-    note = f"{why}, so run its seed again" + (f" with {' and '.join(filter(None, needs))}" if any(needs) else "")
-    return Reproduction(command, note)
+        return None
+    # As a part of the spec, the modules would add the import path of this machine.
+    plugins = (shell.join(["--plugin", module]) for module in run.plugin_modules)
+    return " ".join((command, *plugins))

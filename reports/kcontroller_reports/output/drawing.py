@@ -28,7 +28,9 @@ logging.getLogger("matplotlib").setLevel(logging.ERROR)  # keep its warnings out
 
 _NAMES: Final = ("text", "soft", "line", "page", "violated", "zombie")
 KIND_COLOURS: Final = 8  # the size of the colour-blind safe Okabe-Ito palette
-NODE_COLOURS: Final = 12
+#: In degrees, with consecutive ones far apart. Red and green are left to verdicts.
+NODE_HUES: Final = (210, 48, 275, 185, 30, 240, 58, 290, 198, 39, 258, 225)
+NODE_COLOURS: Final = len(NODE_HUES)
 #: Lines only: dots and circles would add hundreds of curves to each plot.
 _HATCHES: Final = ("////", "\\\\\\\\", "----", "xxxx", "||||", "++++", "//", "xx", "")
 

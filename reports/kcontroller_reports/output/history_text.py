@@ -8,6 +8,7 @@ from typing import Final
 
 from kcontroller_reports.aggregates.history_types import (
     Absence,
+    CommitRange,
     Gone,
     History,
     Missing,
@@ -43,6 +44,12 @@ def _at(revision: Revision | Absence) -> str:
     return revision_text(revision.commit, revision.day)
 
 
+def range_text(commits: CommitRange) -> str:
+    """Returns `4f2a91c0ff..9c01d7e2ab (2 commits)`."""
+    count = f" ({pluralize(commits.commits, 'commit')})" if commits.commits else ""
+    return f"{commits.start[:10]}..{commits.end[:10]}{count}"
+
+
 def origin_label(origin: Origin | None) -> str:
     """Returns the state, such as `new` or `back again`. It is empty without earlier runs, as any failure would be new."""
     return "" if origin is None or origin.state == "first seen" else origin.state
@@ -53,17 +60,25 @@ def origin_text(origin: Origin, *, stale: bool = False) -> str:
     first = revision_text(origin.first_commit, origin.first_day)
     since = _at(origin.first_bad) if origin.first_bad else first
     if origin.past:
-        return f"past: {_PAST[origin.past]}; first bad {since}"
+        return f"past: {_PAST[origin.past]}; first failed {since}"
     if origin.gone and origin.state != "flaky":
+        within = f", after {range_text(origin.broke_in)}" if origin.broke_in else ""
         back = f"; back again {_at(origin.returned)}" if origin.returned else ""
-        return f"{_gone(origin.gone)}; first bad {since}{back}"
+        return f"{_gone(origin.gone)}; first failed {since}{within}{back}"
     if origin.state == "first seen":
         return f"first seen {first}; no earlier {'commit' if origin.first_commit else 'day'} was checked for it"
-    start = f"{'back again' if origin.episodes > 1 else 'first bad'} {since}"
+    start = f"{'back again' if origin.episodes > 1 else 'first failed'} {since}"
     stated = f"{origin.state} {since}" if origin.state in APPEARED else f"{origin.state}: {start}"
+    held = origin.last_held
+    if held and origin.broke_in and origin.first_bad:
+        verb = "broke" if held.conclusive else "may have broken"
+        again = " again" if origin.episodes > 1 else ""
+        start = f"{verb}{again} in {range_text(origin.broke_in)}; first failed on {origin.first_bad.day}"
+        stated = f"{origin.state}: {start}"
     parts = [start if stale else stated]
-    if held := origin.last_held:
-        parts.append(f"{'last good' if held.conclusive else 'not seen'} {_at(held)}, {_evidence(held)}")
+    if held:
+        when = f"on {held.day}" if origin.broke_in else _at(held)
+        parts.append(f"{'last good' if held.conclusive else 'not seen'} {when}, {_evidence(held)}")
     if origin.episodes > 1:
         parts.append(f"first seen {first}")
     if origin.gone:
@@ -86,17 +101,20 @@ def _gone(gone: Absence) -> str:
 
 def gone_text(gone: Gone) -> str:
     """Returns `fixed at commit ...: absent in 4 runs; last bad at commit ...`. The caller names the failure."""
-    return f"{_gone(gone.gone)}; last bad {_at(gone.last_bad)}"
+    broke = f"; broke in {range_text(gone.broke_in)}, first failed on {gone.first_bad.day}" if gone.broke_in else ""
+    if gone.fixed_in:
+        return f"fixed in {range_text(gone.fixed_in)}: absent on {gone.gone.day} {_evidence(gone.gone)}{broke}"
+    return f"{_gone(gone.gone)}; last bad {_at(gone.last_bad)}{broke}"
 
 
 def origin_links(origin: Origin) -> list[tuple[str, str]]:
-    """Returns the label and URL of each link of a failure's card."""
-    bad = origin.first_bad
-    good = origin.last_held
+    """Returns the label and URL of each link of a failure."""
+    range_url = origin.broke_in.url if origin.broke_in else None
+    first_url = origin.first_bad.url if origin.first_bad and not range_url else None
     links = (
-        ("commit", origin.commit_url if not bad or bad.url != origin.commit_url else None),
-        ("first bad commit", bad.url if bad else None),
-        ("last good commit", good.url if good and good.conclusive else None),
+        ("commits in the range", range_url),
+        ("first failing commit", first_url),
+        ("tested commit", origin.commit_url if origin.commit_url != first_url else None),
         ("CI job", origin.job_url),
     )
     return [(label, url) for label, url in links if url]

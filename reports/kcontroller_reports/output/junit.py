@@ -16,7 +16,8 @@ from xml.etree import ElementTree
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.history_types import Missing
-from kcontroller_reports.aggregates.summary import Run, Setup
+from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.summary import Setup
 from kcontroller_reports.output.commands import replay_command
 from kcontroller_reports.output.history_text import missing_text
 from kcontroller_reports.tables import PARTS

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from textwrap import indent
 from urllib.parse import quote
 
 from kcontroller_reports.aggregates.summary import Summary
-from kcontroller_reports.formatting import capitalize_first
+from kcontroller_reports.formatting import MAX_COMMAND, capitalize_first
 from kcontroller_reports.output.history_text import night_text
 from kcontroller_reports.output.overview import FailureLines, Overview
 from kcontroller_reports.output.sections import Section
@@ -34,18 +34,19 @@ _SQUARES = {"violated": "🟥", "unknown": "🟨", "known": "🟦", "held": "�
 def report_md(
     summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "", sections: Sequence[Section] = ()
 ) -> str:
-    """Returns at most `limit` bytes: the verdict, what changed, the failures and the tables, as far as they fit."""
+    """Returns at most `limit` bytes: the verdict, the failures, what changed and the tables, as far as they fit."""
     current = [_failure(failure) for failure in overview.failures if not failure.past]
     past = [_failure(failure) for failure in overview.failures if failure.past]
     more = overview.failure_count - len(overview.failures)
     parts = {
-        "headings": [_head(summary, overview)],
+        "headings": [_head(overview)],
+        "failures": [("## Open failures\n\n" if number == 0 else "") + text for number, text in enumerate(current)],
+        "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
+        "overviews": [("## Runs\n\n" if current else "") + _runs(summary, overview)],
         "limit tables": [table_md(overview.limits)] if overview.limits.rows else [],
         "plugin tables": [
             table_md(table) for table in (overview.plugin_calls, overview.plugin_situations) if table.rows
         ],
-        "failures": [("## Failures\n\n" if number == 0 else "") + text for number, text in enumerate(current)],
-        "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "comparison sections": [comparisons] if comparisons else [],
         "folded sections": ["## Details\n\n", *_folds(summary, overview, past), *map(_section, sections)],
     }
@@ -83,7 +84,7 @@ def _append(file_path: Path, text_within: Callable[[int], str]) -> None:
 
 def code_block(text: str) -> str:
     """Returns a code block with one shell command."""
-    return _fenced(printable(text), "sh")
+    return _fenced(printable(text, MAX_COMMAND), "sh")
 
 
 def _fenced(text: str, language: str) -> str:
@@ -111,7 +112,14 @@ def _fold(title: str, headline: str, body: str) -> str:
     return f"<details><summary>{label}</summary>\n\n{body}</details>\n\n"
 
 
-def _head(summary: Summary, overview: Overview) -> str:
+def _head(overview: Overview) -> str:
+    status = overview.status
+    verdicts = escape(status.latest) or ", ".join(text for _, text in overview.verdicts)
+    headline = ", ".join(filter(None, (status.unfixed, verdicts, status.missing)))
+    return _paragraphs(f"# {escape(overview.title)}: {headline}", *map(escape, status.gaps), escape(status.failures))
+
+
+def _runs(summary: Summary, overview: Overview) -> str:
     verdicts = ", ".join(text for _, text in overview.verdicts)
     status = overview.status
     nights = summary.history.nights
@@ -120,11 +128,8 @@ def _head(summary: Summary, overview: Overview) -> str:
         f"- **{capitalize_first(news.state)}:** {escape(news.title)}, {escape(news.detail)}" for news in status.news
     ]
     return _paragraphs(
-        f"# {escape(overview.title)}: {', '.join(filter(None, (escape(status.latest) or verdicts, status.missing)))}",
-        *map(escape, status.gaps),
         f"Over all commits: {verdicts}." if status.latest else "",
         f"{escape(nights[0].day)} {squares} {escape(night_text(nights[-1]))}" if nights else "",
-        escape(status.failures),
         "\n".join([*news, *(f"- {escape(line)}" for line in status.changes)]),
         " · ".join(escape(part) for part in overview.header),
         *(f"Tested: {escape(words)}." for _, words in overview.coverage if len(overview.coverage) == 1),
@@ -150,10 +155,16 @@ def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[st
 def _failure(failure: FailureLines) -> str:
     title = f"{failure.number}. **{escape(failure.title)}** ({OUTCOME_WORDS[failure.outcome]})\n"
     links = " · ".join(f"[{label}]({quote(url, safe=':/?=&#%+@')})" for label, url in failure.links)
-    details = [*map(escape, failure.details), *[links] * bool(links)]
-    command = "".join(f"   {line}\n" for line in code_block(failure.command).splitlines()) if failure.command else ""
-    call = indent(_fenced("\n".join(failure.failed_call), "text"), "   ") if failure.failed_call else ""
-    return title + "".join(f"   - {detail}\n" for detail in details) + f"\n{call}{command}\n"
+    brief = [*map(escape, failure.details[: failure.brief]), *[links] * bool(links)]
+    command = code_block(failure.command) if failure.command else ""
+    call = _fenced("\n".join(failure.failed_call), "text") if failure.failed_call else ""
+    details = _bullets(map(escape, failure.details[failure.brief :]))
+    body = f"{_bullets(brief)}{command}\n{_fold('Details', '', details + call)}"
+    return title + indent(body, " " * len(f"{failure.number}. "))
+
+
+def _bullets(lines: Iterable[str]) -> str:
+    return "".join(f"- {line}\n" for line in lines) + "\n"
 
 
 def _section(section: Section) -> str:

@@ -12,11 +12,15 @@ from dataclasses import dataclass, replace
 from kcontroller_chaos.analysis.failed_calls import call_lines
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Seeds, Summary
+from kcontroller_reports.aggregates.origins import grouped
+from kcontroller_reports.aggregates.plugin_calls import added_calls
+from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import seconds
-from kcontroller_reports.output.commands import Reproduction, replay, reproduce
+from kcontroller_reports.output.causes import by_cause, message_of, title_of
+from kcontroller_reports.output.commands import Reproduction, repeat
 from kcontroller_reports.output.history_text import occurrence_text, origin_links
 from kcontroller_reports.output.screen import Block, fit, table, wrap
+from kcontroller_reports.output.setup_labels import shared_settings
 from kcontroller_reports.output.status import (
     OUTCOME_WORDS,
     Finding,
@@ -24,8 +28,8 @@ from kcontroller_reports.output.status import (
     Verdicts,
     build_status,
     current_setups,
-    failure_title,
     findings,
+    setup_key,
     verdicts,
 )
 from kcontroller_reports.output.summary_tables import NO_END_NOTE, RECOVERY_ENDS, Tables
@@ -40,6 +44,7 @@ SHOWN_SETUPS = 4
 SHOWN_LIMITS = 12
 _MAX_FAILURES = 500
 _MAX_FAULTS = 4
+_MAX_OTHER_SETUPS = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,13 +52,15 @@ class FailureLines:
     number: int
     failure: Failure
     title: str
+    message: str  # a plugin's exception, or what the invariant saw
+    frequency: str  # in how many runs of which setups
     past: bool
     state: str  # such as `new`; empty without a history
     since: str
     occurrences: str  # its campaigns and seeds
     links: tuple[tuple[str, str], ...]  # (label, URL)
     details: tuple[str, ...]
-    brief: int  # the number of details that say how often, since when and what the command needs
+    brief: int  # the number of details that say what broke, since when and how often
     reproduction: Reproduction
 
     @property
@@ -94,25 +101,22 @@ class Overview:
 
 def build_overview(summary: Summary) -> Overview:
     current = current_setups(summary)[:SHOWN_SETUPS]
-    found = findings(summary)
+    found = by_cause(findings(summary))
     tables = Tables(summary)
+    plugins = Tables(_without_defaults(summary))
     recovery = tables.recovery()
     by_setup = {setup.label: [row for row in recovery.rows if row.setup == setup.name] for setup in current}
-    samples = {run.setup: run for run in (*summary.runs, *summary.plotted)}
     return Overview(
         title=_named("campaign", summary.facts["campaign"]),
         header=_header(summary),
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found),
         limits=_of_current_setups(summary, tables.limits()),
-        plugin_calls=_of_current_setups(summary, tables.plugin_calls()),
-        plugin_situations=_of_current_setups(summary, tables.plugin_situations()),
+        plugin_calls=plugins.plugin_calls().cut(SHOWN_LIMITS),
+        plugin_situations=plugins.plugin_situations().cut(SHOWN_LIMITS),
         setups=tables.setups(),
         coverage=tuple((setup.label, ", ".join(setup.coverage)) for setup in current if setup.coverage),
-        failures=tuple(
-            _failure(number, finding, samples.get(finding.setup.name))
-            for number, finding in enumerate(found[:_MAX_FAILURES], 1)
-        ),
+        failures=tuple(_failure(number, same) for number, same in enumerate(found[:_MAX_FAILURES], 1)),
         failure_count=len(found),
         recovery=tuple((label, replace(recovery, rows=rows)) for label, rows in by_setup.items() if rows),
         remarks=summary.remarks,
@@ -123,49 +127,65 @@ def _of_current_setups(summary: Summary, whole: Table) -> Table:
     current = {setup.name for setup in current_setups(summary)}
     rows = [row for row in whole.rows if row.setup in current]
     columns = [column for column in whole.columns if column.key != "setup" or len(current) > 1]
-    return replace(whole, columns=columns, rows=rows[:SHOWN_LIMITS], omitted=len(rows[SHOWN_LIMITS:]))
+    return replace(whole, columns=columns, rows=rows).cut(SHOWN_LIMITS)
+
+
+def _without_defaults(summary: Summary) -> Summary:
+    """Merges the current setups that differ only in a default, and adds up their plugin calls."""
+    groups = grouped(current_setups(summary), lambda setup: (setup_key(setup), setup.commit, setup.plugins))
+    setups = []
+    calls = []
+    for alike in groups.values():
+        label = shared_settings(setup.label for setup in alike) if len(groups) > 1 else ""
+        setups.append(replace(alike[0], label=label))
+        names = {setup.name for setup in alike}
+        rows = (row for row in summary.plugin_calls if row.setup in names)
+        by_plugin = grouped(rows, lambda row: (row.label, row.options))
+        calls += [added_calls(same, alike[0].name) for same in by_plugin.values()]
+    return replace(summary, setups=tuple(setups), plugin_calls=tuple(calls))
 
 
 def overview_text(overview: Overview, *, width: int = 118) -> str:
     """Formats the overview for one terminal screen, without a final newline. Control characters are escaped."""
     omitted = ["setups"] if len(overview.setups.rows) > SHOWN_SETUPS else []
-    omitted += ["limits"] if overview.limits.omitted else []
-    totals = {"limits": len(overview.limits.rows) + overview.limits.omitted}
+    totals = {"failures": overview.failure_count}
+    for topic, content in (("limits", overview.limits), ("plugin calls", overview.plugin_calls)):
+        warnings = sum(bool(content.warns(row)) for row in content.rows)
+        totals[f"warnings on {topic}"] = warnings
+        totals[topic] = len(content.rows) - warnings + content.omitted
+        if content.omitted:
+            omitted.append(topic)
     return fit(list(_blocks(overview, width)), width=width, height=SCREEN_LINES, omitted=omitted, totals=totals)
 
 
 def _blocks(overview: Overview, width: int) -> Iterator[Block]:
-    """Ranks the status first, then three failures with their commands, the first one's details, and the figures."""
+    """Ranks the status first, then three failures with their commands, warnings, details and figures."""
     status = overview.status
     yield Block(0, "header", wrap("kcontroller  " + "  ·  ".join((overview.title, *overview.header)), width))
     counts = " · ".join(text for _, text in overview.verdicts)
     for label, text in (
-        ("VERDICT", " · ".join(filter(None, (status.latest or counts, status.missing)))),
+        ("VERDICT", " · ".join(filter(None, (status.unfixed, status.latest or counts, status.missing)))),
         ("OVERALL", counts if status.latest else ""),
         ("FAILURES", status.failures),
         ("STORE", status.store),
     ):
         yield Block(0, label.lower(), wrap(f"{label}  {text}", width) if text else [])
+    for failure in overview.failures[:SCREEN_LINES]:  # more cannot fit
+        yield from _failure_blocks(failure, width)
     for line in status.gaps:
-        yield Block(2, "missing runs", wrap(line, width))
+        yield Block(1, "missing runs", wrap(line, width))
     for line in (
-        *(f"{news.state}: {news.title}, {news.detail}" for news in status.news if not news.number),
+        *(f"{news.state}: {news.title}, {news.detail}" for news in status.news),
         *status.changes,
     ):
         yield Block(3, "changes", wrap(line, width))
-    if overview.limits.rows:
-        titles, worst, *others = table(overview.limits)
-        yield Block(3, "limits", [titles, worst])
-        yield from (Block(6, "limits", [line]) for line in others)
-    if overview.plugin_calls.rows:
-        yield Block(4, "plugin calls", table(overview.plugin_calls, without="options"))
+    yield from _table_blocks("limits", overview.limits)
+    yield from _table_blocks("plugin calls", overview.plugin_calls)
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
     for number, (setup, coverage) in enumerate(overview.coverage):
         text = f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}"
         yield Block(9 if number else 7, "coverage", wrap(text, width))
-    for failure in overview.failures[:SCREEN_LINES]:  # more cannot fit
-        yield from _failure_blocks(failure, width)
     for number, (setup, recovery) in enumerate(overview.recovery):
         title = f"Recovery{f' with {setup}' if setup else ''}"
         head = wrap(title if number else f"{title} ({RECOVERY_ENDS})", width)
@@ -174,20 +194,31 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield Block(9, "recovery", wrap(NO_END_NOTE, width, indent=0))
 
 
+def _table_blocks(topic: str, content: Table) -> Iterator[Block]:
+    """Yields a block for each row. The first one has the titles."""
+    if not content.rows:
+        return
+    titles, *lines = table(content, without="options")
+    for number, (row, line) in enumerate(zip(content.rows, lines, strict=True)):
+        text = [line] if number else [titles, line]
+        if content.warns(row):
+            yield Block(3, f"warnings on {topic}", text)
+        else:
+            yield Block(6, topic, text, continues=number > 0)
+
+
 def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
     def lines(details: Sequence[str], most: int) -> list[str]:
         return [line for detail in details for line in wrap(f"     {detail}", width, indent=7, most=most)]
 
     first = failure.number == 1 and not failure.past
-    rank = 1 if first else 4 if failure.number <= 3 else 5
+    rank = 1 if first else 2 if failure.number <= 3 and not failure.past else 5
     known = f" ({OUTCOME_WORDS['known']})" if failure.outcome == "known" else ""
     title = wrap(f"  {failure.number}. {failure.title}{known}", width, indent=5, most=1 + first)
-    command = [f"     -> {failure.command}"] if failure.command and len(failure.command) < 3 * width else []
+    command = [f"     -> {failure.command}"] if failure.command and len(failure.command) < 5 * width else []
     yield Block(rank, "failures", [*title, *lines(failure.details[: failure.brief], 2), *command])
     if not failure.past:
-        frames = [line.strip() for line in failure.failed_call if line.startswith("  File ")]
-        details = [*failure.details[failure.brief :], *frames[-1:]]
-        yield Block(2 if first else 10, "details", lines(details, 1), continues=True)
+        yield Block(4 if first else 10, "details", lines(failure.details[failure.brief :], 1), continues=True)
 
 
 def _header(summary: Summary) -> tuple[str, ...]:
@@ -249,31 +280,36 @@ def _seeds(seeds: Seeds) -> str:
     return f"seeds {', '.join(map(str, seeds.first))}" if seeds.count == len(seeds.first) else f"{seeds.count} seeds"
 
 
-def _failure(number: int, finding: Finding, sample: Run | None) -> FailureLines:
+def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
+    finding, *others = same
     failure = finding.failure
-    setup = finding.setup
     origin = finding.origin
-    occurrences = "; ".join(map(occurrence_text, origin.occurrences)) if origin else ""
+    occurrences = "; ".join(map(occurrence_text, finding.occurrences))
     faults = list(failure.faults[-_MAX_FAULTS:])
     if len(failure.faults) > _MAX_FAULTS:
         faults.insert(0, f"{len(failure.faults) - _MAX_FAULTS} earlier")
     after = [f"{plain_name(consequence.invariant)} (in {consequence.runs})" for consequence in failure.consequences]
-    reproduction = _reproduction(failure, sample)
-    runs = f"in {failure.runs} of {pluralize(setup.total, 'run')}{f' with {setup.label}' if setup.label else ''}"
-    brief = [f"{runs}, first in {failure.directory}", finding.since, reproduction.note]
+    reproduction = repeat(failure)
+    message = message_of(failure)
+    seen = plain_text(failure.seen or "")
+    frequency = _frequency(finding, others)
+    brief = [message, finding.since, "; ".join(filter(None, (frequency, reproduction.note)))]
     details = [
+        f"example: {failure.directory}",
         f"runs: {occurrences}" if occurrences else "",
         f"known: the campaign expects it in {failure.known} of them" if failure.known else "",
         f"faults: {' + '.join(faults)}" if faults else "",
         f"where: {failure.where}" if failure.where else "",
         f"expected: {failure.expected}" if failure.expected else "",
-        f"seen: {plain_text(failure.seen)}" if failure.seen else "",
+        f"seen: {seen}" if seen not in message else "",
         f"also violated later: {', '.join(after)}" if after else "",
     ]
     return FailureLines(
         number=number,
         failure=failure,
-        title=failure_title(failure.verdict, failure.cause),
+        title=title_of(failure),
+        message=message,
+        frequency=frequency,
         past=finding.past,
         state=finding.state,
         since=finding.since,
@@ -285,16 +321,13 @@ def _failure(number: int, finding: Finding, sample: Run | None) -> FailureLines:
     )
 
 
-def _reproduction(failure: Failure, sample: Run | None) -> Reproduction:
-    """`sample` is any run of the failure's setup. It has the selectors and plugins, which a Failure lacks."""
-    if sample is None:
-        return replay(failure.directory, failure.location, failure.seed)
-    return reproduce(
-        replace(
-            sample,
-            directory=failure.directory,
-            location=failure.location,
-            seed=failure.seed,
-            campaign_file=failure.campaign_file,
-        )
-    )
+def _frequency(first: Finding, others: Sequence[Finding]) -> str:
+    texts = []
+    for finding in (first, *others[:_MAX_OTHER_SETUPS]):
+        setup = f" with {finding.label}" if finding.label else ""
+        state = finding.state if finding.state != first.state else ""
+        remark = finding.last_run or state
+        texts.append(finding.frequency + (f" ({remark})" if remark else "") + setup)
+    if more := others[_MAX_OTHER_SETUPS:]:
+        texts.append(f"in {pluralize(len(more), 'more setup')}")
+    return "; also ".join(texts)

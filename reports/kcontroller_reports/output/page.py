@@ -22,7 +22,7 @@ from kcontroller_reports.formatting import milliseconds
 from kcontroller_reports.output import history, history_text, run_tables
 from kcontroller_reports.output.comparisons import comparisons_html
 from kcontroller_reports.output.descriptions import describe, descriptions
-from kcontroller_reports.output.drawing import NODE_COLOURS, FaultStyles
+from kcontroller_reports.output.drawing import NODE_HUES, FaultStyles
 from kcontroller_reports.output.overview import Overview
 from kcontroller_reports.output.plots import WIDE, nearest_rank, recovery_svg
 from kcontroller_reports.output.run_details import RunDetails, build_run_details
@@ -88,7 +88,9 @@ def page_html(
 
 
 def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
-    verdicts = *(text for _, text in overview.verdicts), overview.status.missing
+    status = overview.status
+    verdicts = status.unfixed, *(text for _, text in overview.verdicts), status.missing
+    unfixed = [failure.outcome for failure in overview.failures if not failure.past]
     return {
         "title": f"{overview.title}: {', '.join(filter(None, verdicts))}",
         "overview": overview,
@@ -101,9 +103,9 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
         "verdict_words": VERDICTS,
         "unfolded_failure": next((failure.number for failure in overview.failures if failure.unexpected), None),
         "outcome_words": OUTCOME_WORDS,
-        "banner": banner_outcome(overview.status.verdicts or overview.verdicts, missing=bool(overview.status.missing)),
+        "banner": banner_outcome(status.verdicts or overview.verdicts, missing=bool(status.missing), unfixed=unfixed),
         "plotted_partitions": WIDE.partitions,
-        "node_hues": node_hues(NODE_COLOURS),
+        "node_hues": NODE_HUES,
         "history": history,
         "words": history_text,
         "run_tables": run_tables,
@@ -151,11 +153,6 @@ def _recovery_plot(label: str, rows: Sequence[Recovery], kinds: FaultStyles) -> 
     plot = recovery_svg({row.fault: row.times for row in rows}, {row.fault: row.n for row in rows}, kinds)
     cells = [[row.fault, *(milliseconds(nearest_rank(row.times, part / 4)) for part in range(5))] for row in rows]
     return label, plot, text_table(("fault", "min", "p25", "p50", "p75", "max"), cells, ["first name", *["number"] * 5])
-
-
-def node_hues(count: int) -> list[int]:
-    """Returns hues in degrees, with consecutive ones far apart."""
-    return [round(205 + 137.5 * number) % 360 for number in range(count)]
 
 
 def _environment(summary: Summary) -> Table:

@@ -12,9 +12,10 @@ from kcontroller_chaos.analysis.failed_calls import without_call
 from kcontroller_chaos.checking import Outcome, plain_name
 from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.listing import example_rank
-from kcontroller_reports.aggregates.summary import SHOWN_FAILURES, Fault, Run, Summary
+from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.summary import SHOWN_FAILURES, Fault, Summary
 from kcontroller_reports.output.clients_plot import clients_svg
-from kcontroller_reports.output.commands import Reproduction, reproduce
+from kcontroller_reports.output.commands import Reproduction, replay, reproduce
 from kcontroller_reports.output.drawing import FaultStyles
 from kcontroller_reports.output.overview import FailureLines, Overview
 from kcontroller_reports.output.plots import NARROW, WIDE, View, timeline_svg
@@ -68,6 +69,7 @@ class Card:
     around: WindowView | None
     consequences: tuple[tuple[Consequence, WindowView | None], ...]
     anchor: str | None
+    replay: Reproduction
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +147,7 @@ def _card(lines: FailureLines, faults: tuple[Fault, ...], plot_of_run: RunPlot |
             for consequence in failure.consequences[:_MAX_CONSEQUENCES]
         ),
         anchor=plot_of_run.anchor if plot_of_run else None,
+        replay=replay(failure.directory, failure.location, failure.seed),
     )
 
 

@@ -54,7 +54,7 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
             cut.append(block.topic)
     lines = [_safe(line) for index, block in enumerate(blocks) if index in kept for line in block.lines]
     if not complete:
-        lines += wrap(f"More in report.html: {', '.join(map(name, dict.fromkeys((*omitted, *cut))))}", width, most=1)
+        lines += wrap(f"More in report.html: {', '.join(map(name, dict.fromkeys((*cut, *omitted))))}", width, most=1)
     return "\n".join(lines)
 
 

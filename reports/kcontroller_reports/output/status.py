@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from kcontroller_chaos.checking import Outcome, plain_text
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import Gone, Night, Origin
+from kcontroller_reports.aggregates.history_types import Night, Occurrence, Origin
+from kcontroller_reports.aggregates.origins import MAX_SEEDS, grouped
 from kcontroller_reports.aggregates.summary import Setup, Summary
 from kcontroller_reports.formatting import shorten
 from kcontroller_reports.output import history_text as words
+from kcontroller_reports.output.setup_labels import own_settings, shared_settings
 from pytest_kcontroller.model.wording import pluralize
 
 _PLUGINS = re.compile(r" · plugins .*")  # a failure stays the same when a plugin is edited
-_SHOWN_NEWS = 4  # of failures that appeared, and of those that are gone
+_SHOWN_NEWS = 4
 #: Worst first. Unfinished runs come last, because they are no evidence about the system.
 OUTCOME_WORDS = {
     "violated": "violated", "unknown": "unknown", "environment": "environment", "known": "violated as expected",
@@ -31,22 +33,25 @@ class Finding:
     """The newest failure with a given cause and settings. It stands for the same failure at earlier commits."""
 
     failure: Failure
-    setup: Setup
+    setup_key: str
     past: bool
     origin: Origin | None
     since: str
     state: str = ""  # such as `new`; empty without a history, or if it appeared before the last tested night
+    earlier: bool = False  # the runs that the verdict counts do not have it
+    frequency: str = ""  # such as `in 2 of 4 runs`
+    label: str = ""  # of its setups; empty if the report has no others
+    last_run: str = ""  # when the campaign of an earlier failure last ran
+    occurrences: tuple[Occurrence, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class News:
-    """A failure that appeared or is gone. `number` is its place in the list of failures, if it is current."""
+    """A failure that is gone."""
 
     state: str
     title: str
     detail: str
-    number: int | None = None
-    known: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +64,7 @@ class Status:
     news: tuple[News, ...]
     changes: tuple[str, ...]  # the number of further news, flagged trends and flaky seeds
     store: str
+    unfixed: str  # how many open failures the verdict does not count
 
     @property
     def latest(self) -> str:
@@ -83,21 +89,93 @@ def _latest(summary: Summary) -> Setup | None:
 
 
 def findings(summary: Summary) -> list[Finding]:
-    """Returns the current failures, worst first, then the past ones, most recent first."""
+    """Returns the open failures, worst first, then the past ones, most recent first."""
+    found = _reported(summary)
+    listed = {(_identity(finding), finding.failure.outcome) for finding in found if not finding.past}
+    found += [finding for finding in _stored(summary) if (_identity(finding), finding.failure.outcome) not in listed]
+    unfixed = {entry.origin.identity: entry for entry in summary.history.grouped.open}
+
+    def with_last_run(finding: Finding) -> Finding:
+        entry = unfixed.get(_identity(finding))
+        if entry is None or not finding.earlier:
+            return finding
+        last_run = f"its campaign {shorten(entry.campaign, 40)} last ran with this setup on {entry.last_ran}"
+        return replace(finding, last_run=last_run)
+
+    current = [with_last_run(finding) for finding in found if not finding.past]
+    current.sort(key=lambda finding: _severity(finding.failure.outcome))
+    return [*current, *(finding for finding in found if finding.past)]
+
+
+def _severity(outcome: str) -> int:
+    return list(OUTCOME_WORDS).index(outcome)
+
+
+def _identity(finding: Finding) -> tuple[str, str, str]:
+    return finding.setup_key, finding.failure.verdict, finding.failure.cause_key or finding.failure.cause
+
+
+def setup_key(setup: Setup) -> str:
+    return setup.key or _PLUGINS.sub("", setup.without_commit)
+
+
+def _reported(summary: Summary) -> list[Finding]:
     setups = {setup.name: setup for setup in _newest_first(summary)}
     current = {setup.name for setup in current_setups(summary)}
-    age = {name: place for place, name in enumerate(setups)}
-    newest_first = sorted(summary.failures, key=lambda failure: age[failure.setup])
-    distinct: dict[tuple[str, str, str], Finding] = {}
-    for failure in (*(failure for failure in summary.failures if failure.setup in current), *newest_first):
-        setup = setups[failure.setup]
-        key = (_PLUGINS.sub("", setup.without_commit), failure.verdict, failure.cause_key or failure.cause)
-        if key not in distinct:
-            origin = summary.history.origin(setup.name, failure.verdict, failure.cause_key)
-            distinct[key] = _finding(
-                failure, setup, origin, summary.history.nights, superseded=setup.name not in current
-            )
-    return sorted(distinct.values(), key=lambda finding: finding.past)
+    age = {name: -1 if name in current else place for place, name in enumerate(setups)}
+    origins = {(origin.setup, *origin.identity): origin for origin in summary.history.grouped.origins}
+    found = []
+    for failure in sorted(summary.failures, key=lambda failure: age[failure.setup]):
+        origin = origins.get((failure.setup, failure.setup_key, failure.verdict, failure.cause_key))
+        superseded = failure.setup not in current
+        found.append(_finding(failure, setups[failure.setup], origin, summary.history.nights, superseded=superseded))
+    return [_merged(same, setups) for same in grouped(found, _identity).values()]
+
+
+def _merged(same: Sequence[Finding], setups: Mapping[str, Setup]) -> Finding:
+    """Returns the newest finding, with the runs of all setups that have its key and commit."""
+    newest = min(same, key=lambda finding: finding.past)
+    commit = setups[newest.failure.setup].commit
+    parts = [finding for finding in same if setups[finding.failure.setup].commit == commit]
+    failed = {part.failure.setup for part in parts}
+    at_commit = (setup for setup in setups.values() if setup.commit == commit)
+    alike = [setup for setup in at_commit if setup.name in failed or setup_key(setup) == newest.setup_key]
+    runs = sum(part.failure.runs for part in parts)
+    occurrences = (occurrence for part in parts if part.origin for occurrence in part.origin.occurrences)
+    by_campaign = grouped(occurrences, lambda occurrence: occurrence.campaign)
+    return replace(
+        newest,
+        failure=replace(newest.failure, runs=runs, known=sum(part.failure.known for part in parts)),
+        frequency=f"in {runs} of {pluralize(sum(setup.total for setup in alike), 'run')}",
+        label=shared_settings(setup.label for setup in alike) if len(alike) < len(setups) else "",
+        occurrences=tuple(_added(by_campaign[campaign]) for campaign in sorted(by_campaign)),
+    )
+
+
+def _added(parts: Sequence[Occurrence]) -> Occurrence:
+    seeds = sorted({seed for part in parts for seed in part.seeds})
+    omitted = len(seeds[MAX_SEEDS:]) + sum(part.seeds_omitted for part in parts)
+    return Occurrence(parts[0].campaign, sum(part.runs for part in parts), tuple(seeds[:MAX_SEEDS]), omitted)
+
+
+def _stored(summary: Summary) -> Iterator[Finding]:
+    origins = [entry.origin for entry in summary.history.grouped.open]
+    by_failure = {(origin.setup, origin.verdict, origin.cause_key): origin for origin in origins}
+    keys = {*map(setup_key, summary.setups), *(origin.setup_key for origin in origins)}
+    for failure in summary.stored_failures:
+        origin = by_failure[failure.setup, failure.verdict, failure.cause_key]
+        yield Finding(
+            failure=failure,
+            setup_key=origin.setup_key,
+            past=False,
+            origin=origin,
+            since=words.origin_text(origin, stale=True),
+            state="still open",
+            earlier=True,
+            frequency=f"in {pluralize(failure.runs, 'earlier run')}",
+            label=own_settings(origin.setup_key, keys) if len(keys) > 1 else "",
+            occurrences=origin.occurrences,
+        )
 
 
 def _finding(
@@ -107,14 +185,14 @@ def _finding(
 
     A failure of the report's last commit is never past, even if the store has a later commit that fixes it.
     """
+    key = failure.setup_key or setup_key(setup)
     if origin:
-        ended = origin.state == "past" or (origin.gone is not None and origin.gone.ends_failure and not origin.returned)
-        past = ended and (superseded or not setup.commit)
+        past = origin.has_ended and (superseded or not setup.commit)
         later = any(night.reported and night.commit == setup.commit and night.day > origin.last_day for night in nights)
         stale = origin.state in words.APPEARED and (superseded or later)
         state = "" if stale else words.origin_label(origin)
-        return Finding(failure, setup, past, origin, words.origin_text(origin, stale=stale), state)
-    return Finding(failure, setup, superseded, None, f"last seen at {_commit(setup)}" if superseded else "")
+        return Finding(failure, key, past, origin, words.origin_text(origin, stale=stale), state, superseded)
+    return Finding(failure, key, superseded, None, f"last seen at {_commit(setup)}" if superseded else "")
 
 
 def failure_title(verdict: str, cause: str) -> str:
@@ -128,49 +206,37 @@ def night_outcome(night: Night) -> str:
     return "unknown" if night.inconclusive or night.missing else "known" if night.known else "held"
 
 
-def banner_outcome(counts: Verdicts, *, missing: bool) -> str:
-    """Returns the worst outcome. A missing or unfinished run keeps the others from passing."""
-    (worst, _), *others = counts
-    incomplete = missing or "unfinished" in dict(others)
+def banner_outcome(counts: Verdicts, *, missing: bool, unfixed: Iterable[str] = ()) -> str:
+    """Returns the worst outcome of the runs and the open failures. A missing or unfinished run keeps it from passing."""
+    outcomes = dict(counts)
+    worst = min((*outcomes, *unfixed), key=_severity)
+    incomplete = missing or "unfinished" in outcomes
     return "unknown" if incomplete and worst in ("known", "held") else worst
 
 
-def _news(summary: Summary, found: Sequence[Finding]) -> tuple[list[News], list[News]]:
-    """Returns the failures that are new or back again, and those that are gone. A cause in several setups names its own."""
-    setups: dict[tuple[str, str], set[str]] = {}
-    for verdict, cause_key, name in (
-        *((finding.failure.verdict, finding.failure.cause_key, finding.setup.without_commit) for finding in found),
-        *((old.verdict, old.cause_key, old.setup) for old in summary.history.gone),
-    ):
-        setups.setdefault((verdict, cause_key), set()).add(_PLUGINS.sub("", name))
-
-    def titled(failure: Failure | Gone, cause: str, setup: str) -> str:
-        several = len(setups[failure.verdict, failure.cause_key]) > 1
-        where = f" with {shorten(_PLUGINS.sub('', setup), 100)}" if several else ""
-        return shorten(failure_title(failure.verdict, cause), 100) + where
-
-    appeared: list[News] = []
-    gone: list[News] = []
-    for number, finding in enumerate(found, 1):
-        if finding.origin and finding.state in words.APPEARED:
-            first = finding.origin.first_bad
-            commit, day = (
-                (first.commit, first.day) if first else (finding.origin.first_commit, finding.origin.first_day)
-            )
-            title = titled(finding.failure, finding.failure.cause, finding.setup.without_commit)
-            detail = f"first bad {words.revision_text(commit, day)}"
-            appeared.append(News(finding.origin.state, title, detail, number, finding.failure.outcome == "known"))
-    for old in summary.history.gone:
-        title = titled(old, old.cause_key, old.setup)
-        gone.append(News(old.state, title, words.gone_text(old).removeprefix(f"{old.state} ")))
-    return appeared, gone
+def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
+    """Returns the failures that are gone. One names its setup unless its cause is gone alike from all of them."""
+    still_open = {_identity(finding) for finding in found if not finding.past}
+    gone = (old for old in summary.history.grouped.gone if (old.setup, old.verdict, old.cause_key) not in still_open)
+    news = []
+    for cause, same in grouped(gone, lambda old: (old.verdict, old.cause_key)).items():
+        failing = [identity[0] for identity in still_open if identity[1:] == cause]
+        setups = [*failing, *(old.setup for old in same)]
+        alike = not failing and len({(old.state, old.gone.commit) for old in same}) == 1
+        for old in same[:1] if alike else same:
+            where = "" if alike else f"with {own_settings(old.setup, setups)}, "
+            detail = words.gone_text(old).removeprefix(f"{old.state} ")
+            news.append(News(old.state, shorten(failure_title(*cause), 100), where + detail))
+    return sorted(news, key=lambda entry: entry.state == "fixed")
 
 
 def _commit(setup: Setup) -> str:
     return f"commit {(setup.commit or '')[:10]}" + (f" ({setup.last_started[:10]})" if setup.last_started else "")
 
 
-def build_status(summary: Summary, found: Sequence[Finding]) -> Status:
+def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Status:
+    """`causes` are the findings, grouped by `by_cause`."""
+    found = [same[0] for same in causes]
     latest = _latest(summary)
     tested = {setup.name: setup for setup in summary.setups if latest and setup.commit == latest.commit}
     outcomes = sum((Counter(setup.outcomes) for setup in tested.values()), Counter[str]())
@@ -178,19 +244,20 @@ def build_status(summary: Summary, found: Sequence[Finding]) -> Status:
         failure.known for failure in summary.failures if failure.setup in tested and failure.verdict == Outcome.VIOLATED
     )
     missing = sum(gap.runs for gap in summary.history.missing if not latest or gap.commit in (None, latest.commit))
-    appeared, gone = _news(summary, found)
-    news = (*appeared[:_SHOWN_NEWS], *gone[:_SHOWN_NEWS])
-    more = len(appeared) + len(gone) - len(news)
-    further = [f"{pluralize(more, 'more failure')} appeared or disappeared; see summary.json"] if more else []
+    news = _news(summary, [finding for same in causes for finding in same])
+    more = len(news[_SHOWN_NEWS:])
+    further = [f"{pluralize(more, 'more failure')} disappeared; see summary.json"] if more else []
+    unfixed = sum(finding.earlier and not finding.past for finding in found)
     return Status(
         commit=f"last tested {_commit(latest)}" if latest else "",
         verdicts=verdicts(outcomes, known) if latest else (),
         failures=_failures(found),
         missing=words.missing_label(missing),
         gaps=tuple(words.missing_lines(summary.history)),
-        news=news,
+        news=tuple(news[:_SHOWN_NEWS]),
         changes=(*further, *words.history_lines(summary.history)),
         store=_store(summary),
+        unfixed=f"{pluralize(unfixed, 'open failure')} from earlier runs" if unfixed else "",
     )
 
 
@@ -215,9 +282,7 @@ def _failures(found: Sequence[Finding]) -> str:
     if not past and not new:
         return ""
     known = all(finding.past or finding.failure.outcome == "known" for finding in found)
-    now = (
-        pluralize(current, "current known failure" if known else "current failure") if current else "No current failure"
-    )
+    now = pluralize(current, "open known failure" if known else "open failure") if current else "No open failure"
     novelty = "" if not new else ", which is new" if current == 1 else f", {new} of them new"
     earlier = f" {pluralize(past, 'failure')} occurred only in earlier runs." if past else ""
     return f"{now}{novelty}.{earlier}"

@@ -10,7 +10,8 @@ from typing import IO, Any, Literal, NotRequired, TypedDict
 
 from kcontroller_chaos.checking import plain_name
 from kcontroller_reports.aggregates.failures import Consequence, Failure
-from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Summary
+from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.summary import OUTCOMES, Summary
 from kcontroller_reports.output.commands import replay_command
 from kcontroller_reports.output.summary_tables import Tables, Verdict
 from kcontroller_reports.output.table import Column, Table, stored
@@ -139,6 +140,7 @@ def _failures(summary: Summary) -> Table:
         Column(key="consequences", value=lambda failure: [*map(after.record, failure.consequences)], type=after),
         Column(key="replay", value=lambda failure: replay_command(failure.directory, failure.seed), type=str | None),
         Column(key="cause_key", description="the cause with its numbers masked, as in history.origins", required=False),
+        Column(key="setup_key", description="the setup without commit, versions and defaults", required=False),
         *(origin(name, kind) for name, kind in (("new", bool), ("first_commit", str), ("first_day", str))),
     ]
     note = "One entry per setup and cause, worst first."

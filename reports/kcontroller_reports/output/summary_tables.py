@@ -8,6 +8,7 @@ from dataclasses import replace
 from operator import attrgetter
 from typing import Any, Literal, TypedDict, get_args
 
+from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_chaos.comparison import wording
@@ -16,8 +17,9 @@ from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P9
 from kcontroller_reports.aggregates.limits import LimitResult, Result
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.aggregates.records import Records
+from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
-from kcontroller_reports.aggregates.summary import OUTCOMES, Run, Setup, Summary
+from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
 from kcontroller_reports.formatting import milliseconds, seconds
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
 from pytest_kcontroller.model.plugin_wording import NEVER_DIFFERED, never_occurred, occurred
@@ -43,6 +45,17 @@ _MARKS = {
     "missed": ("✗", "violated"), "unknown": ("?", "unknown"), "not measured": ("?", "unknown"),
     "known": ("≈", "known"), "met": ("✓", "held"),
 }  # fmt: skip
+#: Whether a row of each type shows a problem.
+_WARNS: dict[type, Callable[[Any], object]] = {
+    model.Invariant: lambda row: row.violated or row.unknown,
+    model.Recovery: attrgetter("not_ended"),
+    model.FaultKind: attrgetter("failed"),
+    PluginCalls: lambda row: not row.calls or row.differed == 0 or row.noted,
+    Records: lambda row: row.lost or row.uncounted,
+    Writes: lambda row: row.lost or row.uncounted or any(getattr(row, name) for name in ANOMALIES),
+    Failovers: attrgetter("not_ended"),
+    Respawns: attrgetter("unexplained"),
+}
 
 
 class Parts(TypedDict):
@@ -71,6 +84,8 @@ class Tables:
     def _table(self, title: str, kind: type, rows: Iterable[Any], columns: Sequence[Column], **more: Any) -> Table:
         order = {name: place for place, name in enumerate(self._labels)}
         ordered = sorted(rows, key=lambda row: order.get(row.setup, len(order)))
+        if kind in _WARNS:
+            more["warns"] = _WARNS[kind]
         return Table(title, [self._setup, *columns], ordered, row_type=kind, **{"key": title.lower(), **more})
 
     def setups(self) -> Table:
@@ -80,13 +95,23 @@ class Tables:
         columns = [
             shown("setup", attrgetter("label"), "first name"),
             *stored("name"),
+            Column(key="setup_key", value=attrgetter("key"), type=str, required=False),
             number("runs", "total", type=int),
             *map(outcome, OUTCOMES),
             shown("tested", lambda setup: ", ".join(setup.coverage), "soft wide"),
         ]
         note = "A setup is a combination of backend, mutant, selectors, commit and so on. No figure combines setups."
         setups = self._summary.setups
-        return Table("Setups", columns, setups, note, pluralize(len(setups), "setup"), "setups", Setup)
+        return Table(
+            "Setups",
+            columns,
+            setups,
+            note,
+            pluralize(len(setups), "setup"),
+            "setups",
+            Setup,
+            warns=lambda setup: setup.count("held") < setup.total,
+        )
 
     def limits(self) -> Table:
         """Returns the limits of all setups, worst first."""
@@ -119,7 +144,7 @@ class Tables:
             self._setup,
         ]
         rows = sorted(self._summary.limits, key=lambda row: get_args(Result).index(row.result))
-        return Table("Limits", columns, rows, key="limits", row_type=LimitResult)
+        return Table("Limits", columns, rows, key="limits", row_type=LimitResult, warns=lambda row: row.result != "met")
 
     def invariants(self) -> Table:
         def name(stored_name: str) -> Cell:

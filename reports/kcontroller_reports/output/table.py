@@ -101,13 +101,30 @@ class Table:
     source: str = "summary.json"  # the file that has every row, if one does
     omitted: int = 0  # the number of further rows
     sparse: bool = True  # whether a column without any text is left out
+    warns: Callable[[Any], object] = lambda row: False  # whether a row shows a problem
+
+    def cut(self, limit: int) -> Table:
+        """Keeps every row that warns, and fills up to `limit` rows with others."""
+        ordered = self._warnings_first()
+        kept = max(limit, self._count_warnings(ordered))
+        return replace(self, rows=ordered[:kept], omitted=self.omitted + len(ordered[kept:]))
+
+    def _warnings_first(self) -> list[Any]:
+        return sorted(self.rows, key=lambda row: not self.warns(row))
+
+    def _count_warnings(self, rows: Sequence[Any]) -> int:
+        return sum(bool(self.warns(row)) for row in rows)
 
     def grid(self, limit: int) -> Grid:
-        rows = self.rows[:limit]
+        """Displays at most `limit` rows. Those that warn are the last to go, and the footer counts them."""
+        ordered = self._warnings_first() if len(self.rows) > limit else self.rows
+        rows = ordered[:limit]
         filled = [(column, [column.cell(row) for row in rows]) for column in self.columns if column.title]
         filled = [(column, cells) for column, cells in filled if not self.sparse or any(cell.text for cell in cells)]
         more = len(self.rows) - len(rows) + self.omitted
         footer = f"Not shown: {pluralize(more, 'more row')}{f', in {self.source}' if self.source else ''}."
+        if hidden := self._count_warnings(ordered[limit:]):
+            footer += f" They include {pluralize(hidden, 'warning')}."
         return Grid(
             [column for column, _ in filled],
             [*zip(*(cells for _, cells in filled), strict=True)],

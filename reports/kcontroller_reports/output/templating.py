@@ -8,7 +8,7 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
-from kcontroller_reports.formatting import capitalize_first, milliseconds, run_time, seconds, shorten
+from kcontroller_reports.formatting import MAX_COMMAND, capitalize_first, milliseconds, run_time, seconds, shorten
 from pytest_kcontroller.model.text import printable
 
 
@@ -33,6 +33,7 @@ def _environment() -> Environment:
         "run_time": run_time,
         "svg": Markup,
         "shorten": shorten,
+        "uncut": lambda command: Markup.escape(printable(command, MAX_COMMAND)),
     }
     environment.filters["sentence"] = capitalize_first
     return environment

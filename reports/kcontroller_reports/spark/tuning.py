@@ -26,6 +26,7 @@ SQL_SEMANTICS = {"spark.sql.session.timeZone": "UTC", "spark.sql.ansi.enabled": 
 DEFAULTS = {
     "spark.ui.showConsoleProgress": "false",
     "spark.sql.catalogImplementation": "in-memory",
+    "spark.sql.parquet.outputTimestampType": "TIMESTAMP_MICROS",  # the default, INT96, is deprecated in Parquet
     "spark.python.sql.dataFrameDebugging.enabled": "false",  # it costs several JVM calls per Column operation
     "spark.sql.artifact.isolation.enabled": "false",  # generated code would look up each class through the driver
     "spark.sql.constraintPropagation.enabled": "false",  # over the many computed columns, it takes seconds per query

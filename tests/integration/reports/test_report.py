@@ -191,31 +191,30 @@ def test_overview_has_verdicts_causes_and_replay_commands(
 
     result = report(spark, Path("out"), Path("runs"))
 
+    offline = '{"name":"rack-sticky","weight":0.3}'
+    choices = f"--assignment striped --selector 'offline={offline}' --selector preferred=preferred"
     assert overview_text(result.overview).splitlines() == [
         "kcontroller  campaigns smoke, zombie  ·  2026-01-02 03:01 to 03:05 UTC  ·  commit 4f2a91c0ff  ·  seeds 1..5  ·",
         "  backend process  ·  ZooKeeper 3.9.3  ·  mutant KAFKA-6082 in 1 run  ·  5 runs, 62.5 s",
         "VERDICT  1 of 5 runs violated · 1 environment · 2 held · 1 did not finish",
-        "  setup                        runs  violated  environment  unfinished  held",
-        "  process                         4                      1           1     2",
-        "  process · mutant KAFKA-6082     1         1",
         "  1. no-older-epoch-write",
-        "     in 1 of 1 run with process · mutant KAFKA-6082, first in runs/zombie/seed-3",
+        "     epoch 1 at zxid 0x2f",
         "     first seen at commit 4f2a91c0ff (2026-01-02); no earlier commit was checked for it",
-        "     -> kcontroller replay runs/zombie/seed-3",
+        "     in 1 of 1 run with process · mutant KAFKA-6082; to repeat it at commit 4f2a91c0ff",
+        f"     -> kcontroller campaign run campaigns/zombie.toml --seeds 3 --mutant KAFKA-6082 {choices}",
+        "     example: runs/zombie/seed-3",
         "     runs: zombie: seed 3",
         "     faults: kill (node 0)",
         "     where: /brokers/topics/orders/partitions/0/state",
         "     expected: no write of an older epoch",
-        "     seen: epoch 1 at zxid 0x2f",
         "     also violated later: converges (in 1)",
         "  2. environment: observed: fault-0 (kill) was not observed within 5 s",
-        "     in 1 of 4 runs with process, first in runs/smoke/seed-4",
         "     first seen at commit 4f2a91c0ff (2026-01-02); no earlier commit was checked for it",
-        "     -> kcontroller replay runs/smoke/seed-4",
-        "Recovery with process (ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr)",
-        "  fault                   n     max  nothing to recover",
-        "  kill                    2  0.60 s",
-        "  session_expiry:natural  1  3.25 s                   1",
+        "     in 1 of 4 runs with process; to repeat it at commit 4f2a91c0ff",
+        f"     -> kcontroller campaign run campaigns/smoke.toml --seeds 4 {choices}",
+        "  setup                        runs  violated  environment  unfinished  held",
+        "  process                         4                      1           1     2",
+        "  process · mutant KAFKA-6082     1         1",
         "More in report.html: recovery, details",
     ]
     assert result.remarks == (
@@ -245,9 +244,10 @@ def test_tables_have_every_row(spark: SparkSession, golden_report: tuple[Path, R
         return [tuple(row) for row in spark.read.parquet(str(tables / f"{name}.parquet")).select(*columns).collect()]
 
     assert sorted(path.name for path in tables.iterdir()) == [
-        "elections.parquet", "faults.parquet", "figures.parquet", "invariants.parquet", "runs.parquet",
+        "elections.parquet", "faults.parquet", "figures.parquet", "invariants.parquet", "plugin_calls.parquet",
+        "runs.parquet",
     ]  # fmt: skip
-    for name in ("runs", "faults", "elections", "invariants", "figures"):
+    for name in ("runs", "faults", "elections", "invariants", "figures", "plugin_calls"):
         declared = getattr(schemas, name.upper()).fields
         assert spark.read.parquet(str(tables / f"{name}.parquet")).schema.fields[: len(declared)] == declared
     assert rows("runs", "setup")[0] == (

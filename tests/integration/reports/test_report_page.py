@@ -188,7 +188,7 @@ def test_escapes_markup_in_markdown(report_dir: Path) -> None:
     stripped = re.sub(r"</?(?:details|summary|br)>", "", outside)
     assert re.findall(r"(?<!\\)[<>]", stripped.replace("\\\\", "")) == []
     fenced = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
-    assert len(fenced) == 1 and all("kcontroller replay" in block for block in fenced)
+    assert len(fenced) == 1 and all("kcontroller campaign run" in block for block in fenced)
     assert not re.search(r"(?<!\\)://", outside), "no link, not even by itself"
     rows = [line for line in text.splitlines() if "| violated |" in line and "runs/" in line]
     header = next(line for line in text.splitlines() if line.startswith("| campaign | seed |"))

@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kcontroller_reports.aggregates.history_types import Gone, Origin
-from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, nights_of
+from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, history_by_key, nights_of
 from kcontroller_reports.output.history_text import gone_text, origin_text
 
 #: Seed by seed: the invariant `x` is violated (F), held (.), or was not exercised (n); the run is unknown (u) or absent.
@@ -104,7 +104,7 @@ def test_runs_without_a_commit_count_only_before_the_first_commit() -> None:
     first, *rest = nights(".", "F", ".", "F")
     groups = [replace(first, commit=None), rest[0], replace(rest[1], commit=None), rest[2]]
     last = evaluate(groups)[0][-1]
-    assert origin_text(last) == "still failing: first bad at commit c1 (day 01); last good on day 00, in 1 run"
+    assert origin_text(last) == "still failing: first failed at commit c1 (day 01); last good on day 00, in 1 run"
 
 
 def test_a_fix_is_news_in_the_report_that_shows_it() -> None:
@@ -115,8 +115,33 @@ def test_a_fix_is_news_in_the_report_that_shows_it() -> None:
     last_bad = "; last bad at commit c0 (day 00)"
     not_seen = "not seen at commit c1 (day 01) or later, in 1 run without some failing seeds, which may have missed it"
     assert gone(".F", ". ") == gone("FF", ". ") == [not_seen + last_bad]
-    assert gone(".F", ". ", "..") == [f"fixed at commit c2 (day 02): absent in 2 runs{last_bad}"]
+    assert gone(".F", ". ", "..") == ["fixed in c0..c2: absent on day 02 in 2 runs"]
     assert gone(".F", "..", "..") == gone(".F", "uu") == []
+
+
+@pytest.mark.parametrize(
+    ("stored", "tonight", "is_open"),
+    [
+        pytest.param({}, {}, False, id="fixed"),
+        pytest.param({}, {"base_setup": "other"}, False, id="fixed with another default"),
+        pytest.param({}, {"campaign": "other"}, True, id="campaign absent"),
+        pytest.param({}, {"seeds": [5]}, True, id="shard lost"),
+        pytest.param({}, {"sound": False}, True, id="killed"),
+        pytest.param({}, {"setup_key": "other"}, True, id="setup absent"),
+        pytest.param({"commit": None}, {"commit": None, "campaign": "other"}, True, id="no commits"),
+        pytest.param({}, {"campaign": "other", "first_us": 36 * DAY_US}, False, id="campaign retired"),
+        pytest.param({}, {"setup_key": "other", "first_us": 36 * DAY_US}, False, id="setup left"),
+        pytest.param({"altered": True}, {"setup_key": "other"}, False, id="mutant"),
+    ],
+)
+def test_a_stored_failure_is_open_until_it_is_fixed_or_past(stored, tonight, is_open):
+    groups = [replace(group(0, 0, "F", given=False), **stored), replace(group(1, 0, "."), **tonight)]
+    assert bool(history_by_key(groups, Revisions(groups, ())).open) == is_open
+
+
+def test_a_failure_whose_fix_is_not_proven_stays_listed():
+    groups = nights("F.", "..", "..", simulated=False)
+    assert [gone.state for gone in history_by_key(groups, Revisions(groups, ())).gone] == ["not seen"]
 
 
 def test_nights_count_each_run_once_and_leave_out_mutants() -> None:

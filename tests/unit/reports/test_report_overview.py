@@ -26,7 +26,9 @@ from kcontroller_reports.aggregates.history_types import (
     Revision,
 )
 from kcontroller_reports.aggregates.limits import LimitResult
-from kcontroller_reports.aggregates.summary import FaultKind, Invariant, Recovery, Run, StoreCounts, Summary
+from kcontroller_reports.aggregates.plugin_calls import PluginCalls
+from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.summary import FaultKind, Invariant, Recovery, StoreCounts, Summary
 from kcontroller_reports.output.commands import Reproduction, reproduce
 from kcontroller_reports.output.markdown import LIMIT, report_md
 from kcontroller_reports.output.overview import SCREEN_LINES, SHOWN_LIMITS, build_overview, overview_text
@@ -72,11 +74,11 @@ def test_a_fixed_failure_is_in_the_past_and_listed_once() -> None:
     assert [(one.title, one.past) for one in overview.failures] == [("fixed", True)]
     assert overview.status.latest == "1 of 1 run held at the last tested commit 0000000199 (2026-07-19)"
     for text in formats(content):
-        assert "no current failure. 1 failure occurred only in earlier runs." in text
+        assert "no open failure. 1 failure occurred only in earlier runs." in text
         assert "last seen at commit 0000000040 (2026-02-10)" in text
     page = page_html(content, overview)
     assert '<div class="verdict" style="--worst: var(--held)">' in page
-    assert "200 setups" in page and "Earlier failures" in page and ">Failures</h2>" not in page
+    assert "200 setups" in page and "Earlier failures" in page and ">Open failures</h2>" not in page
 
 
 def test_a_current_failure_comes_before_a_worse_one_in_the_past() -> None:
@@ -86,14 +88,14 @@ def test_a_current_failure_comes_before_a_worse_one_in_the_past() -> None:
 
     assert [one.title for one in build_overview(content).failures] == ["environment: not healed", "old"]
     for text in formats(content):
-        assert "1 current failure, which is new." in text and "new on 2026-01-02" in text
+        assert "1 open failure, which is new." in text and "new on 2026-01-02" in text
 
 
 def test_without_commits_later_runs_put_a_failure_in_the_past() -> None:
     failure = failure_in(RUN, "old")
     history = History(origins=(origin_of(failure, state="fixed", gone=Absence(None, "2026-01-03", 400)),))
     for text in formats(summary((replace(RUN, commit=None, verdict="violated"),), (failure,), history=history)):
-        assert "no current failure" in text and "fixed on 2026-01-03" in text
+        assert "no open failure" in text and "fixed on 2026-01-03" in text
 
 
 def test_a_rerun_of_an_old_commit_shows_its_failure_and_the_fix() -> None:
@@ -143,7 +145,7 @@ def test_the_first_screen_has_missing_runs_nights_and_news_and_a_card_has_seeds_
     content = summary((replace(RUN, verdict="violated"),), (failure,), history=history)
     terminal, markdown, page = formats(content)
 
-    for top in (terminal, markdown.partition("## failures")[0], page.partition(">failures</h2>")[0]):
+    for top in (terminal, markdown.partition("## details")[0], page.partition(">evidence</h2>")[0]):
         assert all(words in top for words in ("2 planned runs missing", "shard 2/2", "back again", "was-broken"))
     assert "🟩" * 28 + "🟥🟩" in markdown and page.count('class="bar"') == 30
     assert "smoke: seeds 3, 5" in markdown and "smoke: seeds 3, 5" in page
@@ -236,13 +238,13 @@ def test_lists_only_the_worst_limits_of_the_last_commit() -> None:
     terminal, markdown, page = formats(content)
 
     assert build_overview(content).limits.rows == [missed[1], *met[: SHOWN_LIMITS - 1]]
-    assert "more in report.html: limits (19 of 31 not shown)" in terminal
+    assert "more in report.html: limits (19 of 30 not shown)" in terminal
     assert all("19 more rows, in summary.json" in text for text in (markdown, page))
 
 
 def test_the_terminal_counts_the_limits_that_do_not_fit() -> None:
     limits = tuple(replace(LIMIT_MET, campaign=f"c{number}") for number in range(SHOWN_LIMITS))
-    failures = tuple(failure_in(RUN, f"cause-{number}") for number in range(3))
+    failures = tuple(failure_in(RUN, f"cause-{number}") for number in range(5))
     text = formats(summary((replace(RUN, verdict="violated"),), failures, limits=limits))[0]
 
     assert 0 < text.count("✓") < SHOWN_LIMITS
@@ -280,18 +282,27 @@ def test_only_a_failure_of_the_last_tested_night_is_news(state: str, commit: int
     overview = build_overview(summary(runs, (failure,), history=history))
 
     assert [(one.past, one.state) for one in overview.failures] == [(False, state if news else "")]
-    assert bool(overview.status.news) == news
     assert ("new" in overview_text(overview)) == (news and state == "new")
 
 
 @pytest.mark.parametrize(
-    ("cause", "titles"), [("a", ["a with process", "a with sim"]), ("b", ["a", "b"])], ids=["same", "other"]
+    ("difference", "count"), [({}, 1), ({"mutant": "M"}, 2), ({"known": 1}, 2), ({"witness": '{"plugin": "p"}'}, 2)]
 )
-def test_news_name_the_setup_if_a_cause_occurs_in_several(cause: str, titles: list[str]) -> None:
-    run = night(1, "violated")
-    failure = failure_in(run, "a")
-    history = History(origins=(origin_of(failure),), gone=(replace(FIXED, setup="sim", cause_key=cause),))
-    assert [one.title for one in build_overview(summary((run,), (failure,), history=history)).status.news] == titles
+def test_one_cause_on_two_backends_is_one_failure(difference, count):
+    real = replace(RUN, verdict="violated")
+    simulated = {"setup": "sim", "backend": "sim"}
+    content = summary((real, replace(real, **simulated)), (FAILURE, replace(FAILURE, **simulated, **difference)))
+    failures = build_overview(content).failures
+    assert len(failures) == count
+    assert (failures[0].frequency == "in 1 of 1 run with sim; also in 1 of 1 run with process") == (count == 1)
+
+
+def test_a_cut_table_keeps_its_warnings():
+    runs = tuple(replace(RUN, setup=f"s{number:02}", mutant=str(number)) for number in range(30))
+    calls = [PluginCalls(run.setup, "mine", "offline", int(number < 15), 1, 0) for number, run in enumerate(runs)]
+    content = summary(runs, plugin_calls=tuple(calls))
+    assert [text.count("never called") for text in formats(content)] == [15] * 3
+    assert build_overview(content).plugin_calls.grid(10).footer.endswith("They include 5 warnings.")
 
 
 @pytest.mark.parametrize("known", [0, 1])
@@ -300,7 +311,7 @@ def test_the_terminal_marks_known_failures(known: int) -> None:
     failures = (failure_in(runs[0], "old"), replace(failure_in(runs[1], "now"), known=known, runs=1))
     text = formats(summary(runs, failures))[0]
 
-    assert ("1. now (violated as expected)" in text) == ("1 current known failure." in text) == bool(known)
+    assert ("1. now (violated as expected)" in text) == ("1 open known failure." in text) == bool(known)
 
 
 @pytest.mark.slow
