@@ -42,7 +42,7 @@ def commit(project):
     git(project, "commit", "--allow-empty", "-m", "Change")
 
 
-def run_night(project, file, out, seeds="1,5"):
+def run_night(project, file, out, seeds="1,6"):
     """One of the default seeds has racks."""
     options = ["--backend", "sim", "--plugin", "demote", "--seeds", seeds, "--out", out]
     return run_kcontroller("campaign", "run", str(file), *options, cwd=project).returncode
