@@ -14,7 +14,7 @@ from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.figures import FIGURES
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import coverage_matrix
-from kcontroller_reports.aggregates.failures import Consequence, Failure, failure_rows
+from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
 from kcontroller_reports.aggregates.history import build_history
 from kcontroller_reports.aggregates.history_types import History
@@ -177,6 +177,7 @@ def _failure(row: Row) -> Failure:
         "parts": row["example"]["parts"].asDict(),
         "faults": tuple(name for _, _, name in applied),
         "consequences": tuple(consequences),
+        "plugin_bugs": tuple(PluginBug(*bug) for bug in row["plugin_bugs"]),
     }
     return Failure(**_values(Failure, row["example"], **given))
 

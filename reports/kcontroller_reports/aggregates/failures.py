@@ -7,12 +7,23 @@ from dataclasses import dataclass
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from kcontroller_chaos.analysis.failed_calls import call_lines
+from kcontroller_chaos.analysis.failed_calls import WITNESS_KEY, call_lines
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
 from pytest_kcontroller.model.text import json_or_none
+
+SHOWN_PLUGIN_BUGS = 4
+
+
+@dataclass(frozen=True, slots=True)
+class PluginBug:
+    """The first run in which a plugin broke a certain rule, or raised an exception at a certain line."""
+
+    campaign: str
+    seed: int | None
+    witness: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +74,7 @@ class Failure:
     location: str | None = None  # the example's path or URL; None if it is packed
     setup_key: str = ""
     example: Run | None = None
+    plugin_bugs: tuple[PluginBug, ...] = ()  # of all its runs
 
     @property
     def outcome(self) -> str:
@@ -77,6 +89,11 @@ _VIOLATIONS = """sort_array(transform(
         coalesce(i.known != '', false) AS known, i.kind <=> 'liveness' AS liveness, i.began_us IS NULL AS untimed,
         i.began_us AS began_us, i.name AS invariant, i.kind AS kind, i.expected AS expected, i.seen AS seen,
         i.`where` AS `where`, i.witness AS witness)))"""
+_WITNESS = "get(violations, 0).witness"
+_TRACEBACK = f"get_json_object({_WITNESS}, '$.{WITNESS_KEY}.traceback')"
+_LAST_FRAME = rf"substring_index(substring_index({_TRACEBACK}, '\n  File ', -1), '\n', 1)"
+_PLUGIN_BUG = f"""concat(
+    get_json_object({_WITNESS}, '$.plugin'), ' ', concat_ws(' ', get_json_object({_WITNESS}, '$.rule'), {_LAST_FRAME}))"""
 
 
 def _cause(verdict: str, detail: str, *, masked: bool) -> str:
@@ -122,12 +139,17 @@ def failure_rows(runs: DataFrame, example: str) -> DataFrame:
     """
     details = f"struct({example} AS example, setup_key, cause, violations, to_json(result.faults) AS faults)"
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"
+    previous = "lag(bug) OVER (PARTITION BY setup, verdict, cause_key ORDER BY bug, campaign, seed, run, directory)"
+    bugs = f"sort_array(collect_list(if(first_of_bug, struct(campaign, seed, {_WITNESS} AS witness), NULL)))"
     return aggregate(
         runs.where("cause IS NOT NULL")
         .selectExpr("*", f"if(verdict = 'violated', {_VIOLATIONS}, NULL) AS violations")
+        .selectExpr("*", f"{_PLUGIN_BUG} AS bug")
+        .selectExpr("*", f"NOT bug <=> {previous} AS first_of_bug")
         .groupBy("setup", "verdict", "cause_key"),
         runs="count(*)",
         known="count_if(known IS NOT NULL OR get(violations, 0).known)",
         names="flatten(collect_list(slice(violations.invariant, 2, 1000)))",
+        plugin_bugs=f"slice({bugs}, 1, {SHOWN_PLUGIN_BUGS + 1})",
         details=f"min_by({details}, struct(damage IS NOT NULL, campaign, seed, run, directory, started))",
-    ).selectExpr("cause_key", "runs", "known", f"{counts} AS later", "details.*")
+    ).selectExpr("cause_key", "runs", "known", "plugin_bugs", f"{counts} AS later", "details.*")

@@ -73,6 +73,11 @@ class Group:
     def revision(self) -> str:
         return self.commit or self.day
 
+    @property
+    def placed_campaign(self) -> tuple[str, str]:
+        """Tells a campaign's default placements apart, because a bug may need one of them."""
+        return self.campaign, self.base_setup
+
     def fails(self, failure: Failure) -> bool:
         verdict, cause = failure
         return self.verdict == verdict and (self.cause_key == cause or cause in self.violated)
@@ -212,7 +217,7 @@ def failure_history(groups: Sequence[Group], revisions: Revisions) -> tuple[tupl
 
 
 def history_by_key(groups: Sequence[Group], revisions: Revisions) -> GroupedHistory:
-    """Like `failure_history`, but runs that differ only in a default are evidence for each other."""
+    """Like `failure_history`, but runs that differ only in a default share their failures."""
     lineages = _lineages(grouped(groups, lambda group: group.setup_key), revisions)
     unfixed = [failure for lineage in lineages for failure in lineage.open()]
     unfixed.sort(key=lambda failure: failure.origin.identity)
@@ -264,16 +269,16 @@ class _Lineage:
     def open(self) -> Iterator[OpenFailure]:
         """Yields the failures in the history of the last tested revision that have not ended, except those of mutants."""
         line = [group for group in self._counted if not group.altered and self._tested.leads_to_last(group.revision)]
-        campaigns = grouped(line, lambda group: group.campaign)
+        campaigns = grouped(line, lambda group: group.placed_campaign)
         last_us = {campaign: max(group.first_us for group in its) for campaign, its in campaigns.items()}
         reported = {(group.revision, group.verdict, group.cause_key, group.known) for group in self._given}
         failed = (group for group in line if group.cause_key is not None)
         for its in grouped(failed, lambda group: (group.verdict, group.cause_key)).values():
             latest = [group for group in its if group.revision == its[-1].revision]
-            if all(self._tested.has_left_setup(campaigns[group.campaign]) for group in latest):
+            if all(self._tested.has_left_setup(campaigns[group.placed_campaign]) for group in latest):
                 continue
             # The example comes last: an unexpected failure, in the campaign that has waited longest for a run.
-            latest.sort(key=lambda group: (not group.known, -last_us[group.campaign]))
+            latest.sort(key=lambda group: (not group.known, -last_us[group.placed_campaign]))
             example = latest[-1]
             origin = self._origin(latest)
             if not origin.has_ended:
@@ -281,7 +286,7 @@ class _Lineage:
                     origin=origin,
                     reported=(example.revision, example.verdict, example.cause_key, example.known) in reported,
                     campaign=example.campaign,
-                    last_ran=max(group.day for group in campaigns[example.campaign]),
+                    last_ran=max(group.day for group in campaigns[example.placed_campaign]),
                     example_started_us=example.first_us,
                 )
 
@@ -406,10 +411,10 @@ class _Lineage:
 
     def _timeline(self, groups: Sequence[Group], failure: Failure) -> Iterator[tuple[str, Evidence]]:
         failing = [group for group in groups if group.fails(failure)]
-        campaigns = {group.campaign for group in failing}
+        campaigns = {group.placed_campaign for group in failing}
         is_invariant = any(failure[1] in group.violated for group in failing)
         for name, its in grouped(
-            (group for group in groups if group.campaign in campaigns), lambda g: g.revision
+            (group for group in groups if group.placed_campaign in campaigns), lambda g: g.revision
         ).items():
             evidence = Evidence(self._revisions[name], self._ancestry.places[name], self._ancestry.proven(name))
             failed: set[int] = set()

@@ -9,7 +9,7 @@ from kcontroller_chaos.analysis.breaches import rule_label
 from kcontroller_chaos.analysis.failed_calls import WITNESS_KEY
 from kcontroller_chaos.backends import simulated
 from kcontroller_chaos.checking import plain_text
-from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, Failure
 from kcontroller_reports.aggregates.origins import grouped
 from kcontroller_reports.output.status import Finding, failure_title
 from pytest_kcontroller.model.text import json_or_none
@@ -23,7 +23,7 @@ def by_cause(found: Sequence[Finding]) -> list[list[Finding]]:
 def _cause(finding: Finding) -> tuple[object, ...]:
     failure = finding.failure
     intended = failure.mutant, failure.noop_fault
-    return finding.past, failure.outcome, failure.cause_key or failure.cause, intended, _culprit(failure)
+    return finding.past, failure.outcome, failure.cause_key or failure.cause, intended, _culprit(failure.witness)
 
 
 def _preference(finding: Finding) -> tuple[bool, str, bool]:
@@ -33,11 +33,30 @@ def _preference(finding: Finding) -> tuple[bool, str, bool]:
 
 
 def title_of(failure: Failure) -> str:
-    return ": ".join(filter(None, (failure_title(failure.verdict, failure.cause), _culprit(failure))))
+    return ": ".join(filter(None, (failure_title(failure.verdict, failure.cause), _culprit(failure.witness))))
 
 
-def _culprit(failure: Failure) -> str:
-    match _witness(failure.witness):
+def other_bugs(same: Sequence[Finding]) -> list[str]:
+    """Returns a line for each plugin bug of one cause that the first finding's example does not show."""
+    bugs = (bug for finding in same for bug in finding.failure.plugin_bugs)
+    by_site = grouped(bugs, lambda bug: _site(bug.witness))
+    by_site.pop(_site(same[0].failure.witness), None)
+    lines = []
+    for bug, *_ in by_site.values():
+        parts = f"also in {bug.campaign}, seed {bug.seed}", _culprit(bug.witness), _exception(bug.witness)
+        lines.append(": ".join(filter(None, parts)))
+    if len(lines) >= SHOWN_PLUGIN_BUGS:
+        lines[SHOWN_PLUGIN_BUGS - 1 :] = ["more are in tables/invariants.parquet"]
+    return lines
+
+
+def _site(witness: str | None) -> tuple[str, str]:
+    """Leaves out the exception's message, whose values vary by run."""
+    return _culprit(witness), _exception(witness).rpartition("(File ")[2]
+
+
+def _culprit(witness: str | None) -> str:
+    match _witness(witness):
         case {"plugin": str(plugin), "rule": str(rule)}:
             return f"the plugin {plugin} broke {rule_label(rule)}"
         case {"plugin": str(plugin)}:
@@ -51,7 +70,8 @@ def message_of(failure: Failure) -> str:
     if exception := _exception(failure.witness):
         return exception
     later = (_exception(consequence.witness) for consequence in failure.consequences)
-    texts = plain_text(failure.seen or ""), next(filter(None, later), "")
+    rule_error = failure.cause.partition(" gave no verdict: ")[2]  # the title is cut before it
+    texts = plain_text(failure.seen or rule_error), next(filter(None, later), "")
     return "; also ".join(filter(None, texts))
 
 

@@ -16,7 +16,7 @@ from kcontroller_reports.aggregates.origins import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import seconds
-from kcontroller_reports.output.causes import by_cause, message_of, title_of
+from kcontroller_reports.output.causes import by_cause, message_of, other_bugs, title_of
 from kcontroller_reports.output.commands import Reproduction, repeat
 from kcontroller_reports.output.history_text import occurrence_text, origin_links
 from kcontroller_reports.output.screen import Block, fit, table, wrap
@@ -53,6 +53,7 @@ class FailureLines:
     failure: Failure
     title: str
     message: str  # a plugin's exception, or what the invariant saw
+    other_bugs: tuple[str, ...]
     frequency: str  # in how many runs of which setups
     past: bool
     state: str  # such as `new`; empty without a history
@@ -293,7 +294,8 @@ def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
     message = message_of(failure)
     seen = plain_text(failure.seen or "")
     frequency = _frequency(finding, others)
-    brief = [message, finding.since, "; ".join(filter(None, (frequency, reproduction.note)))]
+    bugs = other_bugs(same)
+    brief = [message, *bugs, finding.since, "; ".join(filter(None, (frequency, reproduction.note)))]
     details = [
         f"example: {failure.directory}",
         f"runs: {occurrences}" if occurrences else "",
@@ -309,6 +311,7 @@ def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
         failure=failure,
         title=title_of(failure),
         message=message,
+        other_bugs=tuple(bugs),
         frequency=frequency,
         past=finding.past,
         state=finding.state,

@@ -91,6 +91,8 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
     status = overview.status
     verdicts = status.unfixed, *(text for _, text in overview.verdicts), status.missing
     unfixed = [failure.outcome for failure in overview.failures if not failure.past]
+    if status.unproven:
+        unfixed.append("unknown")
     return {
         "title": f"{overview.title}: {', '.join(filter(None, verdicts))}",
         "overview": overview,

@@ -64,7 +64,8 @@ class Status:
     news: tuple[News, ...]
     changes: tuple[str, ...]  # the number of further news, flagged trends and flaky seeds
     store: str
-    unfixed: str  # how many open failures the verdict does not count
+    unfixed: str  # how many failures the verdict does not count, although they are open or `unproven`
+    unproven: int  # the number of violations that are only not seen
 
     @property
     def latest(self) -> str:
@@ -141,11 +142,13 @@ def _merged(same: Sequence[Finding], setups: Mapping[str, Setup]) -> Finding:
     at_commit = (setup for setup in setups.values() if setup.commit == commit)
     alike = [setup for setup in at_commit if setup.name in failed or setup_key(setup) == newest.setup_key]
     runs = sum(part.failure.runs for part in parts)
+    known = sum(part.failure.known for part in parts)
+    bugs = tuple(bug for part in parts for bug in part.failure.plugin_bugs)
     occurrences = (occurrence for part in parts if part.origin for occurrence in part.origin.occurrences)
     by_campaign = grouped(occurrences, lambda occurrence: occurrence.campaign)
     return replace(
         newest,
-        failure=replace(newest.failure, runs=runs, known=sum(part.failure.known for part in parts)),
+        failure=replace(newest.failure, runs=runs, known=known, plugin_bugs=bugs),
         frequency=f"in {runs} of {pluralize(sum(setup.total for setup in alike), 'run')}",
         label=shared_settings(setup.label for setup in alike) if len(alike) < len(setups) else "",
         occurrences=tuple(_added(by_campaign[campaign]) for campaign in sorted(by_campaign)),
@@ -248,6 +251,11 @@ def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Statu
     more = len(news[_SHOWN_NEWS:])
     further = [f"{pluralize(more, 'more failure')} disappeared; see summary.json"] if more else []
     unfixed = sum(finding.earlier and not finding.past for finding in found)
+    unproven = sum(entry.state == "not seen" for entry in news)
+    uncounted = (
+        f"{pluralize(unfixed, 'open failure')} from earlier runs" if unfixed else "",
+        f"{pluralize(unproven, 'failure')} without a proven fix" if unproven else "",
+    )
     return Status(
         commit=f"last tested {_commit(latest)}" if latest else "",
         verdicts=verdicts(outcomes, known) if latest else (),
@@ -257,7 +265,8 @@ def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Statu
         news=tuple(news[:_SHOWN_NEWS]),
         changes=(*further, *words.history_lines(summary.history)),
         store=_store(summary),
-        unfixed=f"{pluralize(unfixed, 'open failure')} from earlier runs" if unfixed else "",
+        unfixed=", ".join(filter(None, uncounted)),
+        unproven=unproven,
     )
 
 

@@ -409,6 +409,7 @@ def test_output_does_not_depend_on_input_order(spark: SparkSession, tmp_path: Pa
         "junit.xml",
         "summary.json",
         *[f"tables/{name}.parquet" for name in ("runs", "faults", "elections", "invariants", "figures")],
+        "tables/plugin_calls.parquet",
     ]
     for name in names:
         assert (first.page.parent / name).read_bytes() == (second.page.parent / name).read_bytes(), name

@@ -12,11 +12,13 @@ from pyspark.sql import DataFrame, SparkSession
 
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage, coverage_matrix
+from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, failure_rows, with_cause
 from kcontroller_reports.aggregates.history import MAX_FLAKY, build_history
 from kcontroller_reports.aggregates.history_types import Absence, History, Occurrence, Origin
 from kcontroller_reports.aggregates.records import Records, sum_records
 from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
 from kcontroller_reports.columns import setup
+from kcontroller_reports.tables import with_run_columns
 
 pytestmark = pytest.mark.slow
 
@@ -251,6 +253,19 @@ def test_limits_keep_the_latest_and_count_the_rest(rows: Rows) -> None:
     long = history.trends[0]
     assert (len(long.points), long.points_omitted, long.points[0].commit) == (MAX_REVISIONS, 1, "c2")
     assert long.points[-1].recovery_s == Level(201, 51, 101, 151)  # of all seeds, not of the tested sample
+
+
+def test_a_failure_keeps_one_run_for_each_of_its_first_plugin_bugs(rows: Rows) -> None:
+    def breach(seed: int) -> Run:
+        call = {"traceback": f'Traceback\n  File "p.py", line {seed // 4}\nAssertionError: {seed}'}
+        witness = {"plugin": "p", "rule": "aabb"[seed % 4], "failed_call": call}
+        failed = run("bugs", None, 1, seed, violated="old")
+        failed["result"]["invariants"][0]["witness"] = json.dumps(witness)
+        return failed
+
+    runs = with_cause(with_run_columns(rows(map(breach, range(20)))))
+    (failure,) = failure_rows(runs, "seed").collect()
+    assert [bug.seed for bug in failure.plugin_bugs] == [2 * number for number in range(SHOWN_PLUGIN_BUGS + 1)]
 
 
 def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> None:

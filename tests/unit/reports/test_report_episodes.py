@@ -123,7 +123,8 @@ def test_a_fix_is_news_in_the_report_that_shows_it() -> None:
     ("stored", "tonight", "is_open"),
     [
         pytest.param({}, {}, False, id="fixed"),
-        pytest.param({}, {"base_setup": "other"}, False, id="fixed with another default"),
+        pytest.param({}, {"base_setup": "other"}, True, id="passed with another placement"),
+        pytest.param({}, {"base_setup": "other", "first_us": 36 * DAY_US}, False, id="placement left"),
         pytest.param({}, {"campaign": "other"}, True, id="campaign absent"),
         pytest.param({}, {"seeds": [5]}, True, id="shard lost"),
         pytest.param({}, {"sound": False}, True, id="killed"),

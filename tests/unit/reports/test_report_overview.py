@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from kcontroller_reports.aggregates.failures import Consequence, Failure
+from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug
 from kcontroller_reports.aggregates.history_types import (
     Absence,
     Gone,
@@ -295,6 +295,36 @@ def test_one_cause_on_two_backends_is_one_failure(difference, count):
     failures = build_overview(content).failures
     assert len(failures) == count
     assert (failures[0].frequency == "in 1 of 1 run with sim; also in 1 of 1 run with process") == (count == 1)
+
+
+@pytest.mark.parametrize("setup_key", ["same", "other"])
+def test_a_failure_shows_each_bug_of_a_plugin_once(setup_key):
+    def bug(seed, line):
+        traceback = f'Traceback\n  File "p.py", line {line}\nAssertionError: <i>{seed}'
+        return PluginBug("smoke", seed, json.dumps({"plugin": "p", "failed_call": {"traceback": traceback}}))
+
+    first = replace(FAILURE, setup_key="same", witness=bug(1, 10).witness)
+    second = replace(first, setup="racks", setup_key=setup_key, plugin_bugs=(bug(2, 10), bug(3, 20)))
+    runs = tuple(replace(RUN, verdict="violated", setup=failure.setup) for failure in (first, second))
+    terminal, markdown, page = formats(summary(runs, (first, second)))
+
+    for text in (terminal, markdown, page):
+        assert re.findall(r"also in smoke, seed (\d)", text) == ["3"]
+        assert "line 20" in text
+    assert "<i>3" not in markdown + page
+
+
+@pytest.mark.parametrize(("state", "banner"), [("fixed", "held"), ("not seen", "unknown")])
+def test_only_a_proven_fix_makes_the_banner_green(state, banner):
+    texts = formats(summary(history=History(gone=(replace(FIXED, state=state),))))
+    assert f'<div class="verdict" style="--worst: var(--{banner})">' in texts[-1]
+    assert {"1 failure without a proven fix" in text for text in texts} == {state == "not seen"}
+
+
+def test_the_exception_of_a_broken_rule_follows_its_long_title():
+    cause = f"the own rule of selector {'x' * 160} gave no verdict: kcontroller_check raised KeyError(3)"
+    content = summary((replace(RUN, verdict="unknown"),), (replace(FAILURE, verdict="unknown", cause=cause),))
+    assert "raised KeyError(3)" in overview_text(build_overview(content))
 
 
 def test_a_cut_table_keeps_its_warnings():

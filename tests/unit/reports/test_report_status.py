@@ -47,6 +47,7 @@ def failure(setup, key="loss", **changed):
         "runs": 1,
         "known": 0,
         "setup_key": "",
+        "plugin_bugs": (),
     }
     return Failure(**empty | given | changed)
 
