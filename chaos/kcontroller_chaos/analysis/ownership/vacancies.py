@@ -7,11 +7,12 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
 
-from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
+from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.health.programs import unprovoked_exits_us
 from kcontroller_chaos.analysis.health.recoveries import expiry_waits
-from kcontroller_chaos.analysis.intervals import ALWAYS, Block, Slowdown, Stretches, end_us
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches, end_us
 from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on, isolates
+from kcontroller_chaos.analysis.ownership.interruptions import interruptions
 from kcontroller_chaos.analysis.ownership.owners import Ownership
 from kcontroller_chaos.analysis.ownership.terms import Term, exit_before_turn_us
 from kcontroller_chaos.analysis.ownership.znodes import DELETED
@@ -46,6 +47,7 @@ class Vacancy:
     def best_chance(self) -> Chance:
         timeline = self.term.timeline
         obstacles = self._obstacles()
+        standstills = self._standstills()
         chances = []
         blocks = list(obstacles.blocks)
         candidates = set(nodes_of_sessions(timeline.history).values())
@@ -56,7 +58,8 @@ class Vacancy:
             blocks += able.blocks
             for start, end in able.spans:
                 delay_us = max(obstacles.delay_us(self.from_us, self.to_us), able.delay_us(start, end))
-                slowdown = Slowdown(start, end, delay_us, (able & obstacles).hindrance(start, end))
+                delay_us += standstills.delay_us(start, end)
+                slowdown = Slowdown(start, end, delay_us, (able & obstacles & standstills).hindrance(start, end))
                 stretch = Stretches(((start, end),), (slowdown,), able.blocks)
                 chances.append(Chance(node, stretch, stretch.free_us(start, end)))
         if not chances:
@@ -119,10 +122,17 @@ class Vacancy:
                 continue
             if exited_us not in unprovoked_exits_us(history, owned.node):
                 yield Block(exited_us, exited_us, f"the exit of node {owned.node}")
-        if self.term.owned is None:  # any node may be the next in line
-            for fault in fault_periods(history):
-                if any(fault.stops(node) for node in fault.nodes if node != self.term.node):
-                    yield Block(fault.asked_us, fault.applied_us, fault.name)
+        for fault, resumed_us in interruptions(self.term):
+            if resumed_us is None:
+                yield Block(fault.asked_us, fault.applied_us, fault.name)
+
+    def _standstills(self) -> Stretches:
+        """A fault after which another node only goes on excuses its own length."""
+        slowdowns = []
+        for fault, resumed_us in interruptions(self.term):
+            if resumed_us is not None:
+                slowdowns.append(Slowdown(fault.asked_us, resumed_us, FOREVER, fault.name))
+        return Stretches(ALWAYS.spans, tuple(slowdowns))
 
 
 def vacancies(term: Term, limit_us: int) -> Iterator[Vacancy]:

@@ -102,9 +102,29 @@ def test_a_fault_on_the_old_leader_excuses_nothing_after_its_release():
 
 
 @pytest.mark.parametrize(("paused", "free_s"), [(0, 18), (2, 14)])
-def test_without_a_znode_a_stop_of_another_node_restarts_the_time(paused, free_s):
+def test_without_a_znode_a_stop_of_a_node_without_a_session_restarts_the_time(paused, free_s):
     found = vacancies_in(leads(0, 1), exited(2, 0), *fault(6, 15, "pause", node=paused))
     assert found[-1].best_chance.free_us == free_s * S
+
+
+SLOW_FAILOVER = [granted(0.1, 2, "0xd"), leads(0, 1), exited(2, 0), leads(1, 14)]
+"""Node 1 takes over after 12 s, and node 2 takes no part."""
+INTERRUPTIONS = {
+    "a short pause": (fault(8, 8.2, "pause", node=2), 11.8),
+    "a short pause of the successor": (fault(8, 8.2, "pause", node=1), 11.8),
+    "a pause before the failover": (fault(1.2, 1.4, "pause", node=2), 12),
+    "a cut, until the reconnection": ([*fault(8, 8.2, "partition:zookeeper", node=2), granted(9, 2, "0xd")], 11),
+    "a cut of the successor": ([*fault(8, 8.2, "partition:zookeeper", node=1), granted(9, 1, "0xb")], 6),
+    "a pause that ends a session": ([*fault(8, 12, "pause", node=2), expired(11, "0xd")], 6),
+    "a pause long before a session ends": ([*fault(3, 3.2, "pause", node=2), expired(19, "0xd")], 11.8),
+    "a kill": (fault(8, 8.2, "kill", node=2), 6),
+}
+
+
+@pytest.mark.parametrize(("events", "free_s"), INTERRUPTIONS.values(), ids=INTERRUPTIONS)
+def test_without_a_znode_a_fault_on_another_node_excuses_only_what_it_can_cause(events, free_s):
+    found = vacancies_in(*SLOW_FAILOVER, *events)
+    assert found[-1].best_chance.free_us / S == pytest.approx(free_s, abs=0.01)
 
 
 def test_a_waived_failover_names_the_fault_on_the_only_other_node():
