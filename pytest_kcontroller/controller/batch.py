@@ -5,6 +5,9 @@ are dropped, and so are brokers that are not registered when the batch is built.
 
 Each LeaderAndIsr partition entry and UpdateMetadata topic entry is encoded once, however many brokers receive it. The
 number of partitions per request is limited, so that handling one request never blocks an event loop for long.
+
+Kafka's brokers get whole requests. They rewrite their checkpoint of high watermarks after the first LeaderAndIsr
+(ReplicaManager.startHighWatermarkCheckPointThread), and would show clients a part of a topic between UpdateMetadatas.
 """
 
 from __future__ import annotations
@@ -102,6 +105,7 @@ class Batch:
     def __init__(self, controller: int, context: Context) -> None:
         self._controller = controller
         self._context = context
+        self._limit = None if context.controllers else MAX_REQUEST_PARTITIONS
         self._leader_and_isr: dict[int, dict[TopicPartition, LeaderAndIsr]] = {}
         self._new: dict[int, dict[TopicPartition, None]] = {}
         """Broker -> the partitions in its LeaderAndIsr that are new to it."""
@@ -170,11 +174,11 @@ class Batch:
         for broker in reachable(self._leader_and_isr, registered):
             if broker in self._context.controllers:
                 continue
-            for tps in _chunks(sorted(self._leader_and_isr[broker])):
+            for tps in _chunks(sorted(self._leader_and_isr[broker]), self._limit):
                 yield broker, self._build_leader_and_isr(broker, tps)
         yield from self._build_update_metadata()
         for broker in reachable(self._stop, registered):
-            for tps in _chunks(sorted(self._stop[broker])):
+            for tps in _chunks(sorted(self._stop[broker]), self._limit):
                 yield broker, self._build_stop(broker, tps)
 
     async def release(self) -> None:
@@ -241,7 +245,8 @@ class Batch:
         if not (recipients := sorted(brokers) if self._metadata_to_all else reachable(self._metadata_to, brokers)):
             return
         live = self._live_brokers()
-        chunks = _chunks(tp for topic in sorted(by_topic) for tp in sorted(by_topic[topic]) if tp in leadership)
+        with_state = (tp for topic in sorted(by_topic) for tp in sorted(by_topic[topic]) if tp in leadership)
+        chunks = _chunks(with_state, self._limit)
         for tps in chain([next(chunks, [])], chunks):
             topics = self._metadata_topics(tps)
             for broker in recipients:
@@ -329,10 +334,10 @@ def reachable(recipients: Iterable[int], registered: Mapping[int, Broker]) -> li
     return sorted(broker for broker in recipients if broker in registered)
 
 
-def _chunks(tps: Iterable[TopicPartition]) -> Iterator[list[TopicPartition]]:
+def _chunks(tps: Iterable[TopicPartition], limit: int | None) -> Iterator[list[TopicPartition]]:
     """Splits sorted partitions into one chunk per request."""
     rest = iter(tps)
-    while chunk := list(islice(rest, MAX_REQUEST_PARTITIONS)):
+    while chunk := list(islice(rest, limit)):
         yield chunk
 
 

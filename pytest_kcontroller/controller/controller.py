@@ -32,6 +32,7 @@ from pytest_kcontroller.controller.reassignment import complete_elected
 from pytest_kcontroller.controller.requests import handlers_of
 from pytest_kcontroller.controller.responses import record_response
 from pytest_kcontroller.controller.term import Term
+from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import ControllerElected, ControllerEventFailed
 from pytest_kcontroller.model.internal_errors import record_if_bug
@@ -69,12 +70,13 @@ class Controller:
         judges: Judges = NO_JUDGES,
         seen_brokers: Callable[[], Iterable[Broker]] = tuple,
         controllers: Collection[int] = (),
+        default_strategy: AssignmentStrategy | None = None,
     ) -> None:
         """`config` uses Kafka's setting names. `link(broker)` returns the broker's proxy address, if it has one.
 
         `channels` creates the channels to the brokers; by default they use the runtime's transport. `seen_brokers()`
         returns the brokers that this node has ever seen, from which a new term learns the racks of dead brokers.
-        `controllers` lists the controller-only nodes.
+        `controllers` lists the controller-only nodes. They need `default_strategy`, for the topics that Kafka creates.
         """
         self._runtime = runtime
         self._node = node
@@ -84,6 +86,7 @@ class Controller:
         self._config = config
         self._seen_brokers = seen_brokers
         self._controllers = controllers
+        self._default_strategy = default_strategy
         self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s, judges=judges)
         self._metrics = Metrics()
         self._events = EventQueue(runtime.clock, self._metrics.waited)
@@ -251,7 +254,7 @@ class Controller:
             ControllerElected(epoch=elected.epoch, epoch_version=elected.epoch_version, session=session)
         )
         channels = self._make_channels(self._on_response)
-        log_ends = LogEndReader(self._runtime.transport, self._address_of)
+        log_ends = LogEndReader(self._runtime.transport, self._address_of, on_kafka=bool(self._controllers))
         self._term = Term(
             self._runtime,
             self._node,
@@ -263,6 +266,7 @@ class Controller:
             self._config,
             log_ends,
             self._controllers,
+            self._default_strategy,
         )
         for broker in self._seen_brokers():
             self._term.context.remember_rack(broker)

@@ -18,6 +18,7 @@ from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.replicas import ReplicaMachine
 from pytest_kcontroller.controller.machines.states import StateZnodes
 from pytest_kcontroller.controller.skipped import Skipped
+from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.history import ControllerResigned, HistoryEvent
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.runtime.ports import Runtime
@@ -42,6 +43,7 @@ class Term:
         config: Mapping[str, Any],
         log_ends: LogEndReader,
         controllers: Collection[int] = (),
+        default_strategy: AssignmentStrategy | None = None,
     ) -> None:
         """`put` appends an event to the controller's queue. `config` uses Kafka's setting names."""
         self.runtime = runtime
@@ -49,6 +51,7 @@ class Term:
         self.channels = channels
         self.put = put
         self.config = config
+        self.default_strategy = default_strategy
         self.selector_defines_preferred = elections.defines_preferred_leader
         """Whether the `preferred` selector's choice takes the place of the first replica."""
         self._timer: asyncio.TimerHandle | None = None

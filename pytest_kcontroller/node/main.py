@@ -44,11 +44,12 @@ from pytest_kcontroller.model.kafka_config import (
     ZOOKEEPER_CONNECTION_TIMEOUT_MS,
 )
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.node.cluster_configs import ClusterConfigs
 from pytest_kcontroller.node.control import NodeReport
 from pytest_kcontroller.node.relay import Relay, with_propagation
 from pytest_kcontroller.node.requests import with_faults
 from pytest_kcontroller.node.settings import NodeSettings
-from pytest_kcontroller.plugin.default_strategy import assigner_for
+from pytest_kcontroller.plugin.default_strategy import RacksIfComplete, assigner_for
 from pytest_kcontroller.plugin.manager import Plugins
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Runtime, ServerSocket, Stream
@@ -117,6 +118,7 @@ class Node:
             judges=judges,
             seen_brokers=self._broker.state.metadata.seen_brokers.values,
             controllers=settings.controllers,
+            default_strategy=RacksIfComplete(plugins),
         )
         self._clients = self._broker.clients = self._client_context(plugins)
         self._limits = None if settings.controller_only else ShutdownLimits.of(settings.config)
@@ -388,7 +390,8 @@ class Node:
             lambda broker: self._link(broker, CLIENT_PLANE),
         )
         handlers = with_propagation(service.handlers, lambda: self._controller.pending)
-        return replace(service, handlers=handlers, intercept=relay.intercept)
+        configs = ClusterConfigs(self._settings.node_id, handlers, relay.find_broker)
+        return replace(service, handlers=configs.handlers(), intercept=relay.intercept)
 
     async def _register(self, store: Store, previous: int) -> int:
         settings = self._settings

@@ -2,7 +2,7 @@
 
 A Kafka broker lists its controller in Metadata, and admin clients need that entry. So clients take the node for a
 broker, and send it any request. The node serves those for the controller and for its own configs, reports that it has
-no groups, transactions or logs, and relays the rest to a Kafka broker.
+no groups, transactions or logs, rejects what no node can serve, and relays the rest to a Kafka broker.
 
 The relay uses the brokers' client links, as the client itself would. So it never bypasses a cut client link, and a cut
 link between nodes does not affect it.
@@ -21,9 +21,11 @@ from pytest_kcontroller.broker.clients.configs import Resource
 from pytest_kcontroller.broker.metadata import MetadataCache
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.node.empty_responses import empty_response
+from pytest_kcontroller.node.rejected_requests import rejection
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream, Transport
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.wire.api_names import api_name
+from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.frames import framed, read_frame
 from pytest_kcontroller.wire.headers import framed_request
 from pytest_kcontroller.wire.message import Response
@@ -43,7 +45,7 @@ _METADATA_CHANGES = (ApiKey.CREATE_TOPICS, ApiKey.DELETE_TOPICS, ApiKey.CREATE_P
 _PROBE = framed_request(ApiKey.API_VERSIONS, 0, 0, b"controller-relay", b"", tagged=False)
 _CONFIG_APIS = (ApiKey.DESCRIBE_CONFIGS, ApiKey.ALTER_CONFIGS, ApiKey.INCREMENTAL_ALTER_CONFIGS)
 _REPLICA_WRITES = ("Produce", "AlterReplicaLogDirs")
-"""These close the connection. Relayed, they would change another node's replica, and acks=0 would get no response."""
+"""Without a `rejection`, these close the connection. Relayed, they would change another node's replica."""
 
 
 def with_propagation(handlers: Mapping[int, Handler], pending: Callable[[], int]) -> Mapping[int, Handler]:
@@ -80,27 +82,35 @@ class Relay:
         self._metadata = metadata
         self._transport = transport
         self._link = link
-        self._preferred: Address | None = None
+        self._preferred: int | None = None
         """The broker that responded last."""
 
     async def intercept(self, key: int, version: int, payload: bytes) -> bytes | None:
         """Implements `Service.intercept`. Raises ConnectionClosedError if no broker responds; the client then retries."""
         if key in CONTROLLER_ONLY_APIS or self._names_own_config(key, version, payload):
             return None
+        if (rejected := rejection(key, version, payload)) is not None:
+            return rejected
         if api_name(key) in _REPLICA_WRITES:
             raise RequestRejectedError(f"{api_name(key)} to a controller-only node, which has no replicas")
         return empty_response(key, version, payload) or await self._forward(payload)
+
+    async def find_broker(self) -> tuple[int, RequestClient]:
+        """Returns the id of a broker that responds, and a new client for it. Raises ConnectionClosedError."""
+        broker, address, stream = await self._connect()
+        stream.close()
+        return broker, RequestClient(self._transport, address, client_id="controller-relay")
 
     def _names_own_config(self, key: int, version: int, payload: bytes) -> bool:
         if key not in _CONFIG_APIS or not APIS[key].min_version <= version <= APIS[key].max_version:
             return False
         request: Any = decode_request(APIS[key], payload, version)
-        own = (Resource.BROKER, str(self._node))
-        return any((resource.resource_type, resource.resource_name) == own for resource in request.resources)
+        own = [(kind, str(self._node)) for kind in (Resource.BROKER, Resource.BROKER_LOGGER)]
+        return any((resource.resource_type, resource.resource_name) in own for resource in request.resources)
 
     async def _forward(self, payload: bytes) -> bytes:
         """Sends the request only once, because it may not be idempotent."""
-        stream = await self._connect()
+        _, _, stream = await self._connect()
         try:
             async with within(RESPONSE_TIMEOUT_S):
                 stream.write(framed(payload))
@@ -110,16 +120,16 @@ class Relay:
         finally:
             stream.close()
 
-    async def _connect(self) -> Stream:
+    async def _connect(self) -> tuple[int, Address, Stream]:
         for timeout_s in PROBE_TIMEOUTS_S:
-            for address in self._addresses():
+            for broker, address in self._addresses().items():
                 try:
                     async with within(timeout_s):
                         stream = await self._probe(address)
                 except (ConnectionClosedError, TimeoutError):
                     continue
-                self._preferred = address
-                return stream
+                self._preferred = broker
+                return broker, address, stream
         raise ConnectionClosedError("no broker is reachable")
 
     async def _probe(self, address: Address) -> Stream:
@@ -133,10 +143,11 @@ class Relay:
             raise
         return stream
 
-    def _addresses(self) -> list[Address]:
+    def _addresses(self) -> dict[int, Address]:
         """Returns the client addresses of the live brokers, the preferred one first."""
         brokers = [
             broker for number, broker in sorted(self._metadata.brokers.items()) if number not in self._controllers
         ]
-        addresses = [self._link(broker.id) or broker.address_of(CLIENT_LISTENER) for broker in brokers]
-        return sorted(filter(None, addresses), key=lambda address: address != self._preferred)
+        brokers.sort(key=lambda broker: broker.id != self._preferred)
+        addresses = {broker.id: self._link(broker.id) or broker.address_of(CLIENT_LISTENER) for broker in brokers}
+        return {broker: address for broker, address in addresses.items() if address is not None}

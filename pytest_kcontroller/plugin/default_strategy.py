@@ -12,7 +12,7 @@ from pytest_kcontroller.plugin.manager import Choice, Plugins
 DEFAULT_WITH_RACKS = "rack-aware"
 
 
-class _RacksIfComplete:
+class RacksIfComplete:
     """The built-in `rack-aware`, or `striped` while a broker without a rack is registered (RackMode.SAFE)."""
 
     name = DEFAULT_WITH_RACKS
@@ -34,6 +34,6 @@ def assigner_for(
     `racks` is False if a broker is known to have no rack. The default is trusted: its calls are not timed or recorded.
     """
     if choice is None and racks:
-        default = _RacksIfComplete(plugins)
+        default = RacksIfComplete(plugins)
         return Assigner(default, default, draw, limit_s=limit_s)
     return plugins.assigner(DEFAULT_STRATEGY if choice is None else choice, draw, limit_s=limit_s, where=where)

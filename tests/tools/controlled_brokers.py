@@ -5,30 +5,50 @@ It is also the plugin of its selector, which extends `demote` of Getting started
 
 from __future__ import annotations
 
+import asyncio
 import json
+from collections import Counter
+from contextlib import closing
 
 import pytest
 from confluent_kafka import Consumer, ElectionType, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
+from confluent_kafka.admin import (
+    AdminClient,
+    ConfigResource,
+    NewPartitions,
+    NewTopic,
+    ScramCredentialInfo,
+    ScramMechanism,
+    UserScramCredentialUpsertion,
+)
 from demote import Demote
+from selector_inputs import record, run_scenario
 
 from pytest_kcontroller.errors import InvariantError, NotOnThisBackend, UsageError
 from pytest_kcontroller.hookspecs import hookimpl
+from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.runtime.real import SocketTransport
+from pytest_kcontroller.wire.client import RequestClient
+from pytest_kcontroller.wire.messages import CreatableTopic, CreateTopicsRequest
 
 REASONS = ("offline", "reassigned", "preferred", "controlled_shutdown")
 LIMIT_S = 60
+SETTINGS = {
+    "racks": {0: "a", 1: "b", 2: "c"},
+    "plugins": ["test_scenario"],
+    "selectors": {reason: {"name": "fragile", "brokers": [0]} for reason in REASONS},
+    "session_timeout_ms": 6000,
+}
 
 pytestmark = pytest.mark.kcontroller(
     backend="kafka",
     controllers=2,
-    racks={0: "a", 1: "b", 2: "c"},
-    plugins=["test_scenario"],
-    selectors={reason: {"name": "fragile", "brokers": [0]} for reason in REASONS},
-    session_timeout_ms=6000,
+    **SETTINGS,
     config={
         "offsets.topic.num.partitions": 1,
         "transaction.state.log.num.partitions": 3,
         "num.partitions": 5,
+        "log.retention.hours": 24,
         "default.replication.factor": 2,
     },
 )
@@ -36,8 +56,11 @@ pytestmark = pytest.mark.kcontroller(
 
 class Fragile(Demote):
     name = "fragile"
+    needs_log_ends = True
+    needs_config = True
 
     def select(self, partition, reason):
+        record(partition, reason)
         if partition.topic == "broken":
             raise RuntimeError("no rule for this topic")
         return super().select(partition, reason)
@@ -74,6 +97,10 @@ def leader_in_kafka(cluster, topic):
     return partitions_in_kafka(cluster, topic)[0].leader
 
 
+def test_record_the_inputs(cluster):
+    run_scenario(cluster, "kafka")
+
+
 def test_controllers_are_no_brokers(cluster):
     assert (cluster.nodes, cluster.controllers) == ((0, 1, 2), (101, 102))
     assert len(cluster.bootstrap_servers.split(",")) == 3
@@ -95,8 +122,41 @@ def test_controllers_are_no_brokers(cluster):
     producer = Producer(client_config(cluster))
     producer.produce("automatic", b"first")
     assert producer.flush(LIMIT_S) == 0
-    for partition in partitions_in_kafka(cluster, "automatic").values():
+    partitions = partitions_in_kafka(cluster, "automatic").values()
+    assert sorted(Counter(partition.replicas[0] for partition in partitions).values()) == [1, 2, 2]
+    for partition in partitions:
         assert len({*partition.replicas} & {*cluster.nodes}) == len(partition.replicas) == 2
+
+
+def test_the_controller_reports_the_settings_of_the_cluster(cluster):
+    admin = AdminClient(client_config(cluster))
+
+    def describe(kind, name):
+        (future,) = admin.describe_configs([ConfigResource(kind, str(name))]).values()
+        return {entry.name: entry.value for entry in future.result().values()}
+
+    async def create(node):
+        """librdkafka does not return a new topic's configs."""
+        topic = CreatableTopic(name="inheriting", num_partitions=1, replication_factor=1, assignments=[], configs=[])
+        with closing(RequestClient(SocketTransport(), Address(node.host, node.port))) as client:
+            response = await client.request(CreateTopicsRequest(topics=[topic], timeout_ms=LIMIT_S * 1000))
+        return {config.name: config.value for config in response.topics[0].configs}
+
+    controller = admin.describe_cluster().result().controller
+    settings = describe("broker", controller.id)
+    ids = dict.fromkeys(("broker.id", "node.id"), str(controller.id))
+    assert settings in [describe("broker", node) | ids for node in cluster.nodes]
+    assert settings["auto.leader.rebalance.enable"] == "false"
+
+    configs = asyncio.run(create(controller))
+    cluster.wait_until_converged()
+    assert configs["retention.ms"] == "86400000"
+    assert configs == describe("topic", "inheriting")
+    cluster.delete_topic("inheriting")
+
+    user = UserScramCredentialUpsertion("app", ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096), b"example")
+    with pytest.raises(KafkaException, match="needs Kafka's own controller"):
+        admin.alter_user_scram_credentials([user])["app"].result()
 
 
 def test_librdkafka_administers(cluster):
@@ -208,6 +268,7 @@ def test_only_controllers_control(cluster):
     cluster.stop(second)
     cluster.wait_until(lambda: failed_elections() > before)
     assert cluster.describe()["controller"] is None
+    cluster.check()  # with a note
     cluster.restart(first)
     assert cluster.wait_for_controller() == first
     cluster.wait_until_converged()

@@ -22,6 +22,7 @@ from contextlib import contextmanager
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
+from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
 from pytest_kcontroller.controller.channels import ResponseCallback
 from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.controller.events.event import RequestEvent
@@ -128,6 +129,7 @@ class ControllerBox:
             channels=self.make_channels,
             plugin_limit_s=plugin_limit_s,
             controllers=controllers,
+            default_strategy=RackAwareStrategy(),
         )
         self.terms: list[RecordingChannels] = []
         """The channels of each term, the newest last."""

@@ -43,6 +43,8 @@ CHECK_TIMEOUT_S = 30.0
 """The time limit for a plugin's invariant to check one history, of any size."""
 MAX_INT64 = 2**63 - 1
 """The largest integer that fits in a report's columns."""
+NO_CONTROLLERS = "liveness, because none of the `controllers` is running"
+"""What an invariant on the controllers' work lists as unchecked in that case."""
 _ZXID = re.compile(r"0x[0-9a-f]{1,16}")
 
 
@@ -109,7 +111,7 @@ class Invariant(ABC):
         if type(self).__module__.startswith(f"{own_package}."):
             is_controllers_work = self.kind == LIVENESS and not self.any_program and not self.needs_records
             if is_controllers_work and has_lost_all_controllers(history):
-                return Verdict.of(0, "none of the `controllers` is running")
+                return Verdict.of(0, "none of the `controllers` is running").except_for([NO_CONTROLLERS])
             return self.check(history)
         return call_with_timeout(scale_timeout(CHECK_TIMEOUT_S), partial(self.check, history.copy()))
 

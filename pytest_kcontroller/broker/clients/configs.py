@@ -31,6 +31,7 @@ class Resource(IntEnum):
 
     TOPIC = 2
     BROKER = 4
+    BROKER_LOGGER = 8
 
 
 class Source(IntEnum):
@@ -123,14 +124,14 @@ def broker_key(name: str) -> ConfigKey:
         return DYNAMIC_BROKER_KEYS[name]
     if name in BROKER_KEYS or (name in KAFKA_NAMES and name not in TOPIC_KEYS):
         raise RejectedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {name}")
-    raise RejectedError(ErrorCode.INVALID_CONFIG, f"Unknown broker config name: {safe_repr(name, str)}")
+    raise RejectedError(ErrorCode.INVALID_REQUEST, f"Unknown broker config name: {safe_repr(name, str)}")
 
 
-def check_value(key: ConfigKey, value: str) -> None:
+def check_value(key: ConfigKey, value: str, code: ErrorCode = ErrorCode.INVALID_CONFIG) -> None:
     """Raises RejectedError if the value is invalid."""
     if not key.accepts(value):
         what = f"Invalid value {safe_repr(value)} for configuration {key.name}: expected {key.values.takes}"
-        raise RejectedError(ErrorCode.INVALID_CONFIG, what)
+        raise RejectedError(code, what)
 
 
 def check_conflicts(values: Values) -> None:

@@ -74,13 +74,21 @@ async def _entries(context: ClientContext, resource: DescribeConfigsResource) ->
             raise RejectedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"topic {safe_repr(name)} does not exist")
         of_topic, own, common = await _read(context, config_path(TOPIC_CONFIGS, name), *_broker_paths(context))
         return topic_entries(context.config, of_topic, own, common)
-    if resource.resource_type != Resource.BROKER:
-        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
+    check_broker_type(context, resource.resource_type)
     own, common = await _read(context, *_broker_paths(context))
     if not name:
         return common_entries(common)
     check_broker_id(context, name)
     return broker_entries(context.config, own, common)
+
+
+def check_broker_type(context: ClientContext, resource_type: int) -> None:
+    """Raises RejectedError unless the resource is a broker."""
+    node = context.state.broker
+    if resource_type == Resource.BROKER_LOGGER and node in context.controllers:
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"node {node} is a controller-only node, which has no loggers")
+    if resource_type != Resource.BROKER:
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource_type}")
 
 
 def check_broker_id(context: ClientContext, name: str) -> None:

@@ -13,11 +13,11 @@ from enum import IntEnum
 
 from pytest_kcontroller.broker.clients.configs import Resource, broker_key, check_conflicts, check_value, topic_key
 from pytest_kcontroller.broker.clients.context import ClientContext
-from pytest_kcontroller.broker.clients.describe_configs import check_broker_id
+from pytest_kcontroller.broker.clients.describe_configs import check_broker_id, check_broker_type
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change, notify
 from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.model.topic_config import ConfigKey, ConfigType, split_list
+from pytest_kcontroller.model.topic_config import DYNAMIC_BROKER_KEYS, ConfigKey, ConfigType, split_list
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     AlterableConfig,
@@ -82,7 +82,6 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
     """Validates the changes to one resource, and applies them if `write`. Raises RejectedError."""
     _check_operations(resource.configs)
     kind, name = await _entity(context, resource)
-    key_of = topic_key if kind == TOPIC_CONFIGS else broker_key
     path = config_path(kind, name)
     expected: dict[str, str | None] = {}
 
@@ -94,8 +93,12 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
         for config in resource.configs:
             if config.config_operation == Operation.DELETE:
                 values.pop(config.name, None)
+            elif kind == TOPIC_CONFIGS:
+                key = topic_key(config.name)
+                values[config.name] = _new_value(key, config, values.get(config.name))
+                check_value(key, values[config.name])
             else:
-                values[config.name] = _new_value(key_of(config.name), config, values.get(config.name))
+                values[config.name] = _new_broker_value(context, config, values.get(config.name))
             expected[config.name] = values.get(config.name)
         if kind == TOPIC_CONFIGS:
             check_conflicts(values)
@@ -108,6 +111,18 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
     await change(store, path, changed)
     await notify(store, CONFIG_CHANGE_PREFIX, encode_config_change(kind, name))
     context.record_response("AlterConfigs" if replace else "IncrementalAlterConfigs", path, **expected)
+
+
+def _new_broker_value(context: ClientContext, config: AlterableConfig, current: str | None) -> str:
+    """Raises RejectedError. Kafka reports an invalid broker config as an invalid request (KAFKA-13609)."""
+    node = context.state.broker
+    if node in context.controllers and config.name not in DYNAMIC_BROKER_KEYS:
+        what = f"node {node} is a controller-only node, which cannot change {safe_repr(config.name, str)}"
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"{what}: set it on the brokers")
+    key = broker_key(config.name)
+    value = _new_value(key, config, current)
+    check_value(key, value, ErrorCode.INVALID_REQUEST)
+    return value
 
 
 def _new_value(key: ConfigKey, config: AlterableConfig, current: str | None) -> str:
@@ -124,7 +139,6 @@ def _new_value(key: ConfigKey, config: AlterableConfig, current: str | None) -> 
             value = ",".join(items + [item for item in given if item not in items])
         else:
             value = ",".join(item for item in items if item not in given)
-    check_value(key, value)
     return value
 
 
@@ -154,8 +168,7 @@ async def _entity(context: ClientContext, resource: AlterConfigsResource) -> tup
                 ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{safe_repr(name, str)}' does not exist."
             )
         return TOPIC_CONFIGS, name
-    if resource.resource_type != Resource.BROKER:
-        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
+    check_broker_type(context, resource.resource_type)
     if not name:
         return BROKER_CONFIGS, DEFAULT
     check_broker_id(context, name)

@@ -26,6 +26,8 @@ from pytest_kcontroller.cluster.nodes.kafka import CLIENT, PROBE_S, KafkaNodes
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE
+from pytest_kcontroller.model.topic_config import format_config
 from pytest_kcontroller.runtime.plugin_guard import CANCEL_GRACE_S, run_in_thread
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.runtime.real import SocketTransport
@@ -65,6 +67,10 @@ class ControlledKafkaNodes(KafkaNodes):
             settings, self._host.machine(node), self._directory, self._context.on_exit
         )
         return self._controllers[node]
+
+    def _config(self, node: int) -> dict[str, str]:
+        """The brokers report the cluster's settings, so they get the controllers' default where Kafka's differs."""
+        return {AUTO_LEADER_REBALANCE.name: format_config(AUTO_LEADER_REBALANCE.default), **super()._config(node)}
 
     async def start_all(self) -> None:
         """The first election creates /controller_epoch, so the controllers start before the brokers."""

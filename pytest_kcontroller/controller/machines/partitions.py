@@ -282,7 +282,7 @@ class PartitionMachine:
         if not replicas:
             return {}
         self._record(SelectorWaiting(epoch=context.epoch, brokers=sorted(broker.id for broker in replicas)))
-        ends = await self._log_ends.read(replicas)
+        ends = await self._log_ends.read(replicas, states)
         self._record(SelectorWaited(epoch=context.epoch))
         return ends
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
@@ -14,6 +15,16 @@ pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
 STARTER = {block.title: block.text for block in blocks(ROOT / "docs/index.md")}
 STRICT = ("-o", "kc_strict_plugins=true", "-o", "kc_strict_policies=true")
+ON_SIM = """
+import pytest
+from selector_inputs import run_scenario
+from test_scenario import SETTINGS
+
+@pytest.mark.kcontroller(backend="sim", seed=1, **SETTINGS)
+def test_record_the_inputs_on_sim(kcluster):
+    assert kcluster.controller == 0
+    run_scenario(kcluster, "sim")
+"""
 
 
 @pytest.fixture
@@ -33,15 +44,32 @@ def test_the_selector_of_getting_started(project):
         assert f"selector demote ({reason}): 1 call, 1 differed from the built-in rule" in ran.stdout.str()
 
 
+def recorded_calls(project, backend):
+    lines = (project.path / f"{backend}.jsonl").read_text().splitlines()
+    return [json.loads(line) for line in dict.fromkeys(lines)]
+
+
+def assert_equal_inputs(project):
+    calls = recorded_calls(project, "kafka")
+    for on_kafka, on_sim in zip(calls, recorded_calls(project, "sim"), strict=True):
+        assert on_kafka == on_sim
+    assert len({call["reason"] for call in calls if call["log_ends"]}) == 4
+    clean, unclean = calls[-2:]
+    assert unclean["log_ends"] == {"0": [-1, 0], "2": [clean["leader_epoch"], 5]}
+
+
 def test_clients_faults_and_all_election_reasons(project):
     project.makepyfile(test_scenario=Path(ROOT, "tests/tools/controlled_brokers.py").read_text())
-    ran = project.runpytest_subprocess("-rfE", *STRICT)
+    project.makepyfile(selector_inputs=Path(ROOT, "tests/tools/selector_inputs.py").read_text(), test_on_sim=ON_SIM)
+    ran = project.runpytest_subprocess("-rfE", "--durations=0", *STRICT)
     output = ran.stdout.str()
     assert re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", output, re.MULTILINE) == ["test_a_selector_fails"], output
     assert "RuntimeError: no rule for this topic" in output
     assert "This fails the test because kc_strict_plugins is set" in output
     for reason in ("offline", "reassigned", "preferred", "controlled_shutdown"):
         assert re.search(rf"selector fragile \({reason}\): \d+ calls?, [1-9]\d* differed", output), output
+    assert "liveness was not checked, because none of the `controllers` is running" in output
+    assert_equal_inputs(project)
 
 
 @pytest.mark.exhaustive

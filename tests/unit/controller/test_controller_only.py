@@ -7,6 +7,7 @@ import pytest
 
 from pytest_kcontroller.model.cluster import Address, Broker, Endpoint, LeaderAndIsr
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -105,7 +106,7 @@ def test_new_replicas_move_to_brokers_before_the_first_election(box, before_fail
     if before_failover:
         box.start()
     rows = replicas(box)
-    assert (rows[:2], rows[2][0], rows[4][1]) == ([[1, 2], [2, 3]], 3, 1)
+    assert Counter(row[1] for row in rows) == {1: 2, 2: 2, 3: 2}
     assert all(len(set(row)) == 2 for row in rows)
     assert Counter(row[0] for row in rows) == {1: 2, 2: 2, 3: 2}
     assert [list(state.isr) for _, state in box.states_written()] == rows
@@ -117,27 +118,57 @@ def test_added_partitions_move_too(box):
     box.start()
     box.create_topic("t", [[1, 2]])
     box.change_topic("t", [[1, 2], [101, 2]])
-    assert replicas(box) == [[1, 2], [3, 2]]
-    assert box.state("t-1").leader == 3
+    old, added = replicas(box)
+    assert old == [1, 2]
+    assert len({1, 2, 3}.intersection(added)) == 2
+    assert box.state("t-1").leader == added[0]
 
 
-def test_substitutes_prefer_an_unused_rack(box):
+def test_moved_partitions_span_the_racks(box):
     for broker, rack in {1: "a", 2: "a", 3: "b"}.items():
         box.move_broker(broker, 9000 + broker, rack=rack)
     box.start()
     box.create_topic("t", [[1, 101], [1, 102]])
-    assert replicas(box) == [[1, 3], [1, 3]]
+    assert all(3 in row for row in replicas(box))
+
+
+def test_leaders_and_their_successors_are_even_with_racks(box):
+    for broker, rack in {1: "a", 2: "b", 3: "c"}.items():
+        box.move_broker(broker, 9000 + broker, rack=rack)
+    box.start()
+    box.create_topic("t", [[1, 2, 3], [2, 3, 101], [3, 101, 2], [101, 2, 3], [102, 2, 3]] * 6)
+    assert list(Counter(map(tuple, replicas(box))).values()) == [5] * 6
+
+
+def test_small_topics_have_different_leaders(box):
+    box.start()
+    for number in range(12):
+        box.create_topic(f"t{number}", [[101]])
+    leaders = Counter(box.state(f"t{number}-0").leader for number in range(12))
+    assert min(leaders[broker] for broker in (1, 2, 3)) >= 3
+
+
+@pytest.mark.slow
+def test_a_restarted_broker_gets_whole_requests(box):
+    count = MAX_REQUEST_PARTITIONS + 1
+    box.start()
+    box.create_topic("t", [[2, 3]] * count)
+    box.remove_broker(3)
+    box.forget()
+    box.register_broker(3)
+    for kind in ("LeaderAndIsr", "UpdateMetadata"):
+        assert len(box.sent(kind, to=3)[0].entries) == count
 
 
 @pytest.mark.parametrize(
-    ("written", "moved", "reports"),
-    [([101, 2], [3, 2], 0), ([101, 2, 3], [1, 2, 3], 0), ([101, 2, 3, 102], [1, 2, 3, 0], 1)],
+    ("written", "offline", "reports"),
+    [([101, 2], [], 0), ([101, 2, 3], [1], 0), ([101, 2, 3, 102], [1, 0], 1)],
 )
-def test_stopped_and_then_unknown_brokers_keep_the_replication_factor(box, written, moved, reports):
+def test_stopped_and_then_unknown_brokers_keep_the_replication_factor(box, written, offline, reports):
     box.start()
     box.remove_broker(1)
     box.create_topic("t", [written])
-    assert replicas(box) == [moved]
+    assert replicas(box) in ([[2, 3, *offline]], [[3, 2, *offline]])
     assert box.state("t-0").leader in (2, 3)
     assert len(box.events("controller.event-failed")) == reports
 
@@ -148,8 +179,7 @@ def test_a_concurrent_change_of_the_topic_is_not_overwritten(box):
     box.create_topic("t", [[101]])
     box.change_topic("t", [[101], [3]])
     box.release(BEFORE_TOPIC_WRITE)
-    assert replicas(box) == [[1], [3]]
-    assert [box.state(name).leader for name in ("t-0", "t-1")] == [1, 3]
+    assert replicas(box) == [[box.state(name).leader] for name in ("t-0", "t-1")]
 
 
 def test_a_partition_with_a_state_is_not_rewritten_and_no_controller_leads_it(box):

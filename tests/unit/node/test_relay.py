@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.controller.kafka_log_ends import read_kafka_log_ends
+from pytest_kcontroller.model.cluster import Address, TopicPartition
 from pytest_kcontroller.node.main import Node
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.manager import load_plugins
@@ -18,6 +19,9 @@ from pytest_kcontroller.wire.frames import read_frame
 from pytest_kcontroller.wire.headers import framed_request
 
 CONTROLLER = 101
+TOPIC = 2
+BROKER = 4
+LOGGERS = 8
 CLIENTS = Address("127.0.0.1", 8000)
 PLUGINS = load_plugins(installed=False)
 
@@ -30,8 +34,8 @@ class Cluster:
         self.world = World(scheduler, seed=1)
         self.loops, self.nodes, self.tasks = {}, {}, {}
         self._start(CONTROLLER, controllers=(CONTROLLER,), client_listen=str(CLIENTS))
-        self._start(1)
-        self._start(2)
+        for broker in (1, 2):
+            self._start(broker, config={"message.max.bytes": 5000})
         self._loop = scheduler.process("client")
         self.transport = self.world.network.transport(self._loop)
 
@@ -70,10 +74,24 @@ class Cluster:
         request = messages.DescribeConfigsRequest(resources=[resource], include_documentation=False)
         return self.send(request).results[0].error_code
 
-    def send_raw(self, key, version):
+    def describe(self, *resources):
+        named = [
+            messages.DescribeConfigsResource(resource_type=kind, resource_name=str(name), configuration_keys=None)
+            for kind, name in resources
+        ]
+        return self.send(messages.DescribeConfigsRequest(resources=named, include_documentation=False)).results
+
+    def alter(self, kind, node, name, value):
+        config = messages.AlterableConfig(name=name, config_operation=0, value=value)
+        resource = messages.AlterConfigsResource(resource_type=kind, resource_name=str(node), configs=[config])
+        return self.send(messages.IncrementalAlterConfigsRequest(resources=[resource], validate_only=False)).responses[
+            0
+        ]
+
+    def send_raw(self, key, version, body=b""):
         async def exchange():
             stream = await self.transport.connect(CLIENTS)
-            stream.write(framed_request(key, version, 7, b"", b""))
+            stream.write(framed_request(key, version, 7, b"", body))
             return await read_frame(stream)
 
         return self.run(exchange())
@@ -122,7 +140,57 @@ def test_the_relay_skips_a_broker_that_does_not_respond(cluster, fault):
     inject(cluster.loops[2])
     with pytest.raises(ConnectionClosedError, match="closed"):
         cluster.describe_broker(2)
-    assert cluster.describe_broker(CONTROLLER) == ErrorCode.NONE
+    created = cluster.create("t", 1)
+    assert (created.error_code, created.topic_config_error_code) == (ErrorCode.NONE, ErrorCode.BROKER_NOT_AVAILABLE)
+
+
+def values(result):
+    return {config.name: config.value for config in result.configs}
+
+
+def test_a_controller_reports_the_settings_that_the_brokers_share(cluster):
+    assert cluster.alter(BROKER, 1, "message.max.bytes", "6000").error_code == ErrorCode.NONE
+    assert cluster.alter(BROKER, CONTROLLER, "leader.replication.throttled.rate", "9").error_code == ErrorCode.NONE
+    assert values(cluster.create("t", 1))["max.message.bytes"] == "5000"
+    own, topic = cluster.describe((BROKER, CONTROLLER), (TOPIC, "t"))
+    assert own.resource_name == "101"
+    assert values(own)["message.max.bytes"] == "5000"
+    assert values(own)["leader.replication.throttled.rate"] == "9"
+    assert [topic] == cluster.describe((TOPIC, "t"))
+
+
+def test_settings_and_loggers_that_a_controller_lacks_get_the_reason(cluster):
+    for result in (
+        cluster.alter(BROKER, CONTROLLER, "num.replica.fetchers", "2"),
+        cluster.alter(LOGGERS, CONTROLLER, "kafka", "DEBUG"),
+        *cluster.describe((LOGGERS, CONTROLLER)),
+    ):
+        assert result.error_code == ErrorCode.INVALID_REQUEST
+        assert "node 101 is a controller-only node" in result.error_message
+
+
+@pytest.mark.parametrize(
+    ("key", "version", "body", "start"),
+    [
+        (51, 0, "02 0261 01 00 02 0262 01 00001000 0273 0270 00 00", "03 0261 002a"),
+        (57, 1, "", "002a"),
+        (34, 2, "02 022f 02 0274 02 00000005 00 00 00", "02 0274 02 00000005 0009 00 00 00"),
+    ],
+    ids=["AlterUserScramCredentials", "UpdateFeatures", "AlterReplicaLogDirs"],
+)
+def test_what_no_node_can_serve_gets_a_final_error(cluster, key, version, body, start):
+    response = cluster.send_raw(key, version, bytes.fromhex(body))
+    assert response.startswith(bytes.fromhex(f"00000007 00 00000000 {start}"))
+
+
+def test_log_ends_wait_for_a_replica_but_not_forever(cluster):
+    late = TopicPartition("late", 0)
+    client = RequestClient(cluster.world.network.transport(cluster.loops[2]), Address("127.0.0.1", 9001))
+    read = read_kafka_log_ends(client, {late: 0, TopicPartition("never", 0): 0})
+    reading = cluster.loops[2].create_task(read, name="log ends")
+    cluster.pass_time()
+    cluster.create("late", replicas=(1,))
+    assert cluster.scheduler.run_until_complete(reading) == {late: (-1, 0)}
 
 
 LOG_DIR = b"/controller-only".hex()

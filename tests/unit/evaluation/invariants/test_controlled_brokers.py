@@ -7,7 +7,7 @@ import pytest
 from kcontroller_chaos.effects import Pause
 from kcontroller_chaos.evaluation.final_balance import final_brokers
 from kcontroller_chaos.evaluation.recovery_waits import Waits
-from kcontroller_chaos.invariants import check_all
+from kcontroller_chaos.invariants import NO_CONTROLLERS, check_all
 from kcontroller_chaos.znode_invariants import failover_within
 from tests.tools.histories.cluster_invariants import (
     TOOL,
@@ -130,6 +130,7 @@ def test_only_the_end_of_all_controllers_excuses_their_work(events, verdicts):
     vacant = {**TREE, "controller": None, "controller_owner": None, "brokers": [1, 2]}
     entries = check(*TOPIC, killed(2, 101), *events, *ANSWERS, vacant)
     assert [entries[name]["verdict"] for name in (ONE_CONTROLLER, METADATA, "nodes-stay-up")] == verdicts
+    assert (NO_CONTROLLERS in entries[ONE_CONTROLLER].get("unchecked", ())) == (verdicts[0] == IDLE)
 
 
 def test_controllers_do_not_count_in_the_balance():
