@@ -337,6 +337,7 @@ class Draft:
     def trigger(self, earlier: list[Table]) -> str:
         other = self.draw.choice(earlier)
         steps = [step for step in placement.STEPS if step != "answered" or other["kind"] in ("hold", "latency")]
+        steps.remove(placement.CONVERGED)
         if self.chance(0.7):
             return f"{self.draw.choice(steps)}:{other['id']}"
         path = self.draw.choice(("/controller", "/brokers/ids/*", "/brokers/topics/**"))

@@ -19,6 +19,7 @@ from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS, limits_in
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.catalogue.placement import (
+    CONVERGED,
     EVENTS,
     POINTS,
     SAME,
@@ -210,7 +211,7 @@ def check_fault(
         raise invalid("until", "this fault has both `duration_s` and `until`", "set only one")
     check_start_time("faults", index, spec.at_s, duration_s)
     for key, trigger in (("when", spec.when), ("until", spec.until)):
-        if trigger is not None and trigger not in EVENTS and (problem := _trigger_problem(spec, key, trigger, kinds)):
+        if trigger is not None and (problem := _trigger_problem(spec, key, trigger, kinds)):
             raise invalid(*problem)
     if mismatch := check_target_kind(spec.fault, spec.target) or check_target_syntax(spec.target, programs=programs):
         raise invalid("target", *mismatch)
@@ -239,8 +240,6 @@ def tolerates_placement(spec: FaultSpec) -> bool:
 
 
 def _trigger_problem(spec: FaultSpec, key: str, trigger: str, kinds: Mapping[str, str]) -> KeyProblem | None:
-    if is_znode_trigger(trigger):
-        return None if (problem := check_znode_trigger(trigger)) is None else (key, *problem)
     event, _, argument = trigger.partition(":")
     if event in POINTS and key == "when" and (int_or_none(argument) or 0) > 0:
         if spec.after_ms:
@@ -248,12 +247,29 @@ def _trigger_problem(spec: FaultSpec, key: str, trigger: str, kinds: Mapping[str
         if is_group(spec.target):
             return "target", f"a crash point applies to one node, so it cannot target `{spec.target}`", "use `any`"
         return None
+    if event in STEPS and argument == spec.id and (key == "when" or event in ("healed", CONVERGED)):
+        return key, f"the fault {argument!r} waits for itself", "name another fault"
+    return _event_problem(key, trigger, kinds)
+
+
+def check_admin_trigger(index: int, when: str | None, kinds: Mapping[str, str]) -> None:
+    """Checks the `when` of an admin action. `kinds` maps each fault id in the file to its kind."""
+    if is_crash_point(when):
+        raise InvalidEntryError("workload", index, "when", "only a fault can have a crash point", "use another trigger")
+    if when is not None and (problem := _event_problem("when", when, kinds)):
+        raise InvalidEntryError("workload", index, *problem)
+
+
+def _event_problem(key: str, trigger: str, kinds: Mapping[str, str]) -> KeyProblem | None:
+    if trigger in EVENTS:
+        return None
+    if is_znode_trigger(trigger):
+        return None if (problem := check_znode_trigger(trigger)) is None else (key, *problem)
+    event, _, argument = trigger.partition(":")
     if event not in STEPS:
         return key, f"unknown trigger {trigger!r}", nearest(trigger, TRIGGERS)
     if argument not in kinds:
         return key, f"no fault has the id {argument!r}", nearest(argument, kinds)
-    if argument == spec.id and (key == "when" or event == "healed"):
-        return key, f"the fault {argument!r} waits for itself", "name another fault"
     if event == "answered" and kinds[argument] not in ("hold", "latency"):
         return key, f"`answered` needs a `hold` or `latency` fault, and {argument!r} is neither", ""
     return None

@@ -133,7 +133,7 @@ class Campaign:
     def partitions(self) -> dict[str, int]:
         """The most partitions that each topic of the file can have, including topics that it later deletes."""
         counts = {spec.name: spec.partitions for spec in self.topics}
-        for action in (spec.admin_action for spec in sorted(self.workload, key=lambda spec: spec.at_s)):
+        for action in (spec.admin_action for spec in sorted(self.workload, key=lambda spec: spec.order_s)):
             topic = getattr(action, "topic", "")  # an action changes no other topic
             for before in ({topic: counts[topic]} if topic in counts else {}, {}):  # it may have been deleted
                 counts |= {name: max(count, counts.get(name, 0)) for name, count in action.topics_after(before).items()}

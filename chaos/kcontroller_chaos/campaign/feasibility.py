@@ -54,7 +54,7 @@ _GENERATED = re.compile(r"drawn-\d+")
 _Position = tuple[float, float]
 """The `at_s` of an admin action, and its number among the admin actions."""
 _START = (-math.inf, 0)
-_END = (math.inf, 0)
+_END = (math.inf, math.inf)
 
 
 class Feasibility:
@@ -102,9 +102,10 @@ class Feasibility:
                 if getattr(campaign.cluster, key):
                     yield "cluster", 0, (key, "this key needs Kafka brokers, not [system]", "remove it")
         indexes = (index for index, table in enumerate(document.get("workload", ())) if table["kind"] == "admin")
+        is_order_known = all(spec.when is None for spec in self._workload)
         for number, (index, spec) in enumerate(zip(indexes, campaign.workload, strict=True)):
-            position = spec.at_s, number if len(self._variants) == 1 else math.inf  # options change the numbers
-            yield "workload", index, self._action_problem(spec.admin_action, position)
+            position = spec.order_s, number if len(self._variants) == 1 else math.inf  # options change the numbers
+            yield "workload", index, self._action_problem(spec.admin_action, position if is_order_known else _END)
         for index, fault in enumerate(campaign.faults):
             yield "faults", index, self._fault_problem(fault) if tolerates_placement(fault) else None
             if isinstance(fault.fault, LaggingFollower):
@@ -143,13 +144,13 @@ class Feasibility:
             (spec for variant in self._variants for spec in variant.topics), key=lambda spec: spec.partitions
         ):
             growth[spec.name] = [(_START, spec.partitions)]
-        for number, entry in sorted(enumerate(self._workload), key=lambda pair: pair[1].at_s):
+        for number, entry in sorted(enumerate(self._workload), key=lambda pair: pair[1].order_s):
             action = entry.admin_action
             topic = getattr(entry.admin_action, "topic", "")
             before = {topic: growth[topic][-1][1]} if topic in growth else {}
             counts = (before, action.topics_after(before), action.topics_after({}))  # it may have been deleted
             if most := max(by_topic.get(topic, 0) for by_topic in counts):
-                growth.setdefault(topic, []).append(((entry.at_s, number), most))
+                growth.setdefault(topic, []).append(((entry.order_s, number), most))
         return growth
 
     def _action_problem(self, action: AdminAction, position: _Position) -> KeyProblem | None:

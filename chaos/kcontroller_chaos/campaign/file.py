@@ -153,9 +153,10 @@ def _check_new_input(campaign: Campaign, rows: Mapping[str, list[Row]]) -> None:
         _check_plans(campaign, rows["workload"], at)
     checks.check_thresholds(rows)
     checks.check_reserved_ids(rows)
+    kinds = {spec.id: spec.fault.kind for spec in campaign.faults}
     for index, row in enumerate(rows["workload"]):
         checks.check_start_time("workload", index, row.get("at_s"), duration_s)
-    kinds = {spec.id: spec.fault.kind for spec in campaign.faults}
+        checks.check_admin_trigger(index, row.get("when"), kinds)
     for index, spec in enumerate(campaign.faults):
         checks.check_fault(index, spec, kinds, duration_s, at, programs=programs)
     checks.check_no_deadlock(campaign.faults)

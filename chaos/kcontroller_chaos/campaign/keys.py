@@ -256,6 +256,7 @@ WORKLOAD_KEYS = (
     ),
     Key("action", "string", "for admin: the action to run", None, choices=tuple(ACTIONS)),
     Key("at_s", "number", f"for admin: {AT_S_HELP}", None, "s", minimum=0),
+    Key("when", "string", "for admin: a trigger to wait for instead of at_s; as for a fault, but no crash point", None),
 )
 """The keys that all workload entries have."""
 

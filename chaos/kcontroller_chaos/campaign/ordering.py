@@ -41,6 +41,7 @@ def during(campaign: Campaign) -> Mapping[str, _Ids]:
     required = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
     timed = [(spec, spec.at_s) for spec in required if spec.at_s is not None]
     spans = [(spec, at_s, math.inf if spec.until else round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed]
+    admin_times = {admin_id(n): spec.at_s for n, spec in enumerate(campaign.workload) if spec.at_s is not None}
 
     def active(at_s: float) -> list[FaultSpec]:
         return [spec for spec, from_s, to_s in spans if from_s < at_s < to_s]
@@ -52,12 +53,12 @@ def during(campaign: Campaign) -> Mapping[str, _Ids]:
         return spec.fault.needs_workload or f"answered:{spec.id}" in triggers
 
     def armed(at_s: float) -> _Ids:
-        last_s = max((spec.at_s for spec in campaign.workload if spec.at_s < at_s), default=0)
+        last_s = max((other_s for other_s in admin_times.values() if other_s < at_s), default=0)
         since = [spec for spec, from_s in timed if last_s <= from_s <= at_s]
         return tuple(dict.fromkeys(spec.id for spec in (*active(at_s), *since) if needs_workload(spec)))
 
     of_faults = {spec.id: partial(active_ids, at_s) for spec, at_s in timed}
-    return _Lazy(of_faults | {admin_id(n): partial(armed, spec.at_s) for n, spec in enumerate(campaign.workload)})
+    return _Lazy(of_faults | {name: partial(armed, at_s) for name, at_s in admin_times.items()})
 
 
 class _Lazy(Mapping[str, _Ids]):

@@ -29,7 +29,7 @@ CREATION_US = 100_000
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """The actions of one run: timed ones by time, then triggered ones in file order."""
+    """The actions of one run: timed ones by time, then triggered faults and triggered admin actions in file order."""
 
     seed: int
     actions: tuple[Action, ...]
@@ -104,6 +104,7 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
     rng = NamedRng(seed)
     actions = _workload(campaign.workload, rng)
     actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
+    actions += [_admin(spec, n, rng) for n, spec in enumerate(campaign.workload) if spec.at_s is None]
     if campaign.generator is not None:
         generator = paced(campaign, campaign.generator, session_timeout_ms or campaign.cluster.session_timeout_ms)
         actions += generate(campaign, generator, rng)
@@ -129,29 +130,32 @@ def _time(action: Action) -> int:
 
 
 def _workload(specs: Sequence[AdminSpec], rng: NamedRng) -> list[Action]:
-    """Returns the admin actions with jitter, but in the order of their times and then of the file."""
-    actions = [_admin(spec, f"schedule/admin-{n}", rng, admin_id(n)) for n, spec in enumerate(specs)]
-    planned = sorted(zip(specs, actions, strict=True), key=lambda pair: pair[0].at_s)
+    """Returns the timed admin actions with jitter, but in the order of their times and then of the file."""
+    planned = [(spec.at_s, _admin(spec, n, rng)) for n, spec in enumerate(specs) if spec.at_s is not None]
+    planned.sort(key=lambda pair: pair[0])
+    times_us = sorted(_time(action) for _, action in planned)
     ordered: list[Action] = []
     ready_us: dict[tuple[float, str], int] = {}
     at_us = 0
     last_s = 0.0
     delayed = False
-    for (spec, action), jittered_us in zip(planned, sorted(map(_time, actions)), strict=True):
-        tie = spec.at_s, getattr(spec.admin_action, "topic", "")
+    for (at_s, action), jittered_us in zip(planned, times_us, strict=True):
+        tie = at_s, getattr(action.definition, "topic", "")
         # A delayed action must not catch up with the next one.
-        gap_us = min(round((spec.at_s - last_s) * 1_000_000), CREATION_US) if delayed else 0
+        gap_us = min(round((at_s - last_s) * 1_000_000), CREATION_US) if delayed else 0
         at_us = max(at_us + gap_us, jittered_us, ready_us.get(tie, 0))
-        last_s = spec.at_s
+        last_s = at_s
         delayed = at_us > jittered_us
-        if hasattr(spec.admin_action, "partitions"):
+        if hasattr(action.definition, "partitions"):
             ready_us[tie] = at_us + CREATION_US
         ordered.append(replace(action, at_us=at_us))
     return ordered
 
 
-def _admin(spec: AdminSpec, stream: str, rng: NamedRng, name: str) -> Action:
-    return Action(id=name, definition=spec.admin_action, stream=stream, at_us=_jittered(spec.at_s, rng.stream(stream)))
+def _admin(spec: AdminSpec, number: int, rng: NamedRng) -> Action:
+    stream = f"schedule/admin-{number}"
+    at_us = None if spec.at_s is None else _jittered(spec.at_s, rng.stream(stream))
+    return Action(id=admin_id(number), definition=spec.admin_action, stream=stream, at_us=at_us, when=spec.when)
 
 
 def _fault(spec: FaultSpec, stream: str, rng: NamedRng) -> Action:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -28,10 +29,19 @@ class TopicSpec:
 @with_former_names
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdminSpec:
-    """A `[[workload]]` entry of the kind `admin`. `at_s` counts from the start of the schedule."""
+    """A `[[workload]]` entry of the kind `admin`. It has `at_s`, counted from the start of the schedule, or `when`."""
 
-    at_s: float
+    at_s: float | None
     admin_action: AdminAction
+    when: str | None = None
+
+    @property
+    def order_s(self) -> float:
+        """The sort key. A trigger may fire at any time, so it gets the place that yields the most partitions."""
+        if self.at_s is not None:
+            return self.at_s
+        creates_topic = bool(self.admin_action.topics_after({}))
+        return -math.inf if creates_topic else math.inf
 
 
 @with_former_names

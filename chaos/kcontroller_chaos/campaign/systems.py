@@ -53,6 +53,7 @@ def check_program_support(
     for index, row in enumerate(document.get("workload", ())):
         if row.get("action") in ACTIONS:
             _check_action(("workload", index, "action"), row["action"], has)
+            _check_trigger(("workload", index, "when"), row.get("when"))
         if (kind := catalogue.workloads.get(row["kind"])) and (missing := _missing(kind.declared.needs, has)):
             what = _unsupported(f"the workload {row['kind']}", missing)
             raise InvalidEntryError("workload", index, "kind", what, "remove it")
@@ -62,10 +63,8 @@ def check_program_support(
         if program.image and isinstance(spec.fault, SignalFault) and spec.fault.processes == MAIN:
             raise InvalidEntryError("faults", index, "processes", NOT_IN_CONTAINERS, NOT_IN_CONTAINERS_HINT)
         _check_target(("faults", index, "target"), spec.target, table, f"use one of {', '.join(PROGRAM_TARGETS)}")
-        for key, trigger in (("when", spec.when), ("until", spec.until)):
-            if trigger and not is_znode_trigger(trigger) and trigger.partition(":")[0] not in PROGRAM_TRIGGERS:
-                hint = "use observed:FAULT or healed:FAULT, or a trigger on a znode, such as znode.created:PATH"
-                raise InvalidEntryError("faults", index, key, f"the trigger {trigger!r} needs built-in nodes", hint)
+        _check_trigger(("faults", index, "when"), spec.when)
+        _check_trigger(("faults", index, "until"), spec.until)
     if generator is None:
         return
     for name in generator.faults:
@@ -75,6 +74,12 @@ def check_program_support(
     for target in generator.targets:
         hint = f'use targets = ["{PROGRAM_TARGETS[0]}", "{PROGRAM_TARGETS[1]}"], or one of them'
         _check_target(("generator", 0, "targets"), target, document["generator"], hint)
+
+
+def _check_trigger(where: tuple[str, int, str], trigger: str | None) -> None:
+    if trigger and not is_znode_trigger(trigger) and trigger.partition(":")[0] not in PROGRAM_TRIGGERS:
+        hint = "use observed:FAULT or healed:FAULT, or a trigger on a znode, such as znode.created:PATH"
+        raise InvalidEntryError(*where, f"the trigger {trigger!r} needs built-in nodes", hint)
 
 
 def _check_action(where: tuple[str, int, str], kind: str, has: Capabilities) -> None:

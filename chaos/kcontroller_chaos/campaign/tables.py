@@ -149,10 +149,14 @@ def _workload_row(catalogue: Catalogue, section: Section, index: int, table: Row
     row, parameters = _split(section, index, table, common)
     if row["kind"] == "none":
         return {"admin_action": None}
-    for name in ("action", "at_s"):
-        if row[name] is None:
-            raise InvalidEntryError("workload", index, name, f"the key `{name}` is missing")
-    return {"at_s": row["at_s"], "admin_action": action_of(row["action"], parameters)}
+    invalid = partial(InvalidEntryError, "workload", index)
+    if row["action"] is None:
+        raise invalid("action", "the key `action` is missing")
+    if row["at_s"] is None and row["when"] is None:
+        raise invalid("at_s", "the key `at_s` is missing", "set `at_s` or `when`")
+    if row["at_s"] is not None and row["when"] is not None:
+        raise invalid("when", "this action has both `at_s` and `when`", "set only one")
+    return {"at_s": row["at_s"], "when": row["when"], "admin_action": action_of(row["action"], parameters)}
 
 
 def _invariant_row(section: Section, index: int, table: Row) -> Row:

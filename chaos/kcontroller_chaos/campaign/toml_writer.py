@@ -126,7 +126,8 @@ def _fault(action: Action, duration_s: float) -> dict[str, Any]:
 
 
 def _admin(action: Action, duration_s: float) -> dict[str, Any]:
-    return {"kind": ADMIN, "action": action.kind, "at_s": _at_s(action.at_us or 0, duration_s), **action.parameters}
+    start = {"when": action.when} if action.when else {"at_s": _at_s(action.at_us or 0, duration_s)}
+    return {"kind": ADMIN, "action": action.kind, **start, **action.parameters}
 
 
 def _at_s(at_us: int, duration_s: float) -> float:

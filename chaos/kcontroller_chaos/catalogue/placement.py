@@ -42,7 +42,8 @@ POINTS = ("write", "written", "request", "rare-write", "rare-written", *STEP_POI
 """Crash points, which only the simulator has (sim/crash_points.py). `write:3` is the node's third write."""
 EVENTS = ("epoch.changed", LeaderElected.kind)
 RECOVERING = "recovering"
-STEPS = ("observed", "healed", "answered", RECOVERING)
+CONVERGED = "converged"
+STEPS = ("observed", "healed", "answered", RECOVERING, CONVERGED)
 """Triggers that wait for another fault to reach a step, such as being observed or healed."""
 ZNODE_EVENTS = ("znode.created", "znode.deleted", "znode.changed")
 """Triggers that wait for a transaction on a znode."""

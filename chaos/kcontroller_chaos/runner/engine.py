@@ -13,7 +13,7 @@ from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
-from kcontroller_chaos.catalogue.placement import interrupts, is_crash_point, is_znode_trigger
+from kcontroller_chaos.catalogue.placement import CONVERGED, interrupts, is_crash_point, is_znode_trigger
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.operations import OperationLog
@@ -23,7 +23,7 @@ from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.final_wait import wait_until_decided
 from kcontroller_chaos.runner.initial_topics import create_initial_topics
 from kcontroller_chaos.runner.interruption import Interruptible
-from kcontroller_chaos.runner.order import Order
+from kcontroller_chaos.runner.order import POLL_US, Order
 from kcontroller_chaos.runner.rest import record_recovery
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
@@ -62,6 +62,8 @@ AFTERMATH_S = 1.0
 """How long a user's programs keep running once ready again. Clients now send queued writes, which fencing must reject."""
 UNTIL_S = 10.0
 """How long a fault waits for its `until` trigger before it is healed anyway."""
+WHEN_CONVERGED_S = 120.0
+"""The least timeout of `when = "converged:ID"`. It covers the restart of a Kafka broker on a busy machine."""
 FINAL_STATE_S = 15.0
 """The time that a service's final wait leaves before the run's limit, to record the state and stop the nodes."""
 
@@ -153,13 +155,14 @@ class Engine:
         if action.at_us is not None:
             await self._order.wait_for_turn(action, action.at_us)
         if isinstance(action.definition, ExecutePlan):
-            self._order.end(action.id)  # later actions run during the plan, and it may need them
+            if action.at_us is not None:
+                self._order.end(action.id)  # later actions run during the plan, and it may need them
             stall_s = scaled(max(STALL_S, self.duration_s))
             execute = partial(action.definition.execute, disturbed=lambda: self._unfinished > 0, stall_s=stall_s)
-            await self._run_admin(action, action.definition, execute)
+            await self._run_admin(action, action.definition, execute, since)
             return
         if isinstance(action.definition, AdminAction):
-            await self._run_admin(action, action.definition, action.definition.execute)
+            await self._run_admin(action, action.definition, action.definition.execute, since)
         else:
             why = await self._run_fault(action, action.definition, since)
             if why is not None:
@@ -174,10 +177,18 @@ class Engine:
         self.record(outcome(**fields, why=why))
 
     async def _run_admin(
-        self, action: Action, admin: AdminAction, execute: Callable[[Cluster], Awaitable[Sequence[HistoryEvent]]]
+        self,
+        action: Action,
+        admin: AdminAction,
+        execute: Callable[[Cluster], Awaitable[Sequence[HistoryEvent]]],
+        since: int,
     ) -> None:
         fields: dict[str, Any] = {"op": action.id, "action": admin.kind, "arguments": admin.arguments}
+        missed = await self._wait_for_start(action, since)
         self.record(AdminInvoke(**fields))
+        if missed:
+            self.record(AdminFail(**fields, error=missed))
+            return
         try:
             for event in await execute(self.cluster):
                 self.record(event)
@@ -192,10 +203,8 @@ class Engine:
         """Waits for the fault's trigger and target, then runs it. Returns the reason if it could not start."""
         at_point = is_crash_point(action.when)
         if not at_point:
-            if action.when is not None:
-                why = await self._wait_for(action, action.when, since, self.duration_s)
-                if why:
-                    return why
+            if why := await self._wait_for_start(action, since):
+                return why
             await self.clock.sleep_us(action.after_us)
 
         try:
@@ -302,16 +311,25 @@ class Engine:
         timeout_s = max(UNTIL_S, self.duration_s) if is_znode_trigger(until) else UNTIL_S
         return lambda: self._wait_for(action, until, since, timeout_s)
 
+    async def _wait_for_start(self, action: Action, since: int) -> str | None:
+        """Waits for the event that the action's `when` names, if any. Returns the reason if it does not happen."""
+        if action.when is None or is_crash_point(action.when):
+            return None
+        least_s = WHEN_CONVERGED_S if action.when.startswith(CONVERGED) else 0
+        return await self._wait_for(action, action.when, since, max(least_s, self.duration_s))
+
     async def _wait_for(self, action: Action, trigger: str, since: int, timeout_s: float) -> str | None:
         """Waits for a trigger for `timeout_s` times KC_TIMEOUT_SCALE. If it does not fire, records and returns why."""
         why = f"{trigger} can no longer happen"
         waited_s = 0.0
-        _, _, named = trigger.partition(":")
+        event, _, named = trigger.partition(":")
         if await self._order.wait_for_named(action.id, named):
             began_us = self.clock.now_us()
             try:
                 async with within(scaled(timeout_s)):
                     if await wait_for(trigger, self.feed, since=since):
+                        while event == CONVERGED and await self.converge() is not None:
+                            await self.clock.sleep_us(POLL_US)
                         return None
                 waited_s = round((self.clock.now_us() - began_us) / 1e6, 3)
             except TimeoutError:

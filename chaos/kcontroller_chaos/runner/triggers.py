@@ -2,6 +2,7 @@
 
 observed:ID    the fault has been observed
 healed:ID      the fault has been healed
+converged:ID   the same; the engine then waits until the cluster has converged
 recovering:ID  a node of the fault has started again, or the fault has been healed
 answered:ID    after a controller epoch change, ZooKeeper has processed the write that the `hold` or `latency` fault ID
                delayed: its log has a state write, or a multi that failed the epoch check (-103)
@@ -12,7 +13,7 @@ znode.*:PATH   a znode has been created, deleted or changed (znode_triggers.py)
 
 from __future__ import annotations
 
-from kcontroller_chaos.catalogue.placement import RECOVERING, ZNODE_EVENTS
+from kcontroller_chaos.catalogue.placement import CONVERGED, RECOVERING, ZNODE_EVENTS
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.runner.znode_triggers import wait_for_znode
@@ -32,7 +33,11 @@ from pytest_kcontroller.zookeeper.session import BadVersionError
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, parse_state_path
 
 WRITES = ("create", "create2", "set")
-STEPS = {"observed": (FaultObserved.kind, FaultNotObserved.kind), "healed": (FaultHealed.kind,)}
+STEPS = {
+    "observed": (FaultObserved.kind, FaultNotObserved.kind),
+    "healed": (FaultHealed.kind,),
+    CONVERGED: (FaultHealed.kind,),
+}
 """Maps a step to its event kind, followed by the kinds that report a failure of only that step."""
 FINAL_EVENTS = (FaultNotApplied.kind, FaultSkipped.kind, FaultNotHealed.kind)
 """A fault has no further events after one of these."""
