@@ -33,7 +33,14 @@ CREATION_TIMEOUT_S = 5.0
 DESCRIBE_TIMEOUT_US = 60_000_000
 _FIRST_CREATION_WITH_CONFIGS = 5
 _IDS = ("broker.id", "node.id")
-_MS_PER_UNIT = {"hours": 3_600_000, "minutes": 60_000}
+_HOUR_MS = 3_600_000
+_FALLBACKS: Mapping[str, Mapping[str, int]] = {
+    "retention.ms": {"log.retention.minutes": 60_000, "log.retention.hours": _HOUR_MS},
+    "segment.ms": {"log.roll.hours": _HOUR_MS},
+    "segment.jitter.ms": {"log.roll.jitter.hours": _HOUR_MS},
+    "flush.ms": {"log.flush.scheduler.interval.ms": 1},
+}
+"""Topic config -> the settings that apply while its synonym is unset, in order, with their units in milliseconds."""
 
 _Settings = dict[str, DescribeConfigsResourceResult]
 
@@ -138,14 +145,15 @@ def _without_override(entry: DescribeConfigsResourceResult) -> DescribeConfigsRe
 
 def _inherit(config: CreatableTopicConfigs, settings: _Settings) -> CreatableTopicConfigs:
     """Returns a topic's config with the brokers' value, unless the topic sets it."""
-    setting = settings.get(TOPIC_KEYS[config.name].synonym)
-    if config.config_source == Source.TOPIC or setting is None or not setting.synonyms:
+    if config.config_source == Source.TOPIC:
         return config
-    inherited = setting.synonyms[0]
-    value = inherited.value
-    if inherited.source == Source.DEFAULT or value is None:
-        return config
-    unit = inherited.name.rpartition(".")[2]
-    if unit in _MS_PER_UNIT:
-        value = str(max(-1, int(value) * _MS_PER_UNIT[unit]))  # -1 is unlimited
-    return replace(config, value=value, config_source=inherited.source)
+    fallbacks = _FALLBACKS.get(config.name, {})
+    for name in (TOPIC_KEYS[config.name].synonym, *fallbacks):
+        setting = settings.get(name)
+        if setting is None or setting.value is None:
+            continue
+        value = setting.value
+        if name in fallbacks:
+            value = str(max(-1, int(value) * fallbacks[name]))  # -1 is unlimited
+        return replace(config, value=value, config_source=setting.config_source)
+    return config

@@ -61,7 +61,7 @@ def assert_equal_inputs(project):
 def test_clients_faults_and_all_election_reasons(project):
     project.makepyfile(test_scenario=Path(ROOT, "tests/tools/controlled_brokers.py").read_text())
     project.makepyfile(selector_inputs=Path(ROOT, "tests/tools/selector_inputs.py").read_text(), test_on_sim=ON_SIM)
-    ran = project.runpytest_subprocess("-rfE", "--durations=0", *STRICT)
+    ran = project.runpytest_subprocess("-rfE", *STRICT)
     output = ran.stdout.str()
     assert re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", output, re.MULTILINE) == ["test_a_selector_fails"], output
     assert "RuntimeError: no rule for this topic" in output
