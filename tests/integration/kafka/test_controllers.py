@@ -7,6 +7,8 @@ import re
 from pathlib import Path
 
 import pytest
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from pytest_kcontroller.errors import UsageError
 from tests.docs.pages import ROOT, blocks
@@ -99,3 +101,26 @@ def test_other_settings_and_faults(kcluster, kc_stub_brokers):
     kcluster.chaos.inject("log_dir_failure", target=2).heal()
     kcluster.wait_until_converged()
     kcluster.check(nothing_lost=True, no_duplicates=True)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.kcontroller(
+    backend="kafka", controllers=1, selectors={"offline": "longest-log"}, session_timeout_ms=10_000
+)
+def test_log_ends_of_restarted_brokers_without_a_leader(kcluster):
+    """Broker 1 has the more recent log, even where all its records are deleted."""
+    topics = ("kept", "deleted")
+    for topic in topics:
+        kcluster.create_topic(topic, assignment={0: [2, 0, 1]})
+    kcluster.stop(0)
+    for topic in topics:
+        kcluster.produce(topic, ["a", "b"])
+    admin = AdminClient({"bootstrap.servers": kcluster.bootstrap_servers, "log_level": 0})
+    (deletion,) = admin.delete_records([TopicPartition("deleted", 0, 2)]).values()
+    assert deletion.result().low_watermark == 2
+    kcluster.stop(1)
+    kcluster.stop(2)
+    kcluster.restart(0)
+    kcluster.restart(1)
+    kcluster.elect_unclean()
+    assert [kcluster.leader(topic) for topic in topics] == [1, 1]
