@@ -10,7 +10,7 @@ from typing import NamedTuple
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.health.programs import unprovoked_exits_us
 from kcontroller_chaos.analysis.health.recoveries import expiry_waits
-from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches, end_us
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches, end_us, merged
 from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on, isolates
 from kcontroller_chaos.analysis.ownership.interruptions import interruptions
 from kcontroller_chaos.analysis.ownership.owners import Ownership
@@ -122,16 +122,15 @@ class Vacancy:
                 continue
             if exited_us not in unprovoked_exits_us(history, owned.node):
                 yield Block(exited_us, exited_us, f"the exit of node {owned.node}")
-        for fault, resumed_us in interruptions(self.term):
-            if resumed_us is None:
+        for fault, delay in interruptions(self.term):
+            if delay is None:
                 yield Block(fault.asked_us, fault.applied_us, fault.name)
 
     def _standstills(self) -> Stretches:
-        """A fault after which another node only goes on excuses its own length."""
-        slowdowns = []
-        for fault, resumed_us in interruptions(self.term):
-            if resumed_us is not None:
-                slowdowns.append(Slowdown(fault.asked_us, resumed_us, FOREVER, fault.name))
+        """The delays that faults on other nodes can have caused. Those that overlap count once."""
+        causes = {delay: fault.name for fault, delay in interruptions(self.term) if delay is not None}
+        by_start = {start: cause for (start, _), cause in causes.items()}
+        slowdowns = [Slowdown(start, end, FOREVER, by_start[start]) for start, end in merged(causes)]
         return Stretches(ALWAYS.spans, tuple(slowdowns))
 
 

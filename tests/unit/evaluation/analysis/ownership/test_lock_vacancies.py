@@ -109,12 +109,19 @@ def test_without_a_znode_a_stop_of_a_node_without_a_session_restarts_the_time(pa
 
 SLOW_FAILOVER = [granted(0.1, 2, "0xd"), leads(0, 1), exited(2, 0), leads(1, 14)]
 """Node 1 takes over after 12 s, and node 2 takes no part."""
+CUT = [*fault(8, 8.2, "partition:zookeeper", node=2), granted(9, 2, "0xd")]
 INTERRUPTIONS = {
     "a short pause": (fault(8, 8.2, "pause", node=2), 11.8),
     "a short pause of the successor": (fault(8, 8.2, "pause", node=1), 11.8),
     "a pause before the failover": (fault(1.2, 1.4, "pause", node=2), 12),
-    "a cut, until the reconnection": ([*fault(8, 8.2, "partition:zookeeper", node=2), granted(9, 2, "0xd")], 11),
-    "a cut of the successor": ([*fault(8, 8.2, "partition:zookeeper", node=1), granted(9, 1, "0xb")], 6),
+    "two pauses at once": (
+        [*fault(7, 8, "pause", node=2), *fault(7.5, 8, "pause", node=1), granted(0.1, 3, "0xe")],
+        11,
+    ),
+    "a reconnection during a takeover": ([*CUT, expired(6, "0xa")], 9),
+    "a reconnection while the leader's session lasts": (CUT, 6),
+    "a pause, and a second session": ([*fault(8, 8.2, "pause", node=2), granted(9, 2, "0xe")], 11.8),
+    "a session that ends after the failover": ([*fault(13, 13.2, "pause", node=2), expired(15, "0xd")], 11.8),
     "a pause that ends a session": ([*fault(8, 12, "pause", node=2), expired(11, "0xd")], 6),
     "a pause long before a session ends": ([*fault(3, 3.2, "pause", node=2), expired(19, "0xd")], 11.8),
     "a kill": (fault(8, 8.2, "kill", node=2), 6),
