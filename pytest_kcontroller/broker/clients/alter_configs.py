@@ -5,12 +5,15 @@ Sources: kafka.server.ConfigAdminManager.preprocess, kafka.server.ZkAdminManager
 
 from __future__ import annotations
 
+from pytest_kcontroller.broker.clients.configs import Resource
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.incremental_alter_configs import Operation, alter_all
+from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     AlterableConfig,
     AlterConfigsRequest,
     AlterConfigsResource,
+    AlterConfigsResourceResponse,
     AlterConfigsResponse,
     LegacyAlterConfigsResource,
     LegacyAlterConfigsResourceResponse,
@@ -22,7 +25,7 @@ async def handle(context: ClientContext, request: AlterConfigsRequest) -> AlterC
     results = await alter_all(context, resources, write=not request.validate_only, replace=True)
     responses = [
         LegacyAlterConfigsResourceResponse(
-            error_code=result.error_code,
+            error_code=_error_code(result),
             error_message=result.error_message,
             resource_type=result.resource_type,
             resource_name=result.resource_name,
@@ -30,6 +33,13 @@ async def handle(context: ClientContext, request: AlterConfigsRequest) -> AlterC
         for result in results
     ]
     return AlterConfigsResponse(throttle_time_ms=0, responses=responses)
+
+
+def _error_code(result: AlterConfigsResourceResponse) -> int:
+    """Kafka reports an invalid broker config as an invalid request (KAFKA-13609)."""
+    if result.resource_type == Resource.BROKER and result.error_code == ErrorCode.INVALID_CONFIG:
+        return int(ErrorCode.INVALID_REQUEST)
+    return result.error_code
 
 
 def _to_incremental(resource: LegacyAlterConfigsResource) -> AlterConfigsResource:

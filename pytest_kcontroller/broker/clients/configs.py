@@ -124,7 +124,7 @@ def broker_key(name: str) -> ConfigKey:
         return DYNAMIC_BROKER_KEYS[name]
     if name in BROKER_KEYS or (name in KAFKA_NAMES and name not in TOPIC_KEYS):
         raise RejectedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {name}")
-    raise RejectedError(ErrorCode.INVALID_REQUEST, f"Unknown broker config name: {safe_repr(name, str)}")
+    raise RejectedError(ErrorCode.INVALID_CONFIG, f"Unknown broker config name: {safe_repr(name, str)}")
 
 
 def check_value(key: ConfigKey, value: str, code: ErrorCode = ErrorCode.INVALID_CONFIG) -> None:

@@ -202,7 +202,7 @@ def test_rejects_invalid_configs(tmp_path: Path) -> None:
             ((TOPIC, "t", ("cleanup.policy", 2, None)), ErrorCode.INVALID_REQUEST),
             ((TOPIC, "t", ("cleanup.policy", 2, "keep")), ErrorCode.INVALID_CONFIG),
             ((TOPIC, "t", ("remote.storage.enable", 0, "true")), ErrorCode.INVALID_CONFIG),
-            ((BROKER, "", ("retention.ms", 0, "1")), ErrorCode.INVALID_REQUEST),
+            ((BROKER, "", ("retention.ms", 0, "1")), ErrorCode.INVALID_CONFIG),
             ((BROKER, "", (RATE, 0, "-1")), ErrorCode.INVALID_REQUEST),
             ((BROKER, "", (RATE, 2, "1")), ErrorCode.INVALID_CONFIG),
             ((TOPIC, "t", (UNCLEAN, 0, "true"), (UNCLEAN, 1, None)), ErrorCode.INVALID_REQUEST),
