@@ -99,6 +99,19 @@ async def read_kafka_log_ends(
     return ends
 
 
+def with_inferred_epochs(ends: Mapping[int, LogEnd]) -> dict[int, LogEnd]:
+    """Takes one partition's log ends by broker. A follower that began anew at its leader's start offset has no epochs.
+
+    It lacks nothing that a shorter log could supply, so it gets the highest epoch among those.
+    """
+    inferred = dict(ends)
+    for broker, end in ends.items():
+        if end.last_epoch < 0:
+            epoch = max(other.last_epoch for other in ends.values() if other.end_offset <= end.end_offset)
+            inferred[broker] = LogEnd(epoch, end.end_offset)
+    return inferred
+
+
 async def _read_offsets(
     client: RequestClient, tps: Iterable[TopicPartition]
 ) -> tuple[dict[TopicPartition, int], list[TopicPartition]]:

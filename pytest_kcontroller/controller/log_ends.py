@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from functools import partial
 
-from pytest_kcontroller.controller.kafka_log_ends import ANY_REPLICA, LATEST, read_kafka_log_ends
+from pytest_kcontroller.controller.kafka_log_ends import ANY_REPLICA, LATEST, read_kafka_log_ends, with_inferred_epochs
 from pytest_kcontroller.model.cluster import Address, Broker, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import LogEnd
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -44,6 +44,8 @@ class LogEndReader:
             for broker_id, read in reads.items():
                 for tp, end in (await read).items():
                     ends.setdefault(tp, {})[broker_id] = end
+        if self._on_kafka:
+            return {tp: with_inferred_epochs(by_broker) for tp, by_broker in ends.items()}
         return ends
 
     async def _read_from_kafka(

@@ -5,7 +5,8 @@ from itertools import product
 import pytest
 
 from pytest_kcontroller.broker.log.epochs import UNDEFINED, LeaderEpochCache
-from pytest_kcontroller.controller.kafka_log_ends import EpochSearch
+from pytest_kcontroller.controller.kafka_log_ends import EpochSearch, with_inferred_epochs
+from pytest_kcontroller.model.election import LogEnd
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import DivergingEpoch, FetchedPartition
 
@@ -52,3 +53,9 @@ def test_deleted_records_do_not_lower_the_epoch(log_start):
 
 def test_an_error_gives_no_result():
     assert not EpochSearch(7, 5).narrow(response(ErrorCode.KAFKA_STORAGE_ERROR))
+
+
+def test_a_log_without_epochs_outranks_only_the_shorter_logs():
+    ends = {0: LogEnd(1, 2), 1: LogEnd(-1, 6), 2: LogEnd(3, 7), 3: LogEnd(-1, 0)}
+
+    assert with_inferred_epochs(ends) == ends | {1: LogEnd(1, 6)}
