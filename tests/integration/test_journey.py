@@ -15,9 +15,9 @@ from tests.tools.required import skip_or_fail
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
 MODULE = "my_rule_selector.py"
-GENERATED_RULE = "leader = in_sync[0]"
-CORRECT_RULE = "leader = in_sync[-1]"
-BROKEN_RULE = "leader = in_sync[len(in_sync)]"
+GENERATED_RULE = "return partition.assignment.replicas.index(broker)"
+CORRECT_RULE = "return -partition.assignment.replicas.index(broker)"
+BROKEN_RULE = "return partition.isr[len(partition.isr)]"
 
 TEST = """
 import pytest
@@ -75,7 +75,8 @@ class Project:
         (self.path / "journey.toml").write_text(CAMPAIGN)
 
     def install(self, rule):
-        (self.path / MODULE).write_text(self.generated.replace(GENERATED_RULE, rule))
+        with_own_rule = self.generated.replace("candidates[0]", "candidates[-1]")
+        (self.path / MODULE).write_text(with_own_rule.replace(GENERATED_RULE, rule))
         options = ["--quiet", "--upgrade", "--no-index", "--no-build-isolation", "--target", self.site]
         subprocess.run([sys.executable, "-m", "pip", "install", *options, self.path], check=True)
 

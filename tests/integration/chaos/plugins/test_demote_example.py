@@ -16,7 +16,7 @@ EXAMPLE = Path(__file__).parents[4] / "docs/examples/demote"
 CODE = (EXAMPLE / "demote.py").read_text()
 CAMPAIGN = (EXAMPLE / "demote.toml").read_text()
 OPTION = ", brokers = [0]"
-IGNORING = CODE.replace("lambda broker: broker in self.demoted", "lambda broker: 0")
+IGNORING = CODE.replace("return broker in self.demoted", "return False")
 
 
 @pytest.fixture
