@@ -18,7 +18,11 @@ from pytest_kcontroller.testing.rules import Case, compact
 _STATES = _LIVE, _DEAD, _STOPPING = "live", "dead", "shutting down"
 _SMALL_RACKS = ((), ("a", "b", "a"), ("c", "d", "e"))
 _MAX_REPEATS = 30
-_LEADER_COUNTS: Sequence[Sequence[int | None]] = ((None, 0, 1, 1, 500), range(12), (95, 120, 300, 300, 301, 500))
+_LEADER_COUNTS: Sequence[Sequence[int | None]] = (
+    (None, 0, 1, 1, 500),
+    (None, None, None, *range(12)),
+    (None, 95, 120, 300, 300, 301, 500),
+)
 """How many partitions a broker leads in a lopsided, a small and a large cluster. None: the broker has no entry."""
 _EMPTY_LOG = (-1, 0)
 _SMALL_LOG_ENDS = (
