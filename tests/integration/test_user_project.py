@@ -25,4 +25,4 @@ def test_fixtures_selector_and_campaign_of_a_user_project_pass(tmp_path):
         text=True,
         timeout=scaled(300),
     )
-    assert (result.returncode, "10 passed" in result.stdout) == (0, True), result.stdout + result.stderr
+    assert (result.returncode, "12 passed" in result.stdout) == (0, True), result.stdout + result.stderr
