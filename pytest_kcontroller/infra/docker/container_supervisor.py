@@ -4,7 +4,7 @@
 
 The ContainerSpec is in the environment variable SPEC_VARIABLE. OWNER_FD is the read end of a pipe whose write end only
 the owner holds. A byte on it stops the container; end of file means that the owner died, and also removes the spec's
-`cleanup` directories. STATUS_FD gets JSON lines: `phase`; then `pid`, `local`, `port` and `published` (on 127.0.0.1),
+`cleanup` directories. STATUS_FD gets JSON lines: `phase`; then `pid`, `local`, `host`, `port` and `published`,
 and `status` when the container exits; or, at any point, `error` and `hint`. The container's output is copied to this
 process's.
 """
@@ -34,7 +34,7 @@ from pytest_kcontroller.infra.docker.containers import (
     labels,
     pull,
 )
-from pytest_kcontroller.infra.docker.diagnosis import REMEDY, denial_note, engine_failure
+from pytest_kcontroller.infra.docker.diagnosis import REMEDY, SET_ADDRESS, denial_note, engine_failure
 from pytest_kcontroller.infra.docker.reachability import is_unreachable, listens
 from pytest_kcontroller.infra.docker.supervised_container import SIGNAL_BASE
 from pytest_kcontroller.infra.supervision.supervisor import ready
@@ -96,7 +96,7 @@ def get_image(client: Any, spec: ContainerSpec, status: int) -> None:
 def run(client: Any, spec: ContainerSpec, owner: int, status: int) -> None:
     """Runs the container until it exits, or until the owner asks to stop it or dies."""
     report_to(status, phase="starting the container")
-    with created(client, spec) as container:
+    with created(client, spec) as container, archiving(container, spec):
         output = container.attach(stream=True, demux=True)  # before the start, to miss no output
         container.start()
         container.reload()
@@ -112,10 +112,11 @@ def run(client: Any, spec: ContainerSpec, owner: int, status: int) -> None:
         if pid and (spec.port in ports or not spec.port):  # a container that has already exited has neither
             local = is_local(pid, container.id)
             published = ports.pop(spec.port, 0)
-            report_to(status, pid=pid, local=local, port=published, published=list(ports.items()))
+            report_to(status, pid=pid, local=local, host=spec.host, port=published, published=list(ports.items()))
             if published:
                 is_listening = partial(listens, container, spec.port, pid if local else None)
-                threading.Thread(target=watch_port, args=(published, is_listening, owner, status), daemon=True).start()
+                watch = partial(watch_port, spec, published, is_listening, owner, status)
+                threading.Thread(target=watch, daemon=True).start()
         if owner in ready(owner, wake_read):
             container.stop(timeout=STOP_S)
         for thread in threads:
@@ -147,6 +148,25 @@ def created(client: Any, spec: ContainerSpec) -> Iterator[Any]:
         remove_disks(client, spec)
 
 
+@contextlib.contextmanager
+def archiving(container: Any, spec: ContainerSpec) -> Iterator[None]:
+    """Restores the spec's `archives` before the block, and saves them after it. An archive is never old or partial."""
+    archives = {Path(archive): directory for archive, directory in spec.archives.items()}
+    for archive, directory in archives.items():
+        if archive.exists():
+            with archive.open("rb") as saved:
+                container.put_archive(str(Path(directory).parent), saved)
+            archive.unlink()
+    yield
+    for archive, directory in archives.items():
+        with ignore_missing(), contextlib.suppress(FileNotFoundError):  # the container or the local directory is gone
+            chunks, _ = container.get_archive(directory)
+            unfinished = archive.with_suffix(".part")
+            with unfinished.open("wb") as file:
+                file.writelines(chunks)
+            unfinished.replace(archive)
+
+
 def _bind_mounts(spec: ContainerSpec) -> list[Any]:
     """Returns the bind mounts. Uses `--mount`, because `--volume` would recreate a just-removed directory as root."""
     from docker.types import Mount
@@ -170,9 +190,9 @@ def _disks(spec: ContainerSpec) -> list[Any]:
 def _network(client: Any, spec: ContainerSpec) -> dict[str, Any]:
     if spec.host_network:
         return {"network_mode": "host"}
-    ports: dict[str, tuple[str, int | None]] = {f"{port}/tcp": ("127.0.0.1", None) for port in spec.more_ports}
+    ports: dict[str, tuple[str, int | None]] = {f"{port}/tcp": (spec.interface, None) for port in spec.more_ports}
     if spec.port:
-        ports[f"{spec.port}/tcp"] = ("127.0.0.1", spec.published)
+        ports[f"{spec.port}/tcp"] = (spec.interface, spec.published)
     if not spec.network:
         return {"ports": ports}
     endpoint = client.api.create_endpoint_config(ipv4_address=spec.ip)
@@ -180,7 +200,7 @@ def _network(client: Any, spec: ContainerSpec) -> dict[str, Any]:
 
 
 def _published(container: Any, spec: ContainerSpec, port: int) -> int | None:
-    """Returns the port on this machine's loopback at which the container's `port` is reachable."""
+    """Returns the port on the spec's `host` at which the container's `port` is reachable."""
     if spec.host_network:
         return port if container.status == "running" else None
     found = container.ports.get(f"{port}/tcp")
@@ -208,14 +228,14 @@ def copy_log(output: Any) -> None:
                 stream.flush()
 
 
-def watch_port(port: int, is_listening: Callable[[], bool], owner: int, status: int) -> None:
+def watch_port(spec: ContainerSpec, port: int, is_listening: Callable[[], bool], owner: int, status: int) -> None:
     """Reports an error if the container's server listens, but not on this machine."""
-    if is_unreachable(port, is_listening, owner):
+    if is_unreachable(port, is_listening, owner, spec.host):
         error = (
-            f"it listens in its container, but not on 127.0.0.1:{port} here: the Docker engine has its own network, "
+            f"it listens in its container, but not on {spec.host}:{port} here: the Docker engine has its own network, "
             "as with Docker-in-Docker, a mounted socket or rootless Docker"
         )
-        report_to(status, error=error, hint=REMEDY)
+        report_to(status, error=error, hint=SET_ADDRESS if spec.archives else REMEDY)
 
 
 def wait_exit(container: Any, copying: threading.Thread, status: int, wake: int) -> None:

@@ -34,6 +34,7 @@ DISK_MB = 8
 START_TIMEOUT_S = 600.0
 """The timeout for starting a container, long enough to pull an image."""
 STOP_S = 5
+LOOPBACK = "127.0.0.1"
 DEFAULT_URL = "unix:///var/run/docker.sock"
 
 
@@ -42,11 +43,14 @@ class ContainerSpec:
     """Describes a container to run.
 
     - `image_option`: the option with which a user chooses another image, for error hints.
-    - `port` (0: none) is published on the loopback port `published`, or on a free one. So are `more_ports`.
+    - `port` (0: none) is published as the port `published`, or as a free one. So are `more_ports`.
+    - `interface`: the engine's address on which ports are published. This machine reaches them at `host`.
     - `host_network` shares this machine's network. Otherwise the container may join `network` with the address `ip`.
     - `user`: UID:GID, which must be able to write `volumes`. Without `disks`, also a name in the image.
     - `init`: run the engine's init process, which forwards signals.
     - `volumes`: bind mounts, from host path to container path.
+    - `archives`: replaces `volumes` on a remote engine. Maps a local tar file to a directory in the container, which is
+      restored from that file before the start, and saved in it after the exit.
     - `read_only`: host paths that are mounted read-only at the same path.
     - `disks`: in-memory file systems of DISK_MB, from volume name to container path. A disk is created on demand, is
       emptied when no running container uses it, and is removed with its last container.
@@ -60,6 +64,8 @@ class ContainerSpec:
     port: int = 0
     published: int | None = None
     more_ports: tuple[int, ...] = ()
+    interface: str = LOOPBACK
+    host: str = LOOPBACK
     host_network: bool = False
     network: str = ""
     ip: str = ""
@@ -68,6 +74,7 @@ class ContainerSpec:
     directory: str = ""
     environment: Mapping[str, str] = field(default_factory=dict)
     volumes: Mapping[str, str] = field(default_factory=dict)
+    archives: Mapping[str, str] = field(default_factory=dict)
     read_only: tuple[str, ...] = ()
     disks: Mapping[str, str] = field(default_factory=dict)
     cleanup: tuple[str, ...] = ()
@@ -81,7 +88,7 @@ class ContainerSpec:
         if self.host_network:
             words += ["--network", "host"]
         elif self.port:
-            words += ["--publish", f"127.0.0.1:{self.published or ''}:{self.port}"]
+            words += ["--publish", f"{self.interface}:{self.published or ''}:{self.port}"]
         words += ["--user", self.user] if self.user else []
         words += ["--entrypoint", self.entrypoint] if self.entrypoint else []
         words += ["--workdir", self.directory] if self.directory else []
@@ -185,9 +192,9 @@ class Container:
 
     def __init__(self, name: str, process: Guard, owner_pipe: int) -> None:
         self.name = name
-        self.address = Address("127.0.0.1", 0)
+        self.address = Address(LOOPBACK, 0)
         self.published: dict[int, int] = {}
-        """Maps each of the spec's `more_ports` to its port on this machine's loopback."""
+        """Maps each of the spec's `more_ports` to its published port."""
         self.pid: int | None = None
         """The pid of the container's first process as the engine sees it, once it runs."""
         self.pid_is_local = False
@@ -231,7 +238,7 @@ class Container:
                 self.error = report["error"], report["hint"]
             if "pid" in report:
                 self.pid = report["pid"]
-                self.address = Address("127.0.0.1", report["port"])
+                self.address = Address(report["host"], report["port"])
                 self.published = dict(report["published"])
                 self.pid_is_local = report["local"]
             self.returncode = report.get("status", self.returncode)
@@ -298,10 +305,20 @@ def _state_in_engine(name: str, pid: int) -> str | None:
     processes: Any = ()
     try:
         with engine() as client, ignore_missing():
+            if "Podman" in str(client.version().get("Components")):
+                return _state_inside(client.containers.get(name))
             processes = client.api.top(name, ps_args="ax -o pid,stat")["Processes"] or ()
     except APIError as error:
         raise EnvironmentFailure(f"the Docker engine cannot list processes: {error.explanation}", where=name) from None
     return next(("T" if state.startswith("T") else "S" for found, state in processes if int(found) == pid), None)
+
+
+def _state_inside(container: Any) -> str | None:
+    """Podman's `top` differs from Docker's, and between its own versions. This needs `cat` in the image instead."""
+    if container.status != "running":
+        return None
+    stat: bytes = container.exec_run(["cat", "/proc/1/stat"]).output
+    return "T" if stat.rpartition(b") ")[2].startswith(b"T") else "S"
 
 
 def _signal(name: str, number: signal.Signals) -> None:

@@ -12,24 +12,29 @@ from typing import Any
 from pytest_kcontroller.errors import EnvironmentFailure
 
 WITHOUT_CONTAINERS = "use the process backend with the embedded ZooKeeper and toxiproxy, which need no engine"
-REMEDY = f"{WITHOUT_CONTAINERS}; or run this directly on the host of an engine that runs as root"
+REMEDY = f"{WITHOUT_CONTAINERS}; or use the runner: `kcontroller runner -- COMMAND`"
+ADDRESS_VARIABLE = "KCONTROLLER_DOCKER_ADDRESS"
+"""Names the address at which the published ports of a remote engine are reachable."""
+SET_ADDRESS = f"set {ADDRESS_VARIABLE} to the name or IPv4 address at which this machine reaches the engine's host"
+SELINUX = "name=selinux"
+ROOTLESS = "name=rootless"
 SECURITY_LIMITS = {
-    "name=selinux": "the engine uses SELinux, which, if enforcing, denies containers access to mounted directories",
-    "name=rootless": "the engine is rootless, so its own network and user ids can keep an ensemble, toxiproxy and "
-    "nodes from working in containers",
+    SELINUX: "the engine uses SELinux, which, if enforcing, denies containers access to mounted directories",
+    ROOTLESS: "the engine is rootless, so its own network and user ids can keep clusters and toxiproxy "
+    "from working in containers",
 }
 MISSING_SOURCE = "bind source path does not exist: "
 
 
 def engine_limits(client: Any) -> list[str]:
     """Describes what may keep containers from working with this engine."""
-    info = _info(client)
+    info = engine_info(client)
     limits = _security_limits(info)
     name = info.get("Name")
     if name and name != socket.gethostname():
         limits.append(
-            f"the engine is on another host ({name}), as with Docker-in-Docker or a mounted socket, so containers "
-            "work only if it shares this machine's directories and 127.0.0.1"
+            f"the engine is on another host ({name}), as with Docker-in-Docker or a mounted socket, which is "
+            "enough for the ZooKeeper fixtures and the runner"
         )
     return limits
 
@@ -38,7 +43,7 @@ def denial_note(client: Any, container: Any) -> str:
     """Returns the likely cause if an exited container was denied access to a file, or else an empty string."""
     from docker.errors import DockerException
 
-    limits = _security_limits(_info(client))
+    limits = _security_limits(engine_info(client))
     if not limits:
         return ""
     try:
@@ -59,7 +64,8 @@ def engine_failure(error: Exception) -> EnvironmentFailure:
             f"the Docker engine cannot see {source}: it has its own files, as with Docker-in-Docker or a mounted socket",
             hint=REMEDY,
         )
-    return EnvironmentFailure(f"the Docker engine failed: {reason}")
+    hint = SET_ADDRESS if "assign requested address" in reason else ""
+    return EnvironmentFailure(f"the Docker engine failed: {reason}", hint=hint)
 
 
 def _security_limits(info: dict[str, Any]) -> list[str]:
@@ -67,7 +73,7 @@ def _security_limits(info: dict[str, Any]) -> list[str]:
     return [limit for option, limit in SECURITY_LIMITS.items() if option in options]
 
 
-def _info(client: Any) -> dict[str, Any]:
+def engine_info(client: Any) -> dict[str, Any]:
     from docker.errors import DockerException
 
     try:

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from pytest_kcontroller.infra.docker.containers import LOOPBACK
 from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
 
@@ -18,13 +19,13 @@ TCP_TABLES = ("tcp", "tcp6")
 LISTEN = "0A"
 
 
-def is_unreachable(port: int, is_listening: Callable[[], bool], stop_fd: int) -> bool:
-    """Whether the loopback `port` keeps refusing connections although its server listens.
+def is_unreachable(port: int, is_listening: Callable[[], bool], stop_fd: int, host: str = LOOPBACK) -> bool:
+    """Whether `port` of `host` keeps refusing connections although its server listens.
 
     Blocks until that is known. Returns False as soon as `stop_fd` is readable.
     """
     listening_s = 0.0
-    while not ready(stop_fd, limit_s=POLL_S) and _refuses(port):
+    while not ready(stop_fd, limit_s=POLL_S) and _refuses(host, port):
         if listening_s > scaled(FORWARDING_S):
             return is_listening()
         if listening_s or is_listening():
@@ -55,9 +56,9 @@ def _tcp_tables(container: Any, local_pid: int | None) -> str:
     return tables.decode(errors="replace")
 
 
-def _refuses(port: int) -> bool:
+def _refuses(host: str, port: int) -> bool:
     try:
-        socket.create_connection(("127.0.0.1", port), timeout=POLL_S).close()
+        socket.create_connection((host, port), timeout=POLL_S).close()
     except OSError as error:
-        return isinstance(error, ConnectionRefusedError)
+        return isinstance(error, ConnectionRefusedError) or host != LOOPBACK  # a firewall drops packets
     return False

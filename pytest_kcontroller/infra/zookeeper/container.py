@@ -1,4 +1,4 @@
-"""Runs a ZooKeeper server in a container that is published on loopback only and removed with its owner."""
+"""Runs a ZooKeeper server in a container that is removed with its owner."""
 
 from __future__ import annotations
 
@@ -10,12 +10,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Self
 
-from pytest_kcontroller.errors import StartError
+from kazoo.security import make_digest_acl_credential
+
+from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
+from pytest_kcontroller.infra.docker.locality import LOCAL, Locality
 from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.infra.zookeeper.ports import INIT_TICKS, SYNC_TICKS, TICK_MS, EnsembleMember, ReservedPort
-from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, SUPER_DIGEST, SUPERUSER, ZooKeeper
 from pytest_kcontroller.model.cluster import Address
 
 DEFAULT_IMAGE = "zookeeper:3.9"
@@ -45,11 +48,14 @@ class ContainerZooKeeper(ZooKeeper):
         txn_log: Path | None = None,
         member: EnsembleMember | None = None,
         network: NetworkAddress | None = None,
+        locality: Locality = LOCAL,
+        superuser: str = "",
     ) -> None:
         """`member` is None for a standalone server. If this process dies, `cleanup` (default: `directory`) is removed.
 
         With `network`, the container joins that Docker network and also publishes its port. Otherwise ensemble members
-        use the host network, because they cannot advertise published ports to each other.
+        use the host network, because they cannot advertise published ports to each other. Unless the engine shares
+        this machine's files, an archive carries the data over a restart, and the transaction log cannot be read.
         """
         directory = directory.absolute()
         data = directory / "data" / FILES
@@ -59,16 +65,21 @@ class ContainerZooKeeper(ZooKeeper):
         host = "" if self._port is None else "127.0.0.1"
         super().__init__(Address("127.0.0.1", port), log_data, log, data)
         self._directories = (data, log_data)
+        volumes = {str(log_data): f"/datalog/{FILES}", str(data): f"/data/{FILES}"}  # one mount if the paths are equal
+        self._archive = None if locality.shares_files else data.with_suffix(".tar")
         self._spec = ContainerSpec(
             name="",
             image=image,
             image_option="--kc-zookeeper-image, or --zookeeper-image for kcontroller",
             port=port,
+            interface=locality.interface,
+            host=locality.host,
             host_network=self._port is not None,
             network="" if network is None else network.network,
             ip="" if network is None else network.ip,
-            environment=_environment(port, member, one_directory=log_data == data, host=host),
-            volumes={str(data): f"/data/{FILES}"} | ({} if log_data == data else {str(log_data): f"/datalog/{FILES}"}),
+            environment=_environment(port, member, one_directory=log_data == data, host=host, superuser=superuser),
+            volumes={} if self._archive else volumes,
+            archives={str(self._archive): f"/data/{FILES}"} if self._archive else {},
             cleanup=(str(cleanup or directory),),
         )
         self._container: Container | None = None
@@ -98,6 +109,7 @@ class ContainerZooKeeper(ZooKeeper):
         return self._spec.shell_command
 
     async def _launch(self) -> None:
+        await self._wait_archived()
         for mounted in self._directories:
             _make_mount(mounted)
         self._spec = replace(self._spec, name=f"kcontroller-zookeeper-{session_id()}-{secrets.token_hex(4)}")
@@ -107,11 +119,21 @@ class ContainerZooKeeper(ZooKeeper):
             self.address = self._container.address
             self._spec = replace(self._spec, published=self.address.port)  # a restart keeps the port
 
+    async def _wait_archived(self) -> None:
+        """Keeps a restarted server from starting without its data."""
+        if self._archive is None or self._container is None:
+            return
+        await self._container.stop()
+        if not self._archive.exists():
+            what = "ZooKeeper cannot restart, because its container was removed before its data was saved"
+            raise EnvironmentFailure(what, where=self.name, hint="stop a server with zookeeper.kill")
+
     async def wait_serving(self) -> None:
         loop = asyncio.get_running_loop()
         began = loop.time()
         await super().wait_serving()
-        self._check_files(loop.time() - began)
+        if self._archive is None:
+            self._check_files(loop.time() - began)
 
     @property
     def _current_process(self) -> object:
@@ -175,7 +197,9 @@ def _make_mount(directory: Path) -> None:
         directory.chmod(directory.stat().st_mode | stat.S_IRWXG)
 
 
-def _environment(port: int, member: EnsembleMember | None, *, one_directory: bool, host: str) -> dict[str, str]:
+def _environment(
+    port: int, member: EnsembleMember | None, *, one_directory: bool, host: str, superuser: str
+) -> dict[str, str]:
     """Returns the variables of the official image. `host` is the address to accept clients on, or empty for all."""
     extra = [f"minSessionTimeout={2 * TICK_MS}", f"maxSessionTimeout={MAX_SESSION_MS}", f"snapCount={SNAP_COUNT}"]
     ensemble = {}
@@ -187,6 +211,9 @@ def _environment(port: int, member: EnsembleMember | None, *, one_directory: boo
             "ZOO_INIT_LIMIT": str(INIT_TICKS),
             "ZOO_SYNC_LIMIT": str(SYNC_TICKS),
         }
+    user, password = (superuser or SUPERUSER).split(":")
+    options = [option for option in JVM_OPTIONS if not option.startswith(SUPER_DIGEST)]
+    options.append(f"{SUPER_DIGEST}={make_digest_acl_credential(user, password)}")
     return {
         "ZOO_TICK_TIME": str(TICK_MS),
         "ZOO_MAX_CLIENT_CNXNS": "0",
@@ -194,7 +221,7 @@ def _environment(port: int, member: EnsembleMember | None, *, one_directory: boo
         "ZOO_4LW_COMMANDS_WHITELIST": "*",
         "ZOO_CFG_EXTRA": " ".join(extra),
         "JMXDISABLE": "true",  # else zkServer.sh opens a JMX port on all interfaces
-        "JVMFLAGS": " ".join((*JVM_OPTIONS, "-Xmx256m")),
+        "JVMFLAGS": " ".join((*options, "-Xmx256m")),
         **({"ZOO_DATA_LOG_DIR": "/data"} if one_directory else {}),
         **ensemble,
     }

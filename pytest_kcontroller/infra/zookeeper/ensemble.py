@@ -7,6 +7,7 @@ have died before replicating a write, or may have missed some (see kcontroller_c
 from __future__ import annotations
 
 import asyncio
+import secrets
 import signal
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from pathlib import Path
@@ -14,6 +15,8 @@ from typing import Any, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.cleanup import stop_all
+from pytest_kcontroller.infra.docker.locality import LOCAL, Locality
+from pytest_kcontroller.infra.docker.network import Network
 from pytest_kcontroller.infra.jvm.java import peer_proxy_warning
 from pytest_kcontroller.infra.progress import report_progress
 from pytest_kcontroller.infra.timing import scaled
@@ -37,6 +40,8 @@ from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.runtime.timeouts import wait_while, within
 
 SIGNAL_TIMEOUT_S = 2.0
+FIRST_ADDRESS = 2
+"""The index of the first free address in a Docker network, after the gateway."""
 
 
 class Ensemble:
@@ -46,6 +51,9 @@ class Ensemble:
         self.servers: dict[int, ZooKeeper] = {}
         self._links = PeerLinks(members if peer_proxies else ())
         self._members = members
+        self._bridge: Network | None = None
+        self.superuser = ""
+        """The USER:PASSWORD that bypasses these servers' ACLs, if it is not SUPERUSER."""
         self._disrupted = False
         """Whether a server was killed, paused or isolated since all servers last served under one leader."""
         self.ever_faulted = False
@@ -67,6 +75,7 @@ class Ensemble:
         places: Sequence[NetworkAddress] = (),
         config: UserConfig = NO_CONFIG,
         peer_proxies: bool = False,
+        locality: Locality = LOCAL,
     ) -> Self:
         """Starts `count` servers and waits until each serves clients. Each gets a log file in `logs`.
 
@@ -77,12 +86,19 @@ class Ensemble:
             check_peer_proxies(count, embedded=image is None, config=config)
             if warning := peer_proxy_warning():
                 report_progress(warning)  # the run's note comes only after a stall has timed out
+        bridge = None
+        if count > 1 and not locality.shares_network:
+            bridge = await Network.start(log=logs / "network.log")
+            places = [NetworkAddress(bridge.name, bridge.address(FIRST_ADDRESS + index)) for index in range(count)]
         members: Sequence[EnsembleMember] = ()
         if count > 1:
             members = (
                 EnsembleMember.on_hosts([place.ip for place in places]) if places else EnsembleMember.on_loopback(count)
             )
         ensemble = cls(members, peer_proxies=peer_proxies)
+        ensemble._bridge = bridge
+        if locality.interface != LOCAL.interface:
+            ensemble.superuser = f"super:{secrets.token_hex(16)}"
         try:
             await ensemble._links.start()
             for number, member in enumerate(members or (None,), 1):
@@ -96,6 +112,8 @@ class Ensemble:
                     member=None if member is None else ensemble._links.route(member),
                     network=places[number - 1] if places else None,
                     config=config,
+                    locality=locality,
+                    superuser=ensemble.superuser,
                 )
             servers = ensemble.servers.values()
             await _run_concurrently([server.launch for server in servers])
@@ -318,6 +336,8 @@ class Ensemble:
         finally:
             for member in self._members:
                 member.release()
+            if self._bridge is not None:
+                await self._bridge.stop()
 
 
 def check_peer_proxies(count: int, *, embedded: bool, config: UserConfig) -> None:

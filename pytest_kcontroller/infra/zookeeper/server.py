@@ -35,13 +35,13 @@ RESPONSE_TIMEOUT_S = 2.0
 SNAP_COUNT = 1_000_000
 """Transactions per log file. It is high so that no snapshot rolls the log during a test."""
 SUPERUSER = "super:kcontroller"
-"""A `digest` user that bypasses ACLs, for cleaning up after tests. The servers listen on loopback only."""
+"""A `digest` user that bypasses ACLs, for cleaning up after tests. A server beyond loopback gets a random password."""
+SUPER_DIGEST = "-Dzookeeper.DigestAuthenticationProvider.superDigest"
 JVM_OPTIONS = (
     "-Duser.timezone=UTC",  # for the timestamps in its log
     "-Dzookeeper.forceSync=no",  # test data need not survive a machine crash
     "-Dzookeeper.preAllocSize=1024",  # KiB; the default makes each log file 64 MiB
-    # the digest of SUPERUSER
-    "-Dzookeeper.DigestAuthenticationProvider.superDigest=super:7wHxkVTHmACHWinbDtHH7UdNrFA=",
+    f"{SUPER_DIGEST}=super:7wHxkVTHmACHWinbDtHH7UdNrFA=",  # the digest of SUPERUSER
 )
 
 

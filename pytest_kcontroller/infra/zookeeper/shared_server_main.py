@@ -19,6 +19,7 @@ from pathlib import Path
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, StartError
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
+from pytest_kcontroller.infra.zookeeper.source import locality_of
 from pytest_kcontroller.model.cluster import Address
 
 if sys.platform != "win32":
@@ -30,10 +31,11 @@ LOG = "zookeeper.log"
 
 @dataclass(frozen=True, slots=True)
 class SharedServerInfo:
-    """The address of the shared server, and the session id of its keeper."""
+    """The address of the shared server, the session id of its keeper, and the user that bypasses its ACLs."""
 
     server: str
     keeper: str
+    superuser: str = ""
 
     @property
     def address(self) -> Address:
@@ -69,11 +71,13 @@ async def keep(directory: Path, status: int, image: str | None) -> None:
         work = directory / f"server-{session_id()}"
         work.mkdir()
         try:
-            server = await Ensemble.start(1, image, work / "data", logs=directory, cleanup=work)
+            server = await Ensemble.start(
+                1, image, work / "data", logs=directory, cleanup=work, locality=locality_of(image)
+            )
         except KControllerError as error:
             _report(status, asdict(StartFailure.of(error)))
             return  # keep the logs
-        _report(status, asdict(SharedServerInfo(server.connect_string, session_id())))
+        _report(status, asdict(SharedServerInfo(server.connect_string, session_id(), server.superuser)))
         fcntl.lockf(users, fcntl.LOCK_EX)  # blocks the loop, which has nothing else to do
         await server.stop()
         if os.fstat(users.fileno()).st_nlink:  # otherwise another keeper removed it, and the path may be in use again

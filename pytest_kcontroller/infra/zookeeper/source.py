@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.docker.containers import engine
+from pytest_kcontroller.infra.docker.locality import LOCAL, Locality, find_locality
 from pytest_kcontroller.infra.jvm.java import find_java, zookeeper_classpath
 from pytest_kcontroller.infra.zookeeper import CONTAINER
 from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE, ContainerZooKeeper, NetworkAddress
@@ -32,6 +33,11 @@ def check_zookeeper(image: str | None) -> None:
             pass
 
 
+def locality_of(image: str | None) -> Locality:
+    """Returns where a server will run. Only one whose transaction log nobody reads can be on any engine."""
+    return LOCAL if image is None else find_locality()
+
+
 def make_zookeeper(
     image: str | None,
     directory: Path,
@@ -42,14 +48,27 @@ def make_zookeeper(
     member: EnsembleMember | None = None,
     network: NetworkAddress | None = None,
     config: UserConfig = NO_CONFIG,
+    locality: Locality = LOCAL,
+    superuser: str = "",
 ) -> ZooKeeper:
-    """Returns a server that is not launched yet. `network` applies only to a container, `config` only without one."""
+    """Returns a server that is not launched yet.
+
+    `network`, `locality` and `superuser` apply only to a container, `config` only without one.
+    """
     if image is None:
         return EmbeddedZooKeeper(
             directory, log=log, cleanup=cleanup, txn_log=txn_log, member=member, config=config.lines, jvm=config.jvm
         )
     return ContainerZooKeeper(
-        image, directory, log=log, cleanup=cleanup, txn_log=txn_log, member=member, network=network
+        image,
+        directory,
+        log=log,
+        cleanup=cleanup,
+        txn_log=txn_log,
+        member=member,
+        network=network,
+        locality=locality,
+        superuser=superuser,
     )
 
 

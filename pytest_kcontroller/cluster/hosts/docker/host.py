@@ -11,11 +11,12 @@ from pytest_kcontroller.cluster.base import NodeTable, gather_all
 from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, Machine, started
 from pytest_kcontroller.cluster.hosts.docker.faults import ContainerFaults
 from pytest_kcontroller.cluster.hosts.docker.image import node_image
-from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine, not_local_error
+from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
 from pytest_kcontroller.cluster.hosts.docker.network import PEER_RELAYS, PYTHON, ContainerLinks, ContainerNetwork
 from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
+from pytest_kcontroller.infra.docker.locality import not_local_error, require_local_engine
 from pytest_kcontroller.infra.docker.network import Network
 from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
@@ -43,6 +44,7 @@ class DockerHost(Host):
         return started(self._network, "network")
 
     async def start(self, config: HostConfig) -> None:
+        await run_in_thread(require_local_engine, grace_s=0)
         settings = config.settings
         logs = config.logs
         self._work = work = new_directory(short_temp_dir())

@@ -16,6 +16,7 @@ from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
+from pytest_kcontroller.infra.docker.locality import not_local_error
 from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.supervision.signalling import send
@@ -103,15 +104,6 @@ class HostNetworkMachine(_InContainer):
 
     def shell_command(self, spec: ProcessSpec) -> str:
         return self._container_spec(spec).shell_command
-
-
-def not_local_error() -> EnvironmentFailure:
-    """Returns the error for containers whose pids are not valid here. A signal would reach an unrelated process."""
-    return EnvironmentFailure(
-        "this backend cannot see the processes of its containers: the Docker engine is in a virtual machine or "
-        "on another host, or this program runs in a container",
-        hint="run it on the engine's Linux host (in a container: --pid=host --network=host), or use another backend",
-    )
 
 
 class ContainerMachine(_InContainer):
