@@ -150,9 +150,15 @@ require_test_tools() {
     have nft || missing+=(nftables)
     have ip || missing+=(iproute2)
     [[ -e /usr/share/java/zookeeper.jar ]] || missing+=(libzookeeper-java)
+    have pgrep || missing+=(procps)
+    if $all; then # the other shapes of tests/tools/engine
+      for package in bindfs rootlesskit; do have "$package" || missing+=("$package"); done
+      have newuidmap || missing+=(uidmap)
+      have podman || missing+=(podman netavark catatonit)
+    fi
     install "${missing[@]}"
     if can_drop_packets; then
-      KC_TEST_REQUIRE+=,nftables
+      KC_TEST_REQUIRE+=,nftables,engines
     else
       echo ".ci/run: no network namespaces with veth and nftables: the comparison with a real packet drop is skipped"
     fi

@@ -1,0 +1,67 @@
+"""Where ports are published. The engines' answers are given here for setups that tests/tools/engine cannot start."""
+
+from contextlib import nullcontext
+from types import SimpleNamespace
+
+import pytest
+
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.docker import locality
+from pytest_kcontroller.infra.docker.diagnosis import ADDRESS_VARIABLE
+
+pytest.importorskip("docker")
+
+SOCKET = "unix:///var/run/docker.sock"
+OWN = {"IPAddress": "172.17.0.2", "MacAddress": "02:00:00:00:00:02", "Gateway": "172.17.0.1"}
+
+
+@pytest.fixture
+def route(monkeypatch):
+    def find(url, *, system="Debian", network=None, address=""):
+        info = {"Name": "elsewhere", "KernelVersion": "another", "OperatingSystem": system}
+        containers = [{"NetworkSettings": {"Networks": {"bridge": network or {}}}}]
+        client = SimpleNamespace(info=lambda: info, api=SimpleNamespace(containers=lambda: containers))
+        monkeypatch.setattr(locality, "engine", lambda: nullcontext(client))
+        monkeypatch.setattr(locality, "_own_addresses", lambda: {OWN["IPAddress"], OWN["MacAddress"]})
+        monkeypatch.setattr(locality, "DESKTOP_HOST", "192.0.2.254")
+        monkeypatch.setenv("DOCKER_HOST", url)
+        monkeypatch.setenv(ADDRESS_VARIABLE, address)
+        found = locality.find_locality()
+        return found.host, found.interface
+
+    return find
+
+
+@pytest.mark.parametrize("url", [SOCKET, "tcp://localhost:2375", "tcp://172.17.0.2:2375"])
+def test_an_engine_at_an_own_address_publishes_on_loopback(route, url):
+    assert route(url) == ("127.0.0.1", "127.0.0.1")
+
+
+@pytest.mark.parametrize("url", ["tcp://192.0.2.2:2376", "ssh://me@192.0.2.2", "192.0.2.2:2375"])
+def test_another_host_publishes_on_its_one_address(route, url):
+    assert route(url) == ("192.0.2.2", "192.0.2.2")
+
+
+def test_only_this_containers_own_gateway_is_used(route):
+    assert route(SOCKET, network=OWN) == ("172.17.0.1", "172.17.0.1")
+    assert route(SOCKET, network={**OWN, "MacAddress": "02:00:00:00:00:03"}) == ("127.0.0.1", "127.0.0.1")
+
+
+def test_a_container_of_docker_desktop_reaches_loopback(route):
+    assert route(SOCKET, system="Docker Desktop", network=OWN) == ("192.0.2.254", "127.0.0.1")
+
+
+def test_a_chosen_address_opens_all_interfaces_unless_it_is_loopback(route):
+    assert route("tcp://192.0.2.2:2375", address="192.0.2.9") == ("192.0.2.9", "0.0.0.0")
+    assert route("tcp://192.0.2.2:2375", address="127.0.0.1") == ("127.0.0.1", "127.0.0.1")
+
+
+def test_a_bad_address_names_its_variable(route):
+    with pytest.raises(EnvironmentFailure, match=ADDRESS_VARIABLE):
+        route(SOCKET, address="::1")
+
+
+def test_the_backend_rejects_another_machine_and_names_the_runner(route):
+    route(SOCKET)
+    with pytest.raises(EnvironmentFailure, match="kcontroller runner"):
+        locality.require_local_engine()
