@@ -11,7 +11,7 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from pathlib import Path
 from types import FrameType
 
@@ -19,27 +19,45 @@ from pytest_kcontroller.errors import UsageError
 
 WINDOWS = sys.platform == "win32"
 LINUX = sys.platform.startswith("linux")
+MACOS = sys.platform == "darwin"
 SIM_OPTION = "--kc-backend=sim"
 USE_SIM = f"use {SIM_OPTION} with pytest or --backend sim with kcontroller"
-USE_LINUX = "run in WSL 2 or a Linux container" if WINDOWS else "run in a Linux container or virtual machine"
+USE_LINUX = (
+    "run in WSL 2 or a Linux container" if WINDOWS else "run in a Linux container: kcontroller runner -- COMMAND"
+)
 TERMINATION_SIGNALS = tuple(signal.Signals[name] for name in ("SIGTERM", "SIGHUP", "SIGBREAK") if hasattr(signal, name))
 """The signals besides Ctrl-C that request an exit."""
 
+_MACOS_OPEN_MAX = 10240
 _NAMES = {"darwin": "macOS", "win32": "Windows"}
 _FORBIDDEN_ON_WINDOWS = re.compile(r'(?i)^(?P<device>con|prn|aux|nul|com\d|lpt\d)(?=\.|$)|[<>:"/\\|?*\x00-\x1f]|[. ]$')
 
 
-def require_linux(feature: str, *, instead: str = USE_SIM) -> None:
-    """Raises UsageError unless this is Linux. `instead` suggests an alternative that works on other systems."""
+def require_linux(feature: str, *, instead: str = USE_SIM, on_linux: str = USE_LINUX) -> None:
+    """Raises UsageError unless this is Linux. The hint has `instead`, if any, which works here, and then `on_linux`."""
     if not LINUX:
         what = f"{feature} needs Linux, and this is {_NAMES.get(sys.platform, sys.platform)}"
-        raise UsageError(what, hint=f"{instead}, or {USE_LINUX}")
+        raise UsageError(what, hint=f"{instead}, or {on_linux}" if instead else on_linux)
 
 
 def require_posix(feature: str, *, instead: str = USE_SIM) -> None:
     """Like `require_linux`, but accepts macOS, which has the signals and file locks that real servers need."""
     if WINDOWS:
         require_linux(feature, instead=instead)
+
+
+def raise_macos_descriptor_limit() -> None:
+    """Lets this process and its later children open more than the 256 files that macOS allows by default.
+
+    The hard limit is usually infinite there, and setrlimit(2) may reject a soft limit above OPEN_MAX.
+    """
+    if sys.platform == "darwin":
+        import resource
+
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if soft < _MACOS_OPEN_MAX:
+            with suppress(ValueError, OSError):  # `kcontroller doctor` reports a limit that is too low
+                resource.setrlimit(resource.RLIMIT_NOFILE, (min(_MACOS_OPEN_MAX, hard), hard))
 
 
 def usable_cpus() -> int:

@@ -1,11 +1,12 @@
-"""The sim backend, the plugin tools and the report need no Linux-only calls. Everything else reports that it needs
-Linux.
+"""Built-in nodes, the ZooKeeper fixtures, the plugin tools and the report need no Linux-only calls. Everything else
+reports that it needs Linux.
 
 Each test runs real commands in processes from which those calls are removed (tests/tools/other_systems).
 """
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -27,6 +28,41 @@ from pytest_kcontroller import hookspecs
 def kcontroller_leader_selectors():
     return []
 """
+FAULT_TESTS = """
+import pytest
+
+@pytest.mark.parametrize("kind", ["pause", "restart", "reset", "log_dir_failure", "zookeeper_restart"])
+def test_fault(kcluster, chaos, kind):
+    reuses_zookeeper = kcluster.backend.run.cluster.host.log_since is not None
+    assert reuses_zookeeper or kind == "pause"
+    kcluster.create_topic("orders", assignment={0: [0, 1, 2]})
+    target = {} if kind.startswith("zookeeper") else {"target": "controller"}
+    with chaos.fault(kind, **target):
+        pass
+    kcluster.wait_until_converged()
+    kcluster.check()
+
+def test_zookeeper(zookeeper, zk):
+    zk.create("/kept")
+    zookeeper.kill(1)
+    zookeeper.restart(1)
+    assert zk.retry(zk.exists, "/kept")
+"""
+LINUX_TESTS = """
+import pytest
+
+@pytest.mark.kcontroller(backend="docker")
+def test_docker(kcluster): pass
+
+@pytest.mark.kcontroller(backend="kafka")
+def test_kafka(kcluster): pass
+
+def test_factory(kcontroller):
+    with kcontroller(backend="kafka"): pass
+
+def test_service(kc_system):
+    kc_system("{python} -c pass {zk}")
+"""
 
 
 @pytest.fixture
@@ -47,6 +83,21 @@ def run(tmp_path):
     return run
 
 
+@pytest.fixture
+def new_mac(tmp_path, monkeypatch):
+    """Adds a `java` stub and a long TMPDIR, and removes the container engine."""
+    stub = tmp_path / "bin/java"
+    stub.parent.mkdir()
+    stub.write_text("#!/bin/sh\necho 'Unable to locate a Java Runtime.' >&2\nexit 1\n")
+    stub.chmod(0o755)
+    temporary = tmp_path / "var/folders/zz/zyxvpxvq6csfxvn_n0000000000000/T"
+    temporary.mkdir(parents=True)
+    monkeypatch.setenv("PATH", str(stub.parent), prepend=os.pathsep)
+    monkeypatch.delenv("JAVA_HOME", raising=False)
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
+
+
 def test_the_calls_are_really_removed(run):
     check = (
         "import ctypes, os, select, sys, pytest\n"
@@ -54,6 +105,12 @@ def test_the_calls_are_really_removed(run):
         "assert not hasattr(os, 'sched_getaffinity') and not hasattr(os, 'pidfd_open') and not hasattr(select, 'epoll')\n"
         "assert not hasattr(ctypes.CDLL(None), 'prctl')\n"
         "pytest.raises(FileNotFoundError, open, '/proc/self/stat')\n"
+        "import resource, socket, subprocess, time\n"
+        "pytest.raises(OSError, socket.create_server, ('127.1.1.1', 0))\n"
+        "assert resource.getrlimit(resource.RLIMIT_NOFILE)[0] == 256\n"
+        "assert time.monotonic() + 60 < time.clock_gettime(time.CLOCK_MONOTONIC)\n"
+        "isolated = [sys.executable, '-I', '-S', '-c', 'import sys; print(sys.platform)']\n"
+        "assert subprocess.check_output(isolated).strip() == b'darwin'\n"
     )
     assert run("-c", check) == ""
 
@@ -99,27 +156,80 @@ def test_the_plugin_tools_run(run, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("arguments", "backend"),
-    [
-        (("campaign", "run", SMOKE), "process"),
-        pytest.param(("campaign", "run", SMOKE, "--backend", "kafka"), "kafka", marks=pytest.mark.slow),
-        pytest.param(("campaign", "run", SMOKE, "--backend", "docker"), "docker", marks=pytest.mark.slow),
-        pytest.param(("up",), "process", marks=pytest.mark.slow),
-    ],
-)
-def test_real_backend_reports_that_it_needs_linux(run, arguments, backend):
-    assert run(*KCONTROLLER, *arguments, status=2).endswith(
-        f"kcontroller: the {backend} backend needs Linux, and this is macOS\n"
-        "  -> use --kc-backend=sim with pytest or --backend sim with kcontroller, "
-        "or run in a Linux container or virtual machine\n"
+@pytest.mark.usefixtures("new_mac")
+def test_on_macos_the_readme_example_passes(run, tmp_path):
+    for name, text in re.findall(r'```python title="(.+?)"\n(.*?)```', (ROOT / "README.md").read_text(), re.DOTALL):
+        (tmp_path / name).write_text(text)
+    assert "1 passed" in run(*PYTEST, "test_failover.py")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("new_mac")
+def test_on_macos_the_demo_holds_and_is_reported(run, tmp_path):
+    pytest.importorskip("pyspark", reason="the report needs the extra [reports]")
+    example = ROOT / "docs/examples/demote"
+    (tmp_path / "demote.py").write_bytes((example / "demote.py").read_bytes())
+    output = run(*KCONTROLLER, "campaign", "run", example / "demote.toml", "--plugin", "demote", "--seeds", "1")
+    assert "2 of 2 faults applied" in output
+    run(*KCONTROLLER, "report", "runs")
+    assert json.loads((tmp_path / "report/summary.json").read_text())["runs"]["held"] == 1
+
+
+@pytest.mark.exhaustive
+def test_on_macos_faults_take_effect(run, tmp_path):
+    (tmp_path / "test_it.py").write_text(FAULT_TESTS)
+    assert "6 passed" in run(*PYTEST)
+
+
+@pytest.mark.exhaustive
+def test_on_macos_a_planted_bug_is_found(run):
+    assert "violated" in run(
+        *KCONTROLLER, "campaign", "run", ZOMBIE, "--mutant", "KAFKA-6082", "--seeds", "1", status=1
     )
 
 
 @pytest.mark.slow
-def test_real_cluster_fixture_reports_that_it_needs_linux(run, tmp_path):
-    (tmp_path / "test_it.py").write_text("def test_it(kcluster): pass\n")
-    assert "the process backend needs Linux, and this is macOS" in run(*PYTEST, status=1)
+@pytest.mark.usefixtures("new_mac")
+def test_on_macos_commands_report_the_platform_first(run, tmp_path, monkeypatch):
+    monkeypatch.setenv("KCONTROLLER_JAVA", str(tmp_path / "bin/java"))
+    head = '[campaign]\nname = "mine"\nduration_s = 5\n'
+    command = 'command = "{python} -c pass {zk}"\n'
+    (tmp_path / "service.toml").write_text(f"{head}[system]\n{command}")
+    (tmp_path / "client.toml").write_text(f'{head}[[workload]]\nkind = "command"\n{command}')
+    cases = [
+        ("campaign run builtin:smoke --backend kafka", "the kafka backend", "--"),
+        ("campaign run builtin:smoke --backend docker", "the docker backend", "--docker --"),
+        ("campaign run service.toml", "running your own service", "--"),
+        ("campaign run client.toml", "a `command` workload", "--"),
+        ("up --zookeeper container", "a cluster with ZooKeeper in a container", "--docker --"),
+    ]
+    commands = [line.split() for line, _, _ in cases]
+    program = f"from pytest_kcontroller.cli import main; assert [main(words) for words in {commands}] == [2] * 5"
+    output = run("-c", program)
+    errors = re.findall(r"kcontroller: (.+) needs Linux, and this is macOS\n.+ runner (.+) COMMAND", output)
+    assert errors == [(feature, options) for _, feature, options in cases], output
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("new_mac")
+def test_on_macos_fixtures_report_the_platform_first_and_a_missing_engine_skips(run, tmp_path, monkeypatch):
+    monkeypatch.setenv("KCONTROLLER_JAVA", str(tmp_path / "bin/java"))
+    (tmp_path / "test_it.py").write_text(LINUX_TESTS)
+    output = run(*PYTEST, "--junitxml=out.xml", status=1)
+    assert "2 failed, 1 skipped, 1 error" in output
+    assert "Java" not in output
+    cases = (tmp_path / "out.xml").read_text().split("<testcase ")[1:]
+    assert ["needs Linux, and this is macOS" in case for case in cases] == [True] * 4
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("new_mac")
+def test_on_macos_doctor_requires_only_built_in_nodes(run):
+    report = json.loads(run(*KCONTROLLER, "doctor", "--json"))
+    lacks = {feature["name"]: feature["lacks"] for feature in report["features"]}
+    assert lacks["backend process"] == []
+    assert lacks["backend kafka"] == lacks["backend docker"] == lacks["services, command workloads"] == ["linux"]
+    assert lacks["ZooKeeper in a container"] == lacks["runner"] == ["docker engine"]
 
 
 @pytest.mark.slow

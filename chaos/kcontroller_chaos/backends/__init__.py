@@ -18,7 +18,7 @@ from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.zookeeper import CONTAINER, ZOOKEEPER_KINDS
-from pytest_kcontroller.runtime.platforms import require_linux
+from pytest_kcontroller.runtime.platforms import MACOS, USE_LINUX, require_linux
 
 if TYPE_CHECKING:
     from kcontroller_chaos.backends.run import BackendModule
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 PLUGINS = ("plugins", "settings")
 """The `kcontroller doctor` checks that every backend needs."""
+_USE_RUNNER_WITH_ENGINE = "run in a Linux container: kcontroller runner --docker -- COMMAND"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,6 +53,8 @@ class Backend:
     """True if its nodes are containers, which run the same code as processes but start more slowly."""
     releases: bool = False
     """True if its nodes are brokers of an Apache Kafka release, which take all of Kafka's settings."""
+    on_macos: bool = False
+    """True if it runs on macOS, with built-in nodes."""
     records_elections: bool = True
     """True if its brokers record their elections in the history, which recovery times need."""
     requirement: str | None = None
@@ -72,9 +75,31 @@ class Backend:
 
     def load(self) -> BackendModule:
         """Imports the backend's module. Raises UsageError if this operating system cannot run the backend."""
-        if not self.simulated:
-            require_linux(f"the {self.name} backend")
+        self.check_platform()
         return cast("BackendModule", importlib.import_module(self.module))
+
+    def check_platform(self, *, service: bool = False, commands: bool = False, zookeeper_image: bool = False) -> None:
+        """Raises UsageError if this operating system cannot run the backend, or one of the given parts on it.
+
+        On macOS, the harness cannot find the descendants and connections of a user's program. The clock of such a
+        program, or of a container, can also differ from that of the history.
+        """
+        if self.simulated:
+            return
+        name = f"the {self.name} backend"
+        on_linux = _USE_RUNNER_WITH_ENGINE if self.containers or zookeeper_image else USE_LINUX
+        if not MACOS:
+            require_linux(name)
+        elif service:
+            require_linux("running your own service", instead="", on_linux=on_linux)
+        elif commands:
+            require_linux("a `command` workload", instead="", on_linux=on_linux)
+        elif not self.on_macos:
+            require_linux(name, instead=f"use the {DEFAULT} backend", on_linux=on_linux)
+        elif zookeeper_image:
+            require_linux(
+                "a cluster with ZooKeeper in a container", instead="use the embedded ZooKeeper", on_linux=on_linux
+            )
 
     def zookeeper_kind(self, wanted: str) -> str:
         """Returns where ZooKeeper runs: the backend's only option if it has just one, and otherwise `wanted`."""
@@ -160,6 +185,7 @@ BACKENDS = (
         needs=("java", "zookeeper", "proxies", "loopback", "descriptors", "temporary", *PLUGINS),
         capabilities=support.BUILTIN_LOCAL,
         programs=True,
+        on_macos=True,
     ),
     Backend(
         name="sim",
@@ -168,6 +194,7 @@ BACKENDS = (
         simulated=True,
         zookeepers=(),
         capabilities=support.SIMULATED,
+        on_macos=True,
     ),
     Backend(
         name="kafka",

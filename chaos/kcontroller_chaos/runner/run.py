@@ -30,6 +30,7 @@ from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.runner.final_wait import awaited_in
 from kcontroller_chaos.runner.provenance import provenance
 from kcontroller_chaos.runner.unused import unused_keys
+from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cluster import support
@@ -129,6 +130,12 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
         _check_noop(campaign, noop, f"{source}: `noop_fault`" if source else "--noop-fault")
 
     # Last, so that an error in the input is reported on a machine that lacks the backend too.
+    workloads = [spec.workload for variant in (campaign, *campaign.alternatives) for spec in variant.client_workloads]
+    backend.check_platform(
+        service=campaign.program is not None,
+        commands=any(isinstance(workload, Command) for workload in workloads),
+        zookeeper_image=options.zookeeper_image is not None,
+    )
     try:
         backend.load().check(options.zookeeper_image, settings.kafka_release)
     except NotOnThisBackend as error:

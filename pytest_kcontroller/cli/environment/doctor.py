@@ -9,19 +9,21 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from kcontroller_chaos.backends import BACKENDS, DEFAULT, backend, simulated
+from kcontroller_chaos.backends import BACKENDS, DEFAULT, Backend, backend, simulated
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import columns, labelled
 from pytest_kcontroller.compat.aliases import with_former_keys
 from pytest_kcontroller.errors import ExitCode
-from pytest_kcontroller.runtime.platforms import SIM_OPTION, USE_LINUX, USE_SIM, WINDOWS, require_posix
+from pytest_kcontroller.runtime.platforms import MACOS, SIM_OPTION, USE_LINUX, USE_SIM, WINDOWS, require_posix
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.environment.probes import Finding
 
 HELP = "check the dependencies, and show how to install missing ones"
+LINUX_ONLY = ("linux",)
+"""The needs of a feature that macOS cannot run, whatever is installed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,18 +36,26 @@ class Feature:
     """Whether `doctor` fails if this feature is unavailable."""
 
 
+def _needs(backend: Backend) -> tuple[str, ...]:
+    if MACOS and not backend.on_macos:
+        return LINUX_ONLY
+    return (*backend.needs, "local engine") if backend.containers else backend.needs
+
+
 CLUSTER_NEEDS = backend(DEFAULT).needs
 HOST_NEEDS = tuple(need for need in CLUSTER_NEEDS if need not in ("java", "zookeeper"))
 SIMULATION = Feature(simulated().name, simulated().needs)
 FEATURES = (
-    *(Feature(f"backend {backend.name}", backend.needs, required=backend.name == DEFAULT) for backend in BACKENDS),
+    *(Feature(f"backend {backend.name}", _needs(backend), required=backend.name == DEFAULT) for backend in BACKENDS),
     Feature("fixtures kcluster, zookeeper, zk", CLUSTER_NEEDS, required=True),
     *([Feature("fixtures kcluster, zk (simulated)", SIMULATION.needs)] if WINDOWS else []),
     Feature("fixture toxiproxy", ("proxies", "toxiproxy client")),
     Feature("campaigns", simulated().needs if WINDOWS else CLUSTER_NEEDS, required=True),
+    *([Feature("services, command workloads", LINUX_ONLY)] if MACOS else []),
     Feature("report", ("java", "spark", "jinja2", "matplotlib")),
     Feature("fixture kafka_release", ("java", "kafka", "temporary")),
     Feature("ZooKeeper in a container", ("docker client", "docker engine", *HOST_NEEDS)),
+    Feature("runner", ("docker client", "docker engine")),
 )
 
 
@@ -107,11 +117,13 @@ def _text(findings: Mapping[str, Finding], ready: bool) -> list[str]:
     rows = []
     for feature in FEATURES:
         missing = ", ".join(finding.name for finding in _missing(feature, findings))
-        if missing and WINDOWS and feature.needs != SIMULATION.needs:
+        if feature.needs == LINUX_ONLY or (missing and WINDOWS and feature.needs != SIMULATION.needs):
             rows.append(("no", feature.name, "needs Linux"))
         else:
             rows.append(("not yet" if missing else "ready", feature.name, f"missing: {missing}" if missing else ""))
     lines += columns(rows, indent="  ")
+    if MACOS:
+        lines += ["", f"For a feature that needs Linux, {USE_LINUX}"]
     fixes = [(finding.name, finding.how) for finding in findings.values() if finding.how]
     if fixes:
         lines += ["", "To fix:", *labelled(fixes, indent="  ")]

@@ -16,7 +16,7 @@ from pathlib import Path
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hint
 from pytest_kcontroller.model.wording import inflect
-from pytest_kcontroller.runtime.platforms import WINDOWS, usable_cpus
+from pytest_kcontroller.runtime.platforms import MACOS, WINDOWS, raise_macos_descriptor_limit, usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
 
 # The statuses of a probe.
@@ -153,6 +153,18 @@ def _docker_engine(name: str) -> Finding:
     return Finding(name, OK, found)
 
 
+def _local_engine(name: str) -> Finding:
+    """Checks that nodes can run in the engine's containers, which needs more than ZooKeeper in a container does."""
+    if MACOS:
+        return Finding(name, MISSING, "needs Linux")
+    if _safely((name, _docker_engine)).status == MISSING:
+        return Finding(name, MISSING, "not checked: the docker client or engine is missing")
+    from pytest_kcontroller.infra.docker.locality import require_local_engine
+
+    require_local_engine()
+    return Finding(name, OK, "the engine runs its containers on this machine")
+
+
 def _kafka(name: str) -> Finding:
     """Reports the installed Kafka releases, and what can download others."""
     from pytest_kcontroller.infra.jvm.fetchers import find_fetcher
@@ -203,15 +215,17 @@ def _spark(name: str) -> Finding:
 
 
 def _loopback(name: str) -> Finding:
-    """Checks for 127.1.0.0/16 and 127.2.0.0/16, where each link gets an address. Outside Linux there is only 127.0.0.1."""
-    for address in ("127.1.1.1", "127.2.1.250"):
+    """Checks for 127.1.0.0/16 and 127.2.0.0/16, where each link gets an address. On macOS, links share 127.0.0.1."""
+    addresses = ("127.0.0.1",) if MACOS else ("127.1.1.1", "127.2.1.250")
+    for address in addresses:
         try:
             with socket.create_server((address, 0)):
                 pass
         except OSError as error:
             text = f"cannot listen on {address}: {error.strerror}"
-            return Finding(name, MISSING, text, f"ip addr add {address}/8 dev lo, or use Linux")
-    return Finding(name, OK, "servers can listen on 127.1.1.1 and 127.2.1.250")
+            how = "allow servers on this address" if MACOS else f"ip addr add {address}/8 dev lo, or use Linux"
+            return Finding(name, MISSING, text, how)
+    return Finding(name, OK, f"servers can listen on {' and '.join(addresses)}")
 
 
 def _descriptors(name: str) -> Finding:
@@ -219,6 +233,7 @@ def _descriptors(name: str) -> Finding:
         return Finding(name, MISSING, "needs Linux")
     import resource
 
+    raise_macos_descriptor_limit()  # as a cluster does
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     text = "no limit" if limit == resource.RLIM_INFINITY else f"{limit} per process"
     if limit != resource.RLIM_INFINITY and limit < MIN_DESCRIPTORS:
@@ -313,6 +328,7 @@ def _version(distribution: str) -> str:
 
 
 PROBES: dict[str, Callable[[str], Finding]] = {
+    **({"linux": partial(Finding, status=MISSING, found="this is macOS")} if MACOS else {}),
     "python": _python,
     "java": _java,
     "zookeeper": _zookeeper,
@@ -320,6 +336,7 @@ PROBES: dict[str, Callable[[str], Finding]] = {
     "toxiproxy client": partial(_package, module="toxiproxy", distribution="toxiproxy-python", extra="toxiproxy"),
     "docker client": partial(_package, module="docker", distribution="docker", extra="docker"),
     "docker engine": _docker_engine,
+    "local engine": _local_engine,
     "kafka": _kafka,
     "spark": _spark,
     "jinja2": partial(_package, module="jinja2", distribution="jinja2", extra="reports"),

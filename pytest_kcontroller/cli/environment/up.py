@@ -114,6 +114,7 @@ def run(args: argparse.Namespace) -> int:
         **choices,
     )
     check_controllers(settings, on_kafka=backend.releases, where="--controllers")
+    backend.check_platform(zookeeper_image=image is not None)
     backend.load().check(image, args.kafka_release)
     emit = event_printer(as_json=args.json)
     with _directory(args.keep) as directory:

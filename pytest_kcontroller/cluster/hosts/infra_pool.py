@@ -27,6 +27,7 @@ from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.four_letter_words import read_dump
 from pytest_kcontroller.infra.zookeeper.server import LogPosition, ZooKeeper
+from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.session import (
     Create,
@@ -118,8 +119,12 @@ class Infra:
             try:
                 for name in LOGS:
                     self.logs[name] = LogSlice(os.open(directory / name, os.O_RDONLY))
+                server_log = self.logs[ZOOKEEPER_LOG].path
+                if MACOS:  # it has no /proc, and /dev/fd cannot reopen a read-only file for writing
+                    server_log = self.work / ZOOKEEPER_LOG
+                    server_log.hardlink_to(directory / ZOOKEEPER_LOG)
                 self.export_logs(directory)
-                self._server.log = self.logs[ZOOKEEPER_LOG].path
+                self._server.log = server_log
             except OSError as error:
                 raise NotReusableError(f"cannot open a log: {error}") from None
 

@@ -2,7 +2,7 @@
 
 A proxy listens on `127.<plane>.<source>.<target>`, so a connection list shows the link of each connection. A node's
 octet is its position in the cluster, from 1. Nodes only know proxy addresses and cannot bypass a fault. All clients share
-one link to each node, with the source `client`.
+one link to each node, with the source `client`. macOS has only 127.0.0.1, so there the port identifies the link.
 
 With a user's program, links between nodes end at a relay that responds to probes (nodes/program/peer_relay.py).
 
@@ -31,6 +31,7 @@ from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import CUT, Direction, Toxic, contains_toxic, cut_toxics
 from pytest_kcontroller.runtime.nursery import shielded
+from pytest_kcontroller.runtime.platforms import MACOS
 
 PLANES = {"zk": 1, "control": 2, "data": 3, "client": 4}
 OCTETS = {ZOOKEEPER: 250, CLIENT: 251, f"{ZOOKEEPER}-1": 252, f"{ZOOKEEPER}-2": 253, f"{ZOOKEEPER}-3": 254}
@@ -170,6 +171,8 @@ class Links:
 
     def _listen_at(self, link: Link, end: Address) -> str:
         """Returns HOST:PORT for the link's proxy to bind. Port 0 picks a free one."""
+        if MACOS:  # a client link is disabled while its node is down, and a disabled proxy cannot keep its port there
+            return str(self._reserved(int(link[1]), "client proxy")) if link[0] == CLIENT else "127.0.0.1:0"
         source, target = (OCTETS.get(name) or self._octets[name] for name in link[:2])
         port = end.port if self._by_name and link[2] in self.peer_planes else 0
         return f"127.{PLANES[link[2]]}.{source}.{target}:{port}"

@@ -33,6 +33,7 @@ from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import find_serving, four_letter_word
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
+from pytest_kcontroller.runtime.platforms import raise_macos_descriptor_limit, require_linux
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
 from pytest_kcontroller.zookeeper.session import Exists, ZkSession
@@ -101,6 +102,9 @@ class RealCluster(BaseCluster):
 
             check_controllers(settings, on_kafka=issubclass(kind, KafkaNodes))
             kind = ControlledKafkaNodes
+        if not issubclass(kind, BuiltinNodes):  # the evidence for their faults comes from /proc
+            require_linux("a cluster whose nodes are not built-in", instead="")
+        raise_macos_descriptor_limit()
         cluster = cls(settings, directory, host or LocalHost(), kind, run_start or RunStart.now(), on_exit, on_respawn)
         try:
             await cluster._start(zookeeper_log)

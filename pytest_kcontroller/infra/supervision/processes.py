@@ -8,6 +8,7 @@ import os
 import re
 import shlex
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -21,6 +22,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.forked import discard_server, fork, prestart
 from pytest_kcontroller.infra.supervision.supervisor import STAY
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
 
 VARIABLE = "KCONTROLLER_SESSION"
@@ -454,6 +456,8 @@ def leftovers() -> list[Leftover]:
 @cache
 def host() -> str:
     """Returns this machine's boot id and pid namespace, the scope within which a session id is meaningful."""
+    if MACOS:  # it has no pid namespaces, and its session ids contain the wall-clock time
+        return socket.gethostname()
     try:
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
         return f"{boot}/{os.readlink('/proc/self/ns/pid')}"  # noqa: PTH115 - the link target is not a path

@@ -13,6 +13,7 @@ import sys
 from aiohttp import web
 
 from pytest_kcontroller.infra.toxiproxy.api import Api
+from pytest_kcontroller.runtime.platforms import raise_macos_descriptor_limit
 
 
 async def serve(host: str, port: int, seed: int, *, strict: bool) -> None:
@@ -39,6 +40,7 @@ def main() -> int:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     with contextlib.suppress(ValueError, OSError):  # macOS rejects an unlimited number
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # a cut keeps closed connections until it is removed
+    raise_macos_descriptor_limit()
     try:
         asyncio.run(serve(args.host, args.port, args.seed, strict=args.strict))
     except OSError as error:

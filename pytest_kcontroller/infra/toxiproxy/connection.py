@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import random
 import socket
 import struct
@@ -52,7 +53,7 @@ class Endpoint(asyncio.Protocol):
         self.transport = cast(asyncio.Transport, transport)
         # Go sets TCP_NODELAY on all sockets; asyncio does so only on those that it creates. Without it, a second small
         # response waits 40 ms for the first one's acknowledgement.
-        transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._set_option(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.transport.pause_reading()
         asyncio.get_running_loop().call_soon(self._stay_paused)
 
@@ -90,7 +91,15 @@ class Endpoint(asyncio.Protocol):
 
     def reset_when_closed(self) -> None:
         """Makes the socket send RST instead of FIN when it is closed."""
-        self.transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
+        self._set_option(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
+
+    def _set_option(self, level: int, option: int, value: int | bytes) -> None:
+        """Tolerates the error of macOS for a connection that the peer has reset. The next read reports the reset."""
+        try:
+            self.transport.get_extra_info("socket").setsockopt(level, option, value)
+        except OSError as error:
+            if error.errno != errno.EINVAL:
+                raise
 
 
 class Outlet:

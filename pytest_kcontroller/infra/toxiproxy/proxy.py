@@ -25,6 +25,7 @@ from pytest_kcontroller.infra.toxiproxy.connection import Connection, Endpoint, 
 from pytest_kcontroller.infra.toxiproxy.cut_connections import read_until_healed
 from pytest_kcontroller.infra.toxiproxy.toxics import Cut, Toxic
 from pytest_kcontroller.model.toxics import STREAMS
+from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
 
 DIAL_TIMEOUT_S = 5.0
@@ -107,7 +108,7 @@ class Proxy:
 
     def _reserve_port(self) -> None:
         """Keeps an ephemeral port while the proxy is disabled. Otherwise any process could get it in the meantime."""
-        if self._ephemeral is not None:
+        if self._ephemeral is not None and not MACOS:  # there, connections to a bound port would time out
             with suppress(OSError):  # enabling the proxy reports a port that is taken
                 self._reservation = reserve(self._ephemeral)
 

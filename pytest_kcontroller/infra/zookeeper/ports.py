@@ -10,6 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
 
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.runtime.platforms import MACOS
+
 TICK_MS = 200
 """ZooKeeper's tickTime. The minimum session timeout is two ticks, or 400 ms; the maximum is configured separately."""
 INIT_TICKS = 50
@@ -19,6 +22,8 @@ SYNC_TICKS = 10
 SYNC_LIMIT_MS = SYNC_TICKS * TICK_MS
 EPHEMERAL_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")
 LAST_PORT = 65535
+MACOS_PORTS = range(20000, 32768)
+"""Ports below the ephemeral ranges of macOS and of a container engine's virtual machine."""
 ATTEMPTS = 20
 
 
@@ -45,19 +50,41 @@ class ReservedPort:
     """
 
     def __init__(self) -> None:
-        self._socket = socket.socket()
-        for port in _above_ephemeral_range():
-            with contextlib.suppress(OSError):
-                self._socket.bind(("", port))  # without SO_REUSEADDR, so it fails on another reservation
-                break
-        else:
-            self._socket.bind(("", 0))
-        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._socket = _reserve_on_macos() if MACOS else _reserve()
         self.number: int = self._socket.getsockname()[1]
 
     def release(self) -> None:
         """Frees the port. Idempotent."""
         self._socket.close()
+
+
+def _reserve() -> socket.socket:
+    reservation = socket.socket()
+    for port in _above_ephemeral_range():
+        with contextlib.suppress(OSError):
+            reservation.bind(("", port))  # without SO_REUSEADDR, so it fails on another reservation
+            break
+    else:
+        reservation.bind(("", 0))
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    return reservation
+
+
+def _reserve_on_macos() -> socket.socket:
+    """Binds the UDP port with the number of a free TCP port, which keeps other reservations away.
+
+    On macOS, connecting to a TCP port that is bound but not listening times out, so a dead server would look partitioned.
+    """
+    reservation = socket.socket(type=socket.SOCK_DGRAM)
+    for _ in range(ATTEMPTS):
+        address = ("127.0.0.1", secrets.choice(MACOS_PORTS))
+        with contextlib.suppress(OSError), socket.socket() as probe:
+            probe.bind(address)
+            reservation.bind(address)
+            return reservation
+    reservation.close()
+    what = f"found no free port from {MACOS_PORTS[0]} to {MACOS_PORTS[-1]} on 127.0.0.1"
+    raise EnvironmentFailure(what, hint="stop the servers that use these ports")
 
 
 def _above_ephemeral_range() -> list[int]:

@@ -128,6 +128,10 @@ def test_docker_engine_is_optional() -> None:
     assert done.returncode == 0
     (container,) = [f for f in json.loads(done.stdout)["features"] if f["name"] == "ZooKeeper in a container"]
     assert container["lacks"] == ["docker engine"]
+    assert findings(done)["local engine"]["how"] == ""
+    assert [f["name"] for f in json.loads(done.stdout)["features"] if "local engine" in f["lacks"]] == [
+        "backend docker"
+    ]
 
 
 def test_reports_a_broken_plugin(tmp_path: Path) -> None:
