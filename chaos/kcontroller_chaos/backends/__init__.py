@@ -53,8 +53,6 @@ class Backend:
     """True if its nodes are containers, which run the same code as processes but start more slowly."""
     releases: bool = False
     """True if its nodes are brokers of an Apache Kafka release, which take all of Kafka's settings."""
-    on_macos: bool = False
-    """True if it runs on macOS, with built-in nodes."""
     records_elections: bool = True
     """True if its brokers record their elections in the history, which recovery times need."""
     requirement: str | None = None
@@ -72,6 +70,11 @@ class Backend:
     def version_environment(self) -> dict[str, str]:
         """The version variables that are set now. A command that reproduces the run must set them too."""
         return {name: value for name in self.version_variables.values() if (value := os.environ.get(name))}
+
+    @property
+    def on_macos(self) -> bool:
+        """True if it runs on macOS, with built-in nodes."""
+        return not self.containers and not self.releases
 
     def load(self) -> BackendModule:
         """Imports the backend's module. Raises UsageError if this operating system cannot run the backend."""
@@ -185,7 +188,6 @@ BACKENDS = (
         needs=("java", "zookeeper", "proxies", "loopback", "descriptors", "temporary", *PLUGINS),
         capabilities=support.BUILTIN_LOCAL,
         programs=True,
-        on_macos=True,
     ),
     Backend(
         name="sim",
@@ -194,7 +196,6 @@ BACKENDS = (
         simulated=True,
         zookeepers=(),
         capabilities=support.SIMULATED,
-        on_macos=True,
     ),
     Backend(
         name="kafka",

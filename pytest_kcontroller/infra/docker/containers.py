@@ -19,6 +19,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, Sta
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, Guard, host, start_guard, state_of
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
 
 SESSION_LABEL = "kcontroller.session"
@@ -115,10 +116,11 @@ def engine() -> Iterator[Any]:
                 probe.connect(url.removeprefix("http+unix://"))
         client = docker.from_env(timeout=60)
     except (DockerException, OSError) as unreachable:
+        start = "start Docker Desktop or another engine" if MACOS else "start dockerd and give this user access to it"
         raise EnvironmentFailure(
             f"cannot connect to the Docker engine: {unreachable}",
             where=url,
-            hint="start dockerd and give this user access to it, or use the embedded ZooKeeper and the process backend",
+            hint=f"{start}, or use the embedded ZooKeeper and the process backend",
         ) from None
     with contextlib.closing(client):
         yield client
