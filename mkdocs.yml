@@ -76,6 +76,7 @@ nav:
   - Guides:
       - Write a plugin: guides/plugins.md
       - Run campaigns in CI: guides/campaigns.md
+      - Run on any container engine: guides/runner.md
       - Hunt for bugs: guides/hunting.md
       - Compare plugins and settings: guides/comparing.md
       - Drain a broker: guides/draining.md

@@ -33,6 +33,7 @@ GROUPS = {
     "Chaos campaigns": ("campaigns", "campaign report hunt replay shrink compare pack"),
     "Your own controller": ("campaigns", "conform"),
     "Setup": ("environment", "doctor up"),
+    "Containers": ("container", "runner"),
     "Catalogues": ("catalogues", "faults invariants mutants selectors assignments"),
     "Plugin development": ("catalogues", "plugins run-selector"),
     "Reassignment plans": ("placement", "rebalance"),
@@ -50,6 +51,7 @@ _SIMULATE = f"simulate a cluster with `pytest {SIM_OPTION}`"
 POSIX_COMMANDS = {
     "up": _SIMULATE,
     "node": _SIMULATE,
+    "runner": _SIMULATE,
     "gc": f"skip it, since {SIM_OPTION} leaves no servers behind",
     "report": f"copy the runs of {SIM_OPTION} to Linux (`kcontroller pack` shrinks them)",
 }

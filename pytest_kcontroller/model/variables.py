@@ -30,6 +30,7 @@ INTERNAL = (
     "KCONTROLLER_PLUGIN_PINS",
     "KCONTROLLER_PLUGIN_ROOT",
     "KCONTROLLER_SESSION",
+    "KCONTROLLER_SHARED_TEMP",
 )
 """The variables that this package sets for its child processes."""
 _SWITCHES = ("KCONTROLLER_DEBUG", "KCONTROLLER_FORKS")

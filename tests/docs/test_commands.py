@@ -25,6 +25,7 @@ RUN_ELSEWHERE = ("campaigns.md", "plugins.md", "examples/leaders/README.md", "ex
 ONLY_PARSED = {
     r"^(doctor|gc)\b": "it inspects or changes the whole machine",
     r"^(up|node) ": "it runs until it is stopped",
+    r"^runner ": "it pulls an image, and installs from a package index",
     r"^report ": "it needs earlier runs, and starts Spark",
     r"^(pack|replay|shrink) runs": "it needs earlier runs",
     r"^hunt |^plugins check |--shard ": "it tries hundreds of seeds or inputs",

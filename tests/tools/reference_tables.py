@@ -29,7 +29,7 @@ MAX_HELP = 160
 """A table shows only the first clause of a longer help text."""
 COMMANDS = (
     "up", "campaign run", "hunt", "compare", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc",
-    "rebalance", "conform",
+    "rebalance", "conform", "runner",
 )  # fmt: skip
 FORMER_FLAGS = ("--plays",)
 """Only the compatibility page lists these."""

@@ -30,10 +30,14 @@ from pytest_kcontroller.plugin.manager import child_environment
 MIN_RELAYED_NODES = 5
 """Relays are started for at least this many nodes, so that a larger cluster can reuse them. Each costs a port."""
 TRAVERSABLE = 0o711
+SHARED_TEMP_VARIABLE = "KCONTROLLER_SHARED_TEMP"
+"""Set by `kcontroller runner --docker` to the only directory that the engine sees too."""
 
 
 def short_temp_dir() -> Path:
     """Returns the temporary directory, or /tmp if a node's control socket path would be too long there."""
+    if shared := os.environ.get(SHARED_TEMP_VARIABLE):
+        return Path(shared)
     default = Path(tempfile.gettempdir())
     longest = default / temporary_name() / f"node-{MAX_NODE_ID}" / "control"
     return default if len(os.fsencode(longest)) <= MAX_SOCKET_PATH_BYTES or not Path("/tmp").is_dir() else Path("/tmp")

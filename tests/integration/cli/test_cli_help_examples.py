@@ -15,8 +15,8 @@ from tests.tools.cli_parsers import COMMANDS
 
 pytestmark = pytest.mark.simulated
 
-ENVIRONMENT = ("doctor", "up", "node", "gc")
-"""These commands run until they are stopped, or act on the whole machine. Their own tests run them."""
+ENVIRONMENT = ("doctor", "up", "node", "gc", "runner")
+"""These commands run until they are stopped, act on the whole machine, or pull an image. Their own tests run them."""
 SHORTENED = """
 set -e
 kcontroller() {

@@ -117,9 +117,9 @@ def _with_imported_copies(files: Files) -> Files:
     return found
 
 
-def own_files() -> Files:
+def own_files(packages: Sequence[str] = OWN_PACKAGES) -> Files:
     found: Files = {}
-    for name in OWN_PACKAGES:
+    for name in packages:
         found |= _module(name)
     return found
 

@@ -61,7 +61,7 @@ def node_image(plugins: Sequence[str]) -> str:
         name = image_name(client, layers)
         if not mark_used(client, name):
             _build(client, name, layers)
-            _remove_old(client, name)
+            remove_old(client, name, LABEL)
     return name
 
 
@@ -93,15 +93,22 @@ def image_name(client: Any, layers: Sequence[tuple[str, Files]]) -> str:
     return f"{REPOSITORY}:{digest.hexdigest()[:16]}"
 
 
-def _base_id(client: Any) -> str:
-    """Returns the base image's id, which changes if the base is rebuilt under the same name."""
-    from docker.errors import DockerException, ImageNotFound
+def image_id(client: Any, name: str) -> str:
+    """Returns an image's id, after pulling the image if it is missing. Raises APIError."""
+    from docker.errors import ImageNotFound
 
     try:
-        try:
-            return str(client.images.get(base()).id)
-        except ImageNotFound:
-            return str(pull(client, base()).id)
+        return str(client.images.get(name).id)
+    except ImageNotFound:
+        return str(pull(client, name).id)
+
+
+def _base_id(client: Any) -> str:
+    """Returns the base image's id, which changes if the base is rebuilt under the same name."""
+    from docker.errors import DockerException
+
+    try:
+        return image_id(client, base())
     except (DockerException, OSError) as error:
         raise _build_error(error, []) from None
 
@@ -145,8 +152,8 @@ def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]]) -> None:
         raise _build_error(error, output) from None
 
 
-def _remove_old(client: Any, name: str) -> None:
-    """Removes old node images, except `name` and images that a container uses.
+def remove_old(client: Any, name: str, label: str) -> None:
+    """Removes old images with this label, except `name` and images that a container uses.
 
     Errors are ignored, because another process may be removing the same images.
     """
@@ -154,7 +161,7 @@ def _remove_old(client: Any, name: str) -> None:
 
     with suppress(APIError, OSError):
         in_use = {container.attrs["ImageID"] for container in client.containers.list(all=True, sparse=True)}
-        found = client.images.list(filters={"label": LABEL})
+        found = client.images.list(filters={"label": label})
         for image in unused({image: last_used(image.attrs) for image in found}):
             if image.id not in in_use and not any(tag.endswith(name) for tag in image.tags):
                 for tag in image.tags or [image.id]:

@@ -1,0 +1,35 @@
+"""Builds base images on which `kcontroller runner` needs no package index, because pip finds everything installed."""
+
+import hashlib
+import sys
+from pathlib import Path
+
+from pytest_kcontroller.cli.container.lifetime import python_container, uploading
+from pytest_kcontroller.cli.container.requirements import of_extras
+from pytest_kcontroller.cluster.hosts.docker import contents
+from pytest_kcontroller.cluster.hosts.docker.image import base, image_id
+from pytest_kcontroller.infra.docker.containers import engine
+
+REPOSITORY = "kcontroller-runner-base"
+LINK = "import pathlib, site; pathlib.Path(site.getsitepackages()[0], 'copied.pth').write_text('/opt/copied')"
+PYTEST = b"#!/usr/bin/env python3\n" + Path(sys.executable).with_name("pytest").read_bytes().partition(b"\n")[2]
+
+
+def runner_base(extras: str) -> str:
+    """Returns an image with this environment's pip, hatchling, and dependencies of these extras."""
+    files = {}
+    for distribution in contents._with_dependencies(["pip", "hatchling", "editables", *of_extras(extras)]):
+        files |= contents._files_of(distribution)
+    with engine() as client:
+        client.api.timeout = None
+        tag = hashlib.sha256(f"{image_id(client, base())} {sorted(files)}".encode()).hexdigest()[:16]
+        if not client.images.list(f"{REPOSITORY}:{tag}"):
+            with python_container(client, base(), ["-c", LINK], environment={"PIP_NO_INDEX": "1"}) as container:
+                with uploading(container, Path("/"), owner=0) as upload:
+                    upload.add("usr/local/bin/pytest", PYTEST, mode=0o755)
+                    for name, path in contents.with_compiled(files).items():
+                        upload.add(f"opt/copied/{name}", path.read_bytes(), mode=0o755, mtime=int(path.stat().st_mtime))
+                container.start()
+                assert container.wait()["StatusCode"] == 0, container.logs()
+                container.commit(REPOSITORY, tag)
+    return f"{REPOSITORY}:{tag}"

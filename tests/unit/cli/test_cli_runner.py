@@ -1,0 +1,140 @@
+"""What `kcontroller runner` installs, copies in and copies out. tests/integration/docker runs it on engines."""
+
+import io
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.container.lifetime import Upload
+from pytest_kcontroller.cli.container.project import STATE, Project
+from pytest_kcontroller.cli.container.requirements import listed_in, of_package
+from pytest_kcontroller.cli.container.results import apply_results
+from pytest_kcontroller.cli.container.runner import passed_variables
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+
+
+def write(root, files):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+
+
+def read(root):
+    files = {str(path.relative_to(root)): path.read_text() for path in root.rglob("*") if path.is_file()}
+    return {name: text for name, text in files.items() if not name.startswith(STATE)}
+
+
+def send(root, *command):
+    with tarfile.open(fileobj=io.BytesIO(), mode="w") as archive:
+        return Project(root, command).add_to(Upload(archive, 0), Path("copy"))
+
+
+def receive(root, sent, files):
+    file = io.BytesIO()
+    with tarfile.open(fileobj=file, mode="w") as archive:
+        upload = Upload(archive, 0)
+        upload.add("copy/link", type=tarfile.SYMTYPE, linkname="..")
+        for name, text in files.items():
+            upload.add(f"copy/{name}", text.encode())
+    file.seek(0)
+    apply_results(file, root, sent)
+
+
+def test_ignored_files_stay_but_earlier_results_are_copied(tmp_path):
+    copied = ["test_a.py", "runs/a/run.json", "out/junit.xml", "data/small"]
+    left = [".git/HEAD", "env/pyvenv.cfg", "env/bin/pip", "a/__pycache__/a.pyc", "data/large", "out/other"]
+    write(tmp_path, dict.fromkeys(copied + left, "") | {".dockerignore": "# large\nruns/\nout\ndata\n!data/small\n"})
+    sent = send(tmp_path, "pytest", "--junitxml=out/junit.xml")
+    assert set(map(str, sent)) == {".dockerignore", *copied}
+
+
+def test_a_link_out_of_the_project_is_rejected(tmp_path):
+    (tmp_path / "tests").symlink_to("../tests")
+    with pytest.raises(UsageError, match="leads out of the project"):
+        send(tmp_path)
+
+
+def test_results_replace_old_ones_and_edits_stay(tmp_path):
+    write(tmp_path, {"a.py": "old", "b.py": "old", "report/page": "old", "report/table/part-1": "old"})
+    sent = send(tmp_path)
+    write(tmp_path, {"a.py": "edited"})
+    (tmp_path / "b.py").unlink()
+    receive(tmp_path, sent, {"a.py": "old", "b.py": "old", "report/page": "new"})
+    assert read(tmp_path) == {"a.py": "edited", "report/page": "new"}
+    assert not (tmp_path / "report/table").exists()
+
+
+def test_a_conflict_loses_neither_version(tmp_path):
+    write(tmp_path, {"a.py": "old"})
+    sent = send(tmp_path)
+    write(tmp_path, {"a.py": "edited"})
+    results = {"junit.xml": "new", "a.py": "formatted"}
+    with pytest.raises(EnvironmentFailure, match="changed meanwhile"):
+        receive(tmp_path, sent, results)
+    assert read(tmp_path) == {"a.py": "edited"}
+    (aside,) = tmp_path.glob(f"{STATE}/results-*")
+    assert read(aside) == results
+
+
+def test_results_stay_in_the_project_and_out_of_git(tmp_path):
+    root = tmp_path / "project"
+    root.mkdir()
+    receive(root, {}, {"../../../outside": "", "link/outside": "", ".git/config": ""})
+    (root / "up").symlink_to("..")
+    with pytest.raises(EnvironmentFailure):
+        receive(root, {}, {"up/outside": ""})
+    assert list(tmp_path.iterdir()) == [root]
+    assert not (root / ".git").exists()
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "pytest-kcontroller",
+        "Pytest_KController[all]>=0.7  # ours",
+        "pytest-kcontroller @ git+https://example.invalid/fork.git",
+        "git+https://example.invalid/pytest-kcontroller.git@main",
+        "vendor/pytest_kcontroller-0.8.0-py3-none-any.whl",
+        "-e ../pytest-kcontroller",
+        "-e .",
+    ],
+)
+def test_what_is_copied_is_not_fetched(tmp_path, line):
+    write(tmp_path, {"dev.txt": "-r base.txt\npytest-kcontroller-racks", "base.txt": f"{line}\nnumpy"})
+    assert listed_in(tmp_path / "dev.txt") == ["numpy", "pytest-kcontroller-racks"]
+
+
+def test_only_a_package_is_installed(tmp_path):
+    write(tmp_path, {"pyproject.toml": "[tool.pytest.ini_options]"})
+    assert of_package(tmp_path) is None
+    write(tmp_path, {"pyproject.toml": "project.dependencies = ['pytest-kcontroller', 'numpy']"})
+    assert of_package(tmp_path) == ["setuptools>=70.1", "numpy"]
+
+
+def test_other_variables_are_passed_only_on_request(monkeypatch):
+    for name in ("KC_OWN", "WANTED", "KCONTROLLER_JAVA"):
+        monkeypatch.setenv(name, "1")
+    variables = passed_variables(["WANTED", "SET=a=b"])
+    assert variables.items() >= {"KC_OWN": "1", "WANTED": "1", "SET": "a=b"}.items()
+    assert "KCONTROLLER_JAVA" not in variables
+
+
+@pytest.mark.parametrize(
+    ("words", "files", "message"),
+    [
+        ("--", {}, "no command"),
+        ("--extras report -- pytest", {}, "reports"),
+        ("--env NOT_SET_ANYWHERE -- pytest", {}, "export it"),
+        ("--requirements dev.txt -- pytest", {}, "dev.txt: cannot read"),
+        ("-- pytest --junitxml=../junit.xml", {}, "would be lost"),
+        ("-- pytest", {"pyproject.toml": "project = 1"}, "cannot read the dependencies"),
+        ("-- pytest", {"requirements.txt": "-r requirements.txt"}, "includes itself"),
+    ],
+)
+def test_bad_input_is_rejected_before_anything_starts(tmp_path, monkeypatch, capsys, words, files, message):
+    write(tmp_path, files)
+    monkeypatch.chdir(tmp_path)
+    assert main(["runner", *words.split()]) == 2
+    assert message in capsys.readouterr().err
