@@ -57,6 +57,7 @@ class Scenarios:
 
     def run(self, configured: Names, given: Names) -> None:
         """Keeps the directories of the runs that do not hold. Stops after a timeout, which each run would wait for."""
+        had_out = self.spec.out.exists()
         for turn, (name, scenario) in enumerate(self._scenarios()):
             renamed = Renaming.of(scenario, configured, given, turn).apply(scenario)
             for kind, names in names_in(renamed).items():
@@ -71,7 +72,8 @@ class Scenarios:
                 shutil.rmtree(summary.directory)
                 with suppress(OSError):  # they have other runs
                     summary.directory.parent.rmdir()
-                    spec.out.rmdir()
+                    if not had_out:
+                        spec.out.rmdir()
             if any(violation.rule == TIME for violation in run.violations):
                 return
 

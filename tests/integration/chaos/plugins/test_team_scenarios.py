@@ -98,6 +98,15 @@ def test_a_bug_about_a_named_broker_is_found_beside_waived_rules(capsys):
     run_test(test.replace("'forgets': True", "'forgets': False"))
 
 
+@pytest.mark.exhaustive
+def test_scenarios_that_hold_leave_an_existing_directory(tmp_path):
+    (tmp_path / "mine").mkdir()
+
+    assert main(["plugins", "check", "offline", "--reason", "offline", "--scenarios", "--out", "mine"]) == 0
+
+    assert list((tmp_path / "mine").iterdir()) == []
+
+
 @pytest.mark.slow
 def test_the_plain_campaign_names_the_options_that_it_does_not_try(capsys):
     options = ["--backend=sim", "--seeds=19", "--plugin", MODULE, "--assignment=cordon:brokers=[10,1007]"]
