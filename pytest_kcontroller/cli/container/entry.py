@@ -39,7 +39,7 @@ def main() -> NoReturn:
     os.chdir(project)
     pip = [sys.executable, "-P", "-m", "pip", "install", "--quiet", "--user", "--no-deps", "--no-build-isolation"]
     if kind == "install" and subprocess.call([*pip, "--editable", "."], stdout=sys.stderr):
-        _fail("cannot install the project", "`pip install -e .` must work without .git and what .dockerignore lists")
+        _fail("cannot install the project", "`pip install -e .` must work without .git and the excluded files")
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # the command would inherit that Python ignores it
     try:
         os.execvp(command[0], command)

@@ -12,8 +12,8 @@ from typing import Any
 
 from kcontroller_chaos.campaign.builtin import PREFIX, builtin_campaigns
 from pytest_kcontroller.cli.container.isolation import Isolation
-from pytest_kcontroller.cli.container.lifetime import Upload, python_container, run_attached, uploading
-from pytest_kcontroller.cli.container.project import STATE, Project
+from pytest_kcontroller.cli.container.lifetime import Upload, python_container, run_attached, uninterrupted, uploading
+from pytest_kcontroller.cli.container.project import STATE, Digests, Project
 from pytest_kcontroller.cli.container.results import apply_results
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION, OWN_PACKAGES, own_files, with_compiled
 
@@ -57,12 +57,17 @@ def run_command(
         try:
             return run_attached(container, sys.stdout, lambda text: text.replace(bytes(copy), bytes(project.root)))
         finally:
-            container.stop(timeout=0)
-            chunks, _ = container.get_archive(str(copy))
-            with tempfile.TemporaryFile() as file:
-                file.writelines(chunks)
-                file.seek(0)
-                apply_results(file, project.root, sent)
+            _copy_results(container, copy, project.root, sent)
+
+
+@uninterrupted()
+def _copy_results(container: Any, copy: Path, root: Path, sent: Digests) -> None:
+    container.stop(timeout=0)
+    chunks, _ = container.get_archive(str(copy))
+    with tempfile.TemporaryFile() as file:
+        file.writelines(chunks)
+        file.seek(0)
+        apply_results(file, root, sent)
 
 
 def _add_own_package(upload: Upload) -> None:

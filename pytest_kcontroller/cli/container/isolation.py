@@ -13,7 +13,9 @@ from typing import Any
 from pytest_kcontroller.cli.container.lifetime import owner_labels, uninterrupted
 from pytest_kcontroller.cluster.hosts.local import SHARED_TEMP_VARIABLE
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.docker import WITHHELD_URL
 from pytest_kcontroller.infra.docker.containers import DEFAULT_URL, engine_url, ignore_missing
+from pytest_kcontroller.infra.docker.diagnosis import ROOTLESS
 
 USER_ID = 10000
 UNIX = "unix://"
@@ -34,7 +36,8 @@ class Isolation:
 def unprivileged(root: Path) -> Iterator[Isolation]:
     """The copy has the project's own path, so printed paths are valid for the caller."""
     options = {"init": True, "cap_drop": ["ALL"], "security_opt": ["no-new-privileges"]}
-    yield Isolation(USER_ID, Path("/"), root, {"TINI_KILL_PROCESS_GROUP": "1"}, options)
+    variables = {"TINI_KILL_PROCESS_GROUP": "1", "DOCKER_HOST": WITHHELD_URL}
+    yield Isolation(USER_ID, Path("/"), root, variables, options)
 
 
 @contextmanager
@@ -43,7 +46,7 @@ def with_engine(client: Any) -> Iterator[Isolation]:
     from docker.types import Mount
 
     info = client.info()
-    if "name=rootless" in (info.get("SecurityOptions") or ()):
+    if ROOTLESS in (info.get("SecurityOptions") or ()):
         hint = "leave out --docker and use the process backend, or use an engine that runs as root"
         raise EnvironmentFailure("a rootless engine cannot share its processes", where="--docker", hint=hint)
     is_here = engine_url().startswith(UNIX) and info.get("Name") == socket.gethostname()

@@ -7,39 +7,45 @@ import os
 import re
 import tarfile
 from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
 from itertools import pairwise
 from pathlib import Path
-from typing import Any
 
 from pytest_kcontroller.cli.container.lifetime import Upload
-from pytest_kcontroller.cli.container.requirements import read_text
 from pytest_kcontroller.errors import UsageError
 
 STATE = ".kcontroller-runner"
 """The project's folder for pytest's temporary directories, which have the logs of failed tests."""
 NEVER_COPIED = re.compile(r"\.git|\.tox|\.nox|\.mypy_cache|__pycache__|.*\.egg-info")
-OUTPUT_OPTIONS = ("-o", "--out", "--output", "--store", "--junitxml", "--junit-xml", "--basetemp")
+OUTPUT_OPTIONS = (
+    "-o",
+    "--out",
+    "--output",
+    "--store",
+    "--keep",
+    "--junitxml",
+    "--junit-xml",
+    "--basetemp",
+    "--log-file",
+)
+PYTEST_FILES = ("pytest.ini", ".pytest.ini", "pytest.toml", ".pytest.toml")
+SHARED_FILES = ("pyproject.toml", "tox.ini", "setup.cfg")
+PYTEST_SECTION = re.compile(rb"\[(tool[.:])?pytest[].]")
 
 Digests = dict[Path, bytes]
 """Maps a path in the project to the SHA-256 of its content."""
 
 
 class Project:
-    def __init__(self, root: Path, command: Sequence[str]) -> None:
+    def __init__(self, root: Path, command: Sequence[str], excluded: Sequence[str] = ()) -> None:
         """Raises UsageError if `root` is no project, or if the command's results would be outside it."""
         if str(root) in ("/", "/tmp", os.environ.get("HOME")):
             hint = "change to your project's directory"
             raise UsageError("the runner would copy all of this directory", where=str(root), hint=hint)
+        _check_has_settings(root)
+        _check_outputs(root, command)
         self.root = root
-        self._results = [STATE, "runs", "report"]
-        words = [part for word in command for part in word.split("=", 1)]
-        for option, value in pairwise(words):
-            if option in OUTPUT_OPTIONS:
-                path = Path(os.path.normpath(root / value))
-                if not path.is_relative_to(root):
-                    hint = f"name a path in {root}, the only directory that the runner copies"
-                    raise UsageError(f"{value} would be lost with the container", where=option, hint=hint)
-                self._results.append(str(path.relative_to(root)))
+        self._excluded = [os.path.relpath(root / pattern, root) for pattern in excluded]
 
     def add_to(self, upload: Upload, target: Path) -> Digests:
         """Adds the project as `target`, a relative path. Raises UsageError."""
@@ -48,7 +54,7 @@ class Project:
         upload.add_directory(target)
         upload.add_directory(target / STATE)
         sent = {}
-        for path in self._walk(self.root, self._ignored()):
+        for path in self._walk(self.root):
             name = path.relative_to(self.root)
             if path.is_symlink():
                 upload.add(target / name, type=tarfile.SYMTYPE, linkname=self._link_target(path))
@@ -61,30 +67,44 @@ class Project:
                 sent[name] = hashlib.sha256(content).digest()
         return sent
 
-    def _ignored(self) -> Any:
-        """Earlier results are never ignored: the command reads or replaces them."""
-        from docker.utils.build import PatternMatcher
-
-        file = self.root / ".dockerignore"
-        lines = read_text(file).splitlines() if file.exists() else []
-        patterns = [line.strip() for line in lines if not line.startswith("#")]
-        return PatternMatcher(patterns + [f"!{path}" for path in self._results])
-
-    def _walk(self, folder: Path, ignored: Any) -> Iterator[Path]:
-        exceptions = [pattern.cleaned_pattern for pattern in ignored.patterns if pattern.exclusion]
+    def _walk(self, folder: Path) -> Iterator[Path]:
         for path in sorted(folder.iterdir()):
-            name = str(path.relative_to(self.root))
-            if ignored.matches(name) and not any(exception.startswith(f"{name}/") for exception in exceptions):
+            if any(fnmatchcase(str(path.relative_to(self.root)), pattern) for pattern in self._excluded):
                 continue
             if NEVER_COPIED.fullmatch(path.name) or (path / "pyvenv.cfg").exists() or (path / "conda-meta").exists():
                 continue
             yield path
             if path.is_dir() and not path.is_symlink():
-                yield from self._walk(path, ignored)
+                yield from self._walk(path)
 
     def _link_target(self, link: Path) -> str:
         target = Path(os.path.realpath(link))
         if not target.is_relative_to(self.root):
-            hint = "replace it with a copy, or list it in .dockerignore"
+            hint = "replace it with a copy, or omit it with --exclude"
             raise UsageError("the link leads out of the project", where=str(link), hint=hint)
         return os.path.relpath(target, link.parent)
+
+
+def _check_has_settings(root: Path) -> None:
+    """Without its settings or a conftest.py, a failing test could pass."""
+    if _configures_pytest(root):
+        return
+    for parent in root.parents:
+        if _configures_pytest(parent) or (parent / "conftest.py").exists():
+            hint = "start the runner there, or create an empty pytest.ini here"
+            raise UsageError("the runner would not copy pytest's settings", where=str(parent), hint=hint)
+
+
+def _configures_pytest(folder: Path) -> bool:
+    if any((folder / name).exists() for name in PYTEST_FILES):
+        return True
+    files = [folder / name for name in SHARED_FILES]
+    return any(file.is_file() and PYTEST_SECTION.search(file.read_bytes()) for file in files)
+
+
+def _check_outputs(root: Path, command: Sequence[str]) -> None:
+    words = [part for word in command for part in word.split("=", 1)]
+    for option, value in pairwise(words):
+        if option in OUTPUT_OPTIONS and not Path(os.path.normpath(root / value)).is_relative_to(root):
+            hint = f"name a path in {root}, the only directory that the runner copies"
+            raise UsageError(f"{value} would be lost with the container", where=option, hint=hint)

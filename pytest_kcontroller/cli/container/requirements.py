@@ -15,9 +15,11 @@ from packaging.requirements import Requirement
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.text_files import read_text
 
 _OWN = re.compile(r"(?i)(^|/|egg=)pytest[-_.]kcontroller(-\d|/?$|[.\s\[<>=!~@;#&(])")
-_PROJECT = re.compile(r"((-e|--editable)[ =]*)?\./?(\[.*\])?")
+_PROJECT = re.compile(r"((-e|--editable)[ =]*)?(file:)?\./?(\[.*\])?")
+_NAMED_URL = re.compile(r"[\w.-]+(\[.*?\])?\s*@")
 _INCLUDE = re.compile(r"(?:-r|--requirement)[ =]*(.+)")
 
 
@@ -44,7 +46,7 @@ def of_package(root: Path) -> list[str] | None:
         tables = tomllib.loads(read_text(file)) if file.exists() else {}
         building = tables.get("build-system", {}).get("requires", ["setuptools>=70.1"])
         running = tables.get("project", {}).get("dependencies", [])
-        found = [line for line in building + running if not _OWN.search(line)]
+        found = [line for line in building + running if not _is_own(line)]
     except (tomllib.TOMLDecodeError, AttributeError, TypeError) as error:
         hint = "correct the file, so that `pip install -e .` works"
         raise UsageError(f"cannot read the dependencies: {error}", where=str(file), hint=hint) from None
@@ -63,13 +65,15 @@ def listed_in(file: Path, including: tuple[Path, ...] = ()) -> list[str]:
         line = re.sub(r"(^|\s)#.*", "", text).strip()
         if included := _INCLUDE.fullmatch(line):
             found += listed_in(file.parent / included[1], (*including, file.resolve()))
-        elif line and not _OWN.search(line) and not _PROJECT.fullmatch(line):
+        elif _PROJECT.fullmatch(line) and line.endswith("]"):
+            hint = "list their packages in a file, and pass it as --requirements"
+            raise UsageError(f"the runner cannot install the extras of `{line}`", where=str(file), hint=hint)
+        elif line and not _is_own(line) and not _PROJECT.fullmatch(line):
             found.append(line)
     return found
 
 
-def read_text(file: Path) -> str:
-    try:
-        return file.read_text(encoding="utf-8-sig")
-    except (OSError, UnicodeError) as error:
-        raise UsageError(f"cannot read the file: {error}", where=str(file), hint="provide it as UTF-8 text") from None
+def _is_own(line: str) -> bool:
+    """A URL identifies the package only if no name precedes it."""
+    named = _NAMED_URL.match(line)
+    return _OWN.search(named[0] if named else line) is not None

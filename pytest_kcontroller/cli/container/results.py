@@ -11,7 +11,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-from pytest_kcontroller.cli.container.lifetime import uninterrupted
 from pytest_kcontroller.cli.container.project import NEVER_COPIED, STATE, Digests
 from pytest_kcontroller.errors import EnvironmentFailure
 
@@ -19,7 +18,6 @@ CACHES = (".pytest_cache", ".hypothesis")
 """Folders in which the last writer wins."""
 
 
-@uninterrupted()
 def apply_results(archive: IO[bytes], root: Path, sent: Digests) -> None:
     """`archive` is a tar file with the copy as its one top-level folder.
 
@@ -33,7 +31,7 @@ def apply_results(archive: IO[bytes], root: Path, sent: Digests) -> None:
     for name in changed:
         if not _may_replace(root, name, sent.get(name), received[name]):
             raise EnvironmentFailure(
-                "the command wrote this file, but yours has changed meanwhile or is in .dockerignore",
+                "the command wrote this file, but yours has changed meanwhile or is excluded",
                 where=str(name),
                 hint=f"your files are untouched; take the results from {aside}",
             )

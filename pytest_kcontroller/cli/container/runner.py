@@ -19,6 +19,7 @@ FORWARDED = (
     "KCONTROLLER_MAVEN_MIRROR",
     "KCONTROLLER_NODE_BASE",
     "KCONTROLLER_NODE_REQUIREMENTS",
+    "PYTEST_ADDOPTS",
 )
 """Prefixes of variables. Most others of this package name files or servers on the caller's machine."""
 
@@ -31,6 +32,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--base", metavar="IMAGE", help="base image, with python3 and pip (default: python:X.Y-slim)")
     add("--extras", action="append", metavar="NAME,...", help="extras to install; may be repeated (default: all)")
     add("--requirements", type=Path, metavar="FILE", help="more packages to install (default: requirements.txt)")
+    add("--exclude", action="append", metavar="GLOB", help="paths that are not copied; may be repeated")
     add("--env", action="append", metavar="NAME[=VALUE]", help="pass or set this variable; may be repeated")
     arguments.add_epilog(
         parser,
@@ -52,7 +54,7 @@ def run(args: argparse.Namespace) -> int:
     command = args.words[1:] if args.words[:1] == ["--"] else args.words
     if not command:
         raise UsageError("there is no command to run", hint="write it after --, as in `kcontroller runner -- pytest`")
-    project = Project(Path.cwd(), command)
+    project = Project(Path.cwd(), command, args.exclude or ())
     variables = passed_variables(args.env or ())
     file = args.requirements or Path("requirements.txt")
     listed = listed_in(file) if args.requirements or file.exists() else []

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
+from pytest_kcontroller.infra.docker import WITHHELD_URL
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, Guard, host, start_guard, state_of
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
@@ -107,6 +108,9 @@ def engine() -> Iterator[Any]:
     from docker.errors import DockerException
     from docker.utils import parse_host
 
+    if os.environ.get("DOCKER_HOST") == WITHHELD_URL:
+        hint = "use the process backend and the embedded ZooKeeper, or `kcontroller runner --docker -- COMMAND`"
+        raise EnvironmentFailure("the runner has no access to the Docker engine", hint=hint)
     url = ""
     try:
         url = engine_url()

@@ -12,7 +12,7 @@ from typing import Any
 from pytest_kcontroller.errors import EnvironmentFailure
 
 WITHOUT_CONTAINERS = "use the process backend with the embedded ZooKeeper and toxiproxy, which need no engine"
-REMEDY = f"{WITHOUT_CONTAINERS}; or use the runner: `kcontroller runner -- COMMAND`"
+REMEDY = f"{WITHOUT_CONTAINERS}; the runner puts them in one container: `kcontroller runner -- COMMAND`"
 ADDRESS_VARIABLE = "KCONTROLLER_DOCKER_ADDRESS"
 """Names the address at which the published ports of a remote engine are reachable."""
 SET_ADDRESS = f"set {ADDRESS_VARIABLE} to the name or IPv4 address at which this machine reaches the engine's host"

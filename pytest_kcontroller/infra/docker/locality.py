@@ -81,11 +81,11 @@ def not_local_error() -> EnvironmentFailure:
 
 def _runs_here(info: Mapping[str, Any]) -> bool:
     """Whether the engine runs in this pid namespace. A host name alone cannot tell: a container may have any."""
-    if not LINUX or _is_desktop(info):
+    if not LINUX:
         return False
     has_other_name = info.get("Name") not in (None, socket.gethostname())
     has_other_kernel = info.get("KernelVersion") not in (None, platform.release())
-    if has_other_name and (has_other_kernel or not _is_own(_engine_host())):
+    if has_other_name and (has_other_kernel or _is_desktop(info) or not _is_own(_engine_host())):
         return False
     if not os.access("/proc/1/status", os.R_OK):  # the mount option hidepid hides other users' processes
         return not has_other_name

@@ -145,3 +145,9 @@ def test_an_interrupted_build_leaves_nothing(tmp_path):
 def test_a_missing_command_fails(tmp_path):
     with start_runner(tmp_path, "--", "pytset") as runner:
         assert "cannot run 'pytset'" in finish(runner, 127)
+
+
+@pytest.mark.exhaustive
+def test_a_forgotten_docker_option_is_no_skip(project):
+    with start_runner(project, "--", "pytest", "--kc-backend=docker", "test_leaders.py") as runner:
+        assert "kcontroller runner --docker" in finish(runner, 1)

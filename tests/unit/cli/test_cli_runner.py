@@ -26,9 +26,9 @@ def read(root):
     return {name: text for name, text in files.items() if not name.startswith(STATE)}
 
 
-def send(root, *command):
+def send(root, *excluded):
     with tarfile.open(fileobj=io.BytesIO(), mode="w") as archive:
-        return Project(root, command).add_to(Upload(archive, 0), Path("copy"))
+        return Project(root, ["pytest"], excluded).add_to(Upload(archive, 0), Path("copy"))
 
 
 def receive(root, sent, files):
@@ -42,12 +42,21 @@ def receive(root, sent, files):
     apply_results(file, root, sent)
 
 
-def test_ignored_files_stay_but_earlier_results_are_copied(tmp_path):
-    copied = ["test_a.py", "runs/a/run.json", "out/junit.xml", "data/small"]
-    left = [".git/HEAD", "env/pyvenv.cfg", "env/bin/pip", "a/__pycache__/a.pyc", "data/large", "out/other"]
-    write(tmp_path, dict.fromkeys(copied + left, "") | {".dockerignore": "# large\nruns/\nout\ndata\n!data/small\n"})
-    sent = send(tmp_path, "pytest", "--junitxml=out/junit.xml")
+def test_only_the_user_can_exclude_a_test(tmp_path):
+    copied = ["tests/test_a.py", "tests/data/small", "runs/a/run.json"]
+    left = [".git/HEAD", "env/pyvenv.cfg", "env/bin/pip", "a/__pycache__/a.pyc", "data/large", "a/b.iso"]
+    write(tmp_path, dict.fromkeys(copied + left, "") | {".dockerignore": "tests"})
+    sent = send(tmp_path, "./data/", "*.iso")
     assert set(map(str, sent)) == {".dockerignore", *copied}
+
+
+@pytest.mark.parametrize("name", ["pytest.ini", "pyproject.toml", "conftest.py"])
+def test_a_folder_below_pytests_settings_is_rejected_unless_it_has_its_own(tmp_path, name):
+    write(tmp_path, {name: "[tool.pytest.ini_options]", "part/pyproject.toml": "[project]"})
+    with pytest.raises(UsageError, match="would not copy pytest's settings"):
+        send(tmp_path / "part")
+    write(tmp_path, {"part/pytest.ini": ""})
+    assert Path("pytest.ini") in send(tmp_path / "part")
 
 
 def test_a_link_out_of_the_project_is_rejected(tmp_path):
@@ -106,6 +115,12 @@ def test_what_is_copied_is_not_fetched(tmp_path, line):
     assert listed_in(tmp_path / "dev.txt") == ["numpy", "pytest-kcontroller-racks"]
 
 
+def test_another_package_in_this_repository_is_fetched(tmp_path):
+    line = "demote @ git+https://example.invalid/pytest-kcontroller.git#subdirectory=demote"
+    (tmp_path / "dev.txt").write_text(f"{line}\r\n", encoding="utf-16")
+    assert listed_in(tmp_path / "dev.txt") == [line]
+
+
 def test_only_a_package_is_installed(tmp_path):
     write(tmp_path, {"pyproject.toml": "[tool.pytest.ini_options]"})
     assert of_package(tmp_path) is None
@@ -127,10 +142,11 @@ def test_other_variables_are_passed_only_on_request(monkeypatch):
         ("--", {}, "no command"),
         ("--extras report -- pytest", {}, "reports"),
         ("--env NOT_SET_ANYWHERE -- pytest", {}, "export it"),
-        ("--requirements dev.txt -- pytest", {}, "dev.txt: cannot read"),
+        ("--requirements dev.txt -- pytest", {}, "dev.txt: cannot be read"),
         ("-- pytest --junitxml=../junit.xml", {}, "would be lost"),
         ("-- pytest", {"pyproject.toml": "project = 1"}, "cannot read the dependencies"),
         ("-- pytest", {"requirements.txt": "-r requirements.txt"}, "includes itself"),
+        ("-- pytest", {"requirements.txt": "-e .[test]"}, "cannot install the extras"),
     ],
 )
 def test_bad_input_is_rejected_before_anything_starts(tmp_path, monkeypatch, capsys, words, files, message):

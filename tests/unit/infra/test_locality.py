@@ -1,5 +1,6 @@
 """Where ports are published. The engines' answers are given here for setups that tests/tools/engine cannot start."""
 
+import socket
 from contextlib import nullcontext
 from types import SimpleNamespace
 
@@ -65,3 +66,10 @@ def test_the_backend_rejects_another_machine_and_names_the_runner(route):
     route(SOCKET)
     with pytest.raises(EnvironmentFailure, match="kcontroller runner"):
         locality.require_local_engine()
+
+
+def test_docker_desktop_is_local_only_inside_its_virtual_machine(monkeypatch):
+    monkeypatch.setattr(locality, "_is_engine_process", lambda pid: True)
+    monkeypatch.setenv("DOCKER_HOST", SOCKET)
+    assert locality._runs_here({"OperatingSystem": "Docker Desktop", "Name": socket.gethostname()})
+    assert not locality._runs_here({"OperatingSystem": "Docker Desktop", "Name": "elsewhere"})
