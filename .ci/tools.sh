@@ -152,9 +152,9 @@ require_test_tools() {
     [[ -e /usr/share/java/zookeeper.jar ]] || missing+=(libzookeeper-java)
     have pgrep || missing+=(procps)
     if $all; then # the other shapes of tests/tools/engine
-      for package in bindfs rootlesskit; do have "$package" || missing+=("$package"); done
+      for package in bindfs rootlesskit catatonit; do have "$package" || missing+=("$package"); done
       have newuidmap || missing+=(uidmap)
-      have podman || missing+=(podman netavark catatonit)
+      have podman || missing+=(podman netavark)
     fi
     install "${missing[@]}"
     if can_drop_packets; then

@@ -10,7 +10,7 @@ from tests.tools.required import skip_or_fail
 
 SCRIPT = Path(__file__).with_name("engine")
 SHAPES = ("native", "desktop", "vm", "dind", "socket", "rootless", "podman")
-PROGRAMS = {"vm": ["bindfs"], "rootless": ["rootlesskit", "newuidmap"], "podman": ["podman"]}
+PROGRAMS = {"vm": ["bindfs"], "rootless": ["rootlesskit", "newuidmap"], "podman": ["podman", "catatonit"]}
 """What some shapes need besides Docker."""
 LIMIT_S = 600
 
