@@ -31,7 +31,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--docker", action="store_true", help="allow the docker backend; this amounts to root on the engine's host")
     add("--base", metavar="IMAGE", help="base image, with python3 and pip (default: python:X.Y-slim)")
     add("--extras", action="append", metavar="NAME,...", help="extras to install; may be repeated (default: all)")
-    add("--requirements", type=Path, metavar="FILE", help="more packages to install (default: requirements.txt)")
+    text = "more packages to install; may be repeated (default: requirements.txt)"
+    add("--requirements", action="append", type=Path, metavar="FILE", help=text)
     add("--exclude", action="append", metavar="GLOB", help="paths that are not copied; may be repeated")
     add("--env", action="append", metavar="NAME[=VALUE]", help="pass or set this variable; may be repeated")
     arguments.add_epilog(
@@ -56,8 +57,8 @@ def run(args: argparse.Namespace) -> int:
         raise UsageError("there is no command to run", hint="write it after --, as in `kcontroller runner -- pytest`")
     project = Project(Path.cwd(), command, args.exclude or ())
     variables = passed_variables(args.env or ())
-    file = args.requirements or Path("requirements.txt")
-    listed = listed_in(file) if args.requirements or file.exists() else []
+    files = args.requirements or Path().glob("requirements.txt")
+    listed = [line for file in files for line in listed_in(file)]
     package = of_package(project.root)
     layers = [of_extras(",".join(args.extras or ["all"])), listed, package or []]
     with engine() as client:

@@ -16,7 +16,7 @@ from pytest_kcontroller.cli.placement.brokers import combine_brokers
 PARSER = cli._parser(cli._commands())
 SINGLE = {
     *("--against", "--assignment", "--command", "--controllers", "--id", "--image", "--jars", "--kafka"),
-    *("--kafka-release", "--kind"),
+    *("--base", "--kafka-release", "--kind"),
     *("--layout", "--mutant", "--nodes", "--racks", "--reason", "--scenarios", "--session", "--shard", "--store"),
 }
 """The options whose second value wins with a note. Add one only if it is no list."""
