@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import json
+import tomllib
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.invariants import kcontroller_invariants
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller import KafkaReleases
@@ -95,7 +98,11 @@ def test_kafka_loses_nothing_with_durable_settings(kafka_release: KafkaReleases,
     """A busy host may expire a JVM's session, which makes the run `environment`. The records must be right anyway."""
     kafka_release("3.9.1")  # skips the test if the release is unavailable
     spec = RunSpec.from_file("builtin:records", backend="kafka", out=tmp_path, env={RELEASE_VARIABLE: "3.9.1"})
-    (run,) = InProcessExecutor().run([spec])
+    campaign = tomllib.loads(spec.campaign)
+    campaign["cluster"]["session_timeout_ms"] = 6000  # a starting JVM exits if it misses the campaign's 2 s
+    campaign["generator"]["lasting_s"] = [1.5, 10]  # so that faults still outlast a session
+    campaign["campaign"]["duration_s"] = 24
+    (run,) = InProcessExecutor().run([replace(spec, campaign="\n".join(document_lines(campaign)))])
     assert run.details is not None, run.error
     assert run.directory is not None
     applicable = [
