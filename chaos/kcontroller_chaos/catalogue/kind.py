@@ -92,6 +92,6 @@ class Kind:
 
 def docstring_summary(declared: type) -> str:
     """Returns the first paragraph of the class's own docstring, ignoring the signature that @dataclass generates."""
-    text = inspect.cleandoc(vars(declared).get("__doc__") or "").partition("\n\n")[0]
+    text = inspect.cleandoc(declared.__doc__ or "").partition("\n\n")[0]
     generated = text.startswith(f"{declared.__name__}(")
     return "(no description: the class has no docstring)" if generated or not text else " ".join(text.split())

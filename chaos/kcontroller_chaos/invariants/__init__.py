@@ -82,7 +82,7 @@ class Invariant(ABC):
     @property
     def summary(self) -> str:
         """The first paragraph of the docstring."""
-        text = vars(type(self)).get("__doc__") or sys.modules[type(self).__module__].__doc__ or ""
+        text = type(self).__doc__ or sys.modules[type(self).__module__].__doc__ or ""
         return " ".join(inspect.cleandoc(text).partition("\n\n")[0].split())
 
     def evaluate(self, history: History) -> InvariantEntry:

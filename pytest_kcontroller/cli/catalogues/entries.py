@@ -96,7 +96,7 @@ class Option:
 def _description(offer: Any) -> str:
     """Returns the first paragraph of the plugin class's docstring."""
     cls = offer if isinstance(offer, type) else type(offer)
-    text = inspect.cleandoc(vars(cls).get("__doc__") or "").partition("\n\n")[0]
+    text = inspect.cleandoc(cls.__doc__ or "").partition("\n\n")[0]
     return " ".join(text.split()) or NO_DOCSTRING
 
 
