@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.docker.containers import engine
 from pytest_kcontroller.infra.docker.locality import LOCAL, Locality, find_locality
 from pytest_kcontroller.infra.jvm.java import find_java, zookeeper_classpath
@@ -35,7 +35,13 @@ def check_zookeeper(image: str | None) -> None:
 
 def locality_of(image: str | None) -> Locality:
     """Returns where a server will run. Only one whose transaction log nobody reads can be on any engine."""
-    return LOCAL if image is None else find_locality()
+    if image is None:
+        return LOCAL
+    try:
+        check_zookeeper(image)
+    except (EnvironmentFailure, UsageError):  # the server's start reports this as a StartError
+        return LOCAL
+    return find_locality()
 
 
 def make_zookeeper(
