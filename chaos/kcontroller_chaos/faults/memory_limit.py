@@ -57,8 +57,7 @@ duration_s = 3
                 return {"killed": True, "t_us": on.clock.now_us()}
             if memory is not None and memory[0] <= self.mb * MB:
                 limit, used = memory
-                usage = {"used_bytes": used} if used else {}  # 0: the cgroup cannot be read
-                return {"limit_bytes": limit, **usage, "t_us": on.clock.now_us()}
+                return {"limit_bytes": limit, "used_bytes": used, "t_us": on.clock.now_us()}
             await on.clock.sleep_us(POLL_US)
 
     async def verify_active(self, on: Injection) -> None:
