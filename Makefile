@@ -25,7 +25,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@echo "make demo    set up, run the example selector under session expiry and a partition with seeds $(SEEDS), report"
-	@echo "make test    set up, check the style, run the fast tests"
+	@echo "make test    set up, run the fast tests"
 	@echo "make test-all   make test, make lint, then make test-slow"
 	@echo "make test-slow  all other tests, on the wheel: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python, Wine"
 	@echo "make test-releases  the fixture tests and examples of earlier releases, on this tree (SCOPE=sim, local or all)"
@@ -76,8 +76,6 @@ demo: $(INSTALLED)
 	@echo "the report is $(abspath $(REPORT))/report.html"
 
 test: $(DEV_TOOLS)
-	$(BIN)/ruff check
-	$(BIN)/ruff format --check
 	$(BIN)/pytest -q -n 2 --dist loadfile --no-loadscope-reorder
 
 test-slow:

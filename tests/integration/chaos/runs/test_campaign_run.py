@@ -15,11 +15,10 @@ import pytest
 
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.campaign_command import campaign, only_run, verdicts
+from tests.tools.campaign_command import SMOKE, campaign, only_run, verdicts
 from tests.tools.programs import run_kcontroller
-from tests.tools.waiting import wait_until
 from tests.tools.tiers import exhaustive
-from tests.tools.campaign_command import SMOKE
+from tests.tools.waiting import wait_until
 
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -92,7 +91,12 @@ def test_a_violated_run_is_replayed_from_its_directory_alone(unfenced: tuple[Pat
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "backend"),
-    [exhaustive("session_expiry:natural", "process"), ("session_expiry:server", "sim"), ("kill", "sim"), ("pause", "sim")],
+    [
+        exhaustive("session_expiry:natural", "process"),
+        ("session_expiry:server", "sim"),
+        ("kill", "sim"),
+        ("pause", "sim"),
+    ],
 )
 def test_noop_fault_is_detected(fault: str, backend: str, tmp_path: Path) -> None:
     """test_every_fault_for_real.py covers the same for every fault on a real cluster."""
@@ -122,7 +126,9 @@ def test_rejects_invalid_input_before_starting(arguments: list[object], message:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM), exhaustive(signal.SIGHUP), signal.SIGKILL])
+@pytest.mark.parametrize(
+    "number", [signal.SIGINT, exhaustive(signal.SIGTERM), exhaustive(signal.SIGHUP), signal.SIGKILL]
+)
 @pytest.mark.usefixtures("hangups")
 def test_signal_leaves_a_readable_run_and_no_processes(number: signal.Signals, tmp_path: Path) -> None:
     """Ctrl-C, SIGTERM and SIGHUP heal first. After SIGKILL, the supervisors kill the remaining processes."""

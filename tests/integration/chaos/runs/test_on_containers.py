@@ -6,7 +6,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -14,11 +13,9 @@ import pytest
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.infra.docker.leftovers import leftover_containers
-from pytest_kcontroller.infra.timing import scaled
+from tests.tools.campaign_command import SMOKE
 from tests.tools.programs import run_in
 from tests.tools.waiting import wait_until
-from tests.tools.campaign_command import SMOKE
-
 
 
 @pytest.fixture(autouse=True)
@@ -90,7 +87,6 @@ def test_kill_9_of_a_campaign_leaves_no_container(zookeeper_image: str, tmp_path
     def containers() -> list[str]:
         mine = f"{running.pid}-"
         return [found.name for found in leftover_containers() if found.session.startswith(mine)]
-
 
     try:
         wait_until(containers, "its container runs", process=running)

@@ -23,8 +23,8 @@ from kcontroller_chaos.feed import Event
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
-from tests.tools.waiting import wait_until_async
 from tests.tools.tiers import exhaustive
+from tests.tools.waiting import wait_until_async
 
 pytestmark = pytest.mark.simulated
 
@@ -79,7 +79,11 @@ SMOKE_ONLY = (
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "also_idle"),
-    [("smoke", ()), exhaustive("zombie", SMOKE_ONLY), exhaustive("links", (*SMOKE_ONLY, "deposed-resign-in-time", "due-work-is-done"))],
+    [
+        ("smoke", ()),
+        exhaustive("zombie", SMOKE_ONLY),
+        exhaustive("links", (*SMOKE_ONLY, "deposed-resign-in-time", "due-work-is-done")),
+    ],
 )
 def test_example_campaigns_hold_in_simulation(tmp_path: Path, name: str, also_idle: tuple[str, ...]) -> None:
     idle = sorted((*NOT_EXERCISED, *also_idle))

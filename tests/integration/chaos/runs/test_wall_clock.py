@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.waiting import wait_until
 from tests.tools.tiers import exhaustive
+from tests.tools.waiting import wait_until
 
 SHIFT = Path(__file__).parents[3] / "data" / "wall_clock" / "shift.c"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -49,7 +49,9 @@ def shift(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("step_us", "mutant", "status"), [exhaustive(1_000_000, None, 0), (-1_000_000, "KAFKA-3143", 1)])
+@pytest.mark.parametrize(
+    ("step_us", "mutant", "status"), [exhaustive(1_000_000, None, 0), (-1_000_000, "KAFKA-3143", 1)]
+)
 def test_clock_step_changes_no_verdict(
     shift: Path, tmp_path: Path, step_us: int, mutant: str | None, status: int
 ) -> None:
