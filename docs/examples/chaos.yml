@@ -4,7 +4,7 @@
 name: chaos
 
 env:
-  WHEEL: ./vendor/pytest_kcontroller-0.8.0.dev0-py3-none-any.whl
+  WHEEL: ./vendor/pytest_kcontroller-0.9.0.dev0-py3-none-any.whl
   # `kcontroller campaign plan FILE` prints the backend that a campaign needs.
   PROCESS_CAMPAIGNS: demote.toml
   SIM_CAMPAIGNS: builtin:plugins builtin:explore

@@ -45,6 +45,7 @@ MAIN = {
 }
 NOT_RUN = {
     r"--backend[= ](kafka|docker)|--kc-backend[= ](kafka|docker)|zookeeper[= ]container": "needs Docker or Apache Kafka",
+    r"^kcontroller runner ": "needs a Docker engine",
     r"^pytest .*test_billing\.py": "its marker chooses Apache Kafka, whatever --kc-backend is",
     r"^kcontroller report|--executor spark": "starts Spark; the report's tests read the stored runs of each release",
     r"^kcontroller (up|node) ": "runs until it is interrupted",
