@@ -27,8 +27,15 @@ OVERRIDABLE = frozenset(
 """Options that are overridden without a note. They set where or how a command runs, not what it reads or tests."""
 SETTINGS = frozenset({"--option", "--set"})
 """Lists of KEY=VALUE in which overriding a key gives a note."""
-NEWER = frozenset({"--toxiproxy", "--node-base", "--node-requirements", "--controllers"})
-"""Options that leave a shared abbreviation to an older option, so that `up --node 3` still means `--nodes`."""
+NEWER = {
+    "--toxiproxy": (0, 6),
+    "--node-base": (0, 6),
+    "--node-requirements": (0, 6),
+    "--controllers": (0, 7),
+    "--out": (0, 8),  # of `plugins check`
+    "--scenarios": (0, 8),
+}
+"""The release that added an option. A shared abbreviation means the oldest one, so `up --node 3` is `--nodes`."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -41,8 +48,8 @@ class Parser(argparse.ArgumentParser):
 
     def _get_option_tuples(self, option_string: str) -> list[Any]:
         matches = super()._get_option_tuples(option_string)
-        older = [match for match in matches if NEWER.isdisjoint(match[0].option_strings)]
-        return older or matches
+        releases = [NEWER.get(flag, (0, 0)) for _, flag, *_ in matches]
+        return [match for match, release in zip(matches, releases, strict=True) if release == min(releases)]
 
 
 class _Store(argparse.Action):

@@ -51,6 +51,7 @@ def test_a_run_directory_keeps_its_zookeeper(tmp_path, capsys):
         ("up --n=2 --tox path", "up --nodes 2 --toxiproxy path"),
         ("replay x --t 2", "replay x --times 2"),
         ("campaign run x --no kill", "campaign run x --noop-fault kill"),
+        ("plugins check x --o a=1 --s", "plugins check x --option a=1 --strict-policies"),
     ],
 )
 def test_released_abbreviations_keep_their_meaning(short, full):
