@@ -1,11 +1,9 @@
-"""Every history event kind has a matching class name, documented fields, and a description that tolerates damaged
-lines.
-"""
+"""Every history event kind has a matching class name and documented fields."""
 
 from __future__ import annotations
 
 import json
-from typing import Annotated, Any, get_origin, get_type_hints
+from typing import Annotated, get_origin, get_type_hints
 
 import pytest
 
@@ -26,16 +24,6 @@ def test_class_is_named_after_kind_and_documents_fields(kind: type[HistoryEvent]
     for name in field_names(kind):
         assert get_origin(hints[name]) is Annotated, name
         assert any(isinstance(about, About) and about.meaning for about in hints[name].__metadata__), name
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("value", [None, "?", [], {}, 7, [None], {"t": 1}])
-def test_describes_a_damaged_line(kind: type[HistoryEvent], value: Any) -> None:
-    for line in ({}, dict.fromkeys(field_names(kind), value)):
-        damaged = parsed({"writer": "node-0", "seq": 0, "t_us": 0, "kind": kind.kind, **line})
-        assert damaged is not None
-        assert damaged.describe()
 
 
 def test_unknown_kind_parses_to_none() -> None:

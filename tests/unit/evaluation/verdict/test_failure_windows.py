@@ -12,7 +12,7 @@ from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.evaluation.windows import failure_windows, violation_start_us
 from kcontroller_chaos.history.read import History, build_history, read_history
 from kcontroller_chaos.invariants import named
-from pytest_kcontroller.model.history.event import HistoryEvent, kinds, parsed
+from pytest_kcontroller.model.history.event import HistoryEvent, field_names, kinds, parsed
 
 RELIEVED_BROKER = Path(__file__).parents[3] / "data/relieved_broker"
 """Part of a history with the KAFKA-14140 mutant. Six brokers shut down at once and ten partitions change in one write,
@@ -111,8 +111,9 @@ def test_skipped_fault_has_no_window() -> None:
     assert failure_windows(History(()), {"invariants": [], "faults": [fault]}, {}) == []
 
 
-DAMAGED: list[Any] = [None, True, -1, "text", [], {}, [[1]], {"t": None}, {"t": [1]}, {"t": {"partition": 0}}]
+DAMAGED: list[Any] = [None, True, -1, 7, "text", [], {}, [None], [[1]], {"t": None}, {"t": 1}, {"t": [1]}]
 DAMAGED += [
+    {"t": {"partition": 0}},
     {"t": {"partition": [0, 1], "leader": [1]}},
     {"t": {"leader": [1]}},
     {"t": {"partition": [None], "leader": [{}]}},
@@ -121,13 +122,17 @@ DAMAGED += [
 
 @pytest.mark.parametrize("kind", kinds(), ids=lambda kind: kind.kind)
 def test_describes_damaged_events(kind: type[HistoryEvent]) -> None:
-    names = list(kind.of({"kind": kind.kind}).fields())
+    names = field_names(kind)
+    lines = [{}]
     for odd in DAMAGED:
-        for line in ({"kind": kind.kind}, *({"kind": kind.kind, name: odd} for name in (*names, "topics", "ops"))):
-            value = parsed(line)
-            assert value is not None and isinstance(value.describe(), str)
-            value.weight()
-            value.concerns("t-0")
+        lines.append(dict.fromkeys(names, odd))
+        lines += [{name: odd} for name in (*names, "topics", "ops")]
+    for line in lines:
+        value = parsed({"kind": kind.kind, **line})
+        description = value.describe()
+        assert isinstance(description, str) and description, line
+        value.weight()
+        value.concerns("t-0")
 
 
 def test_a_znode_that_already_exists_is_shown_only_as_the_witness():
