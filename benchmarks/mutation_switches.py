@@ -6,6 +6,7 @@ They are bytes in mapped files, so a test's subprocesses share them.
 from __future__ import annotations
 
 import mmap
+from functools import cache
 from pathlib import Path
 
 ACTIVE = "active.bin"
@@ -35,6 +36,7 @@ class Switches:
         return [number for number, flag in enumerate(flags) if flag]
 
 
+@cache  # each map holds a file descriptor
 def _map(path: Path) -> mmap.mmap:
     with path.open("r+b") as file:
         return mmap.mmap(file.fileno(), 0)
