@@ -76,7 +76,7 @@ def _is_guard(statement: ast.stmt) -> bool:
 
 
 def _essential_statements(module: ast.Module) -> Iterator[ast.stmt]:
-    """A function's final `return`, and a name's first assignment. Any test catches their loss, which inflates the share."""
+    """A final `return`, and the first assignment of a name or attribute. Any test catches their loss."""
     for function in ast.walk(module):
         if not isinstance(function, FUNCTIONS):
             continue
@@ -87,7 +87,7 @@ def _essential_statements(module: ast.Module) -> Iterator[ast.stmt]:
         for assignment in sorted(assignments, key=lambda node: node.lineno):
             names = [node for node in ast.walk(assignment) if isinstance(node, ast.Name)]
             assigned = {name.id for name in names if isinstance(name.ctx, ast.Store)}
-            if assigned - bound:
+            if assigned - bound or (function.name == "__init__" and assignment in function.body):
                 yield assignment
             bound |= assigned
 
