@@ -38,8 +38,12 @@ from pytest_kcontroller.infra.docker.diagnosis import REMEDY, SET_ADDRESS, denia
 from pytest_kcontroller.infra.docker.reachability import is_unreachable, listens
 from pytest_kcontroller.infra.docker.supervised_container import SIGNAL_BASE
 from pytest_kcontroller.infra.supervision.supervisor import ready
+from pytest_kcontroller.infra.timing import scaled
 
 LOG_FLUSH_S = 5.0
+PUBLISH_S = 30.0
+"""How long the engine may take to list a published port. Docker Desktop does so after the start (moby #42860)."""
+POLL_S = 0.1
 
 
 def main() -> int:
@@ -99,7 +103,7 @@ def run(client: Any, spec: ContainerSpec, owner: int, status: int) -> None:
     with created(client, spec) as container, archiving(container, spec):
         output = container.attach(stream=True, demux=True)  # before the start, to miss no output
         container.start()
-        container.reload()
+        ports = wait_for_ports(container, spec, owner)
         wake_read, wake_write = os.pipe()
         threads = [
             copying := threading.Thread(target=copy_log, args=(output,), daemon=True),
@@ -107,9 +111,8 @@ def run(client: Any, spec: ContainerSpec, owner: int, status: int) -> None:
         ]
         for thread in threads:
             thread.start()
-        pid = container.attrs["State"]["Pid"]
-        ports = {port: found for port in (spec.port, *spec.more_ports) if (found := _published(container, spec, port))}
-        if pid and (spec.port in ports or not spec.port):  # a container that has already exited has neither
+        if ports is not None:
+            pid = container.attrs["State"]["Pid"]
             local = is_local(pid, container.id)
             published = ports.pop(spec.port, 0)
             report_to(status, pid=pid, local=local, host=spec.host, port=published, published=list(ports.items()))
@@ -199,12 +202,35 @@ def _network(client: Any, spec: ContainerSpec) -> dict[str, Any]:
     return {"ports": ports, "network": spec.network, "networking_config": {spec.network: endpoint}}
 
 
-def _published(container: Any, spec: ContainerSpec, port: int) -> int | None:
-    """Returns the port on the spec's `host` at which the container's `port` is reachable."""
+def wait_for_ports(container: Any, spec: ContainerSpec, owner: int) -> dict[int, int] | None:
+    """Maps each of the spec's ports to its published port. Raises EnvironmentFailure after PUBLISH_S.
+
+    Returns None if the container exits first, or if the owner asks to stop it or dies.
+    """
+    limit_s = scaled(PUBLISH_S)
+    waited_s = 0.0
+    while True:
+        container.reload()
+        if not container.attrs["State"]["Pid"]:
+            return None
+        ports = {port: _published(container, spec, port) for port in (spec.port, *spec.more_ports) if port}
+        missing = [port for port in ports if not ports[port]]
+        if not missing:
+            return ports
+        if waited_s >= limit_s:
+            what = f"the Docker engine did not publish the container's port {missing[0]} within {limit_s:g} s"
+            raise EnvironmentFailure(what, hint=f"restart the engine, or {REMEDY}")
+        if ready(owner, limit_s=POLL_S):
+            return None
+        waited_s += POLL_S
+
+
+def _published(container: Any, spec: ContainerSpec, port: int) -> int:
+    """Returns the port on the spec's `host` at which the container's `port` is reachable, or 0 if none is listed."""
     if spec.host_network:
-        return port if container.status == "running" else None
-    found = container.ports.get(f"{port}/tcp")
-    return int(found[0]["HostPort"]) if found else None
+        return port
+    bindings = (container.ports or {}).get(f"{port}/tcp")
+    return int(bindings[0]["HostPort"] or 0) if bindings else 0
 
 
 def remove(container: Any) -> None:
