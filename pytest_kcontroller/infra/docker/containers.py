@@ -102,11 +102,12 @@ class ContainerSpec:
 def engine() -> Iterator[Any]:
     """Yields a connected `docker.DockerClient`. Raises MissingExtraError or EnvironmentFailure."""
     try:
-        import docker
+        from docker import errors
     except ImportError as missing:
         raise MissingExtraError("a container", "docker") from missing
-    from docker.errors import DockerException
     from docker.utils import parse_host
+
+    from pytest_kcontroller.infra.docker.client import EngineClient
 
     if os.environ.get("DOCKER_HOST") == WITHHELD_URL:
         hint = "use the process backend and the embedded ZooKeeper, or `kcontroller runner --docker -- COMMAND`"
@@ -114,20 +115,26 @@ def engine() -> Iterator[Any]:
     url = ""
     try:
         url = engine_url()
-        url = str(parse_host(url))
-        if url.startswith("http+unix://"):  # the SDK leaks its socket if nothing listens
+        address = str(parse_host(url))
+        if address.startswith("http+unix://"):  # the SDK leaks its socket if nothing listens
             with socket.socket(socket.AF_UNIX) as probe:
-                probe.connect(url.removeprefix("http+unix://"))
-        client = docker.from_env(timeout=60)
-    except (DockerException, OSError) as unreachable:
-        start = "start Docker Desktop or another engine" if MACOS else "start dockerd and give this user access to it"
-        raise EnvironmentFailure(
-            f"cannot connect to the Docker engine: {unreachable}",
-            where=url,
-            hint=f"{start}, or use the embedded ZooKeeper and the process backend",
-        ) from None
+                probe.connect(address.removeprefix("http+unix://"))
+        client = EngineClient.from_env(timeout=60)
+    except (errors.DockerException, OSError) as unreachable:
+        what = f"cannot connect to the Docker engine: {unreachable}"
+        raise EnvironmentFailure(what, where=url, hint=_connection_hint(unreachable)) from None
     with contextlib.closing(client):
         yield client
+
+
+def _connection_hint(error: Exception) -> str:
+    from docker.errors import TLSParameterError
+    from requests.exceptions import SSLError
+
+    if isinstance(error, TLSParameterError) or isinstance(error.__cause__, SSLError):
+        return "check ca.pem, cert.pem and key.pem in DOCKER_CERT_PATH or in the Docker context"
+    start = "start Docker Desktop or another engine" if MACOS else "start dockerd and give this user access to it"
+    return f"{start}, or use the embedded ZooKeeper and the process backend"
 
 
 def engine_url() -> str:
