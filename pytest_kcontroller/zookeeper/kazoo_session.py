@@ -138,7 +138,7 @@ class KazooSession:
             timeout=timeout_ms / 1000,
             handler=self._handler,
             auth_data=[] if user is None else [("digest", user)],
-            connection_retry=create_connection_retry(),
+            connection_retry=create_connection_retry(self._handler),
         )
         self._chroot = self._client.chroot
         self._connection = _Connection(self._client, self._on_thread_exit)
@@ -295,9 +295,11 @@ class _Handler(SequentialThreadingHandler):
         self._post(callback.func, *callback.args)
 
 
-def create_connection_retry() -> KazooRetry:
+def create_connection_retry(handler: SequentialThreadingHandler) -> KazooRetry:
     """Reconnects promptly. kazoo's default doubles its pause after each attempt, until it outlasts the session."""
-    return KazooRetry(max_tries=-1, delay=0.05, backoff=1.5, max_delay=0.2, max_jitter=0.2)
+    return KazooRetry(
+        max_tries=-1, delay=0.05, backoff=1.5, max_delay=0.2, max_jitter=0.2, sleep_func=handler.sleep_func
+    )
 
 
 class _Client(KazooClient):
