@@ -122,7 +122,7 @@ def _kill(leftover: Leftover) -> str:
                 process.wait(KILL_TIMEOUT_S / KILL_POLLS)
     except psutil.NoSuchProcess:
         return ""
-    except psutil.AccessDenied as error:
+    except (psutil.AccessDenied, OSError, SystemError) as error:  # on macOS, environ() can raise the last two
         return f"could not be killed: {error}"
     return f"still running {KILL_TIMEOUT_S:g} s after SIGKILL"
 
