@@ -8,6 +8,8 @@ VENV ?= .venv
 SEEDS ?= 1..3
 RUNS ?= runs
 REPORT ?= report
+# Only the command line sets this, because other programs use an environment variable of the same name.
+BACKEND := process
 RANGES ?= 1
 SCOPE ?= local
 MARKERS ?= not fast
@@ -21,10 +23,11 @@ SUITE := $(BIN)/tox run -e suite -- tests --no-loadscope-reorder --durations=10
 # Without cached bytecode, each process would compile the whole package.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup demo test test-slow test-jvm test-sessions test-installs test-all test-releases tox unit sim twin hunt lint docs bench generated sim-proof clean
+.PHONY: help setup demo local-engine test test-slow test-jvm test-sessions test-installs test-all test-releases tox unit sim twin hunt lint docs bench generated sim-proof clean
 
 help:
 	@echo "make demo    set up, run the example selector under session expiry and a partition with seeds $(SEEDS), report"
+	@echo "make demo BACKEND=docker  the same with ZooKeeper, the nodes and Shopify's toxiproxy in containers"
 	@echo "make test    set up, run the fast tests"
 	@echo "make test-all   make test, make lint, then make test-slow"
 	@echo "make test-slow  all other tests, on the wheel: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python, Wine"
@@ -68,12 +71,23 @@ $(BENCH_TOOLS): $(DEV_TOOLS)
 	$(PIP) --group benchmark
 	@touch $@
 
+DEMO_OPTIONS := --backend $(BACKEND)
+ifeq ($(BACKEND),docker)
+# KCONTROLLER_TOXIPROXY=container=IMAGE, KC_ZOOKEEPER_IMAGE and KCONTROLLER_NODE_BASE replace the images.
+DEMO_OPTIONS += --toxiproxy $(or $(filter container=%,$(KCONTROLLER_TOXIPROXY)),container)
+DEMO_OPTIONS += $(if $(KC_ZOOKEEPER_IMAGE),--zookeeper-image $(KC_ZOOKEEPER_IMAGE))
+demo: local-engine
+endif
+
 demo: $(INSTALLED)
-	rm -rf $(RUNS)/demo
+	rm -rf "$(RUNS)/demo"
 	PYTHONPATH=docs/examples/demote $(BIN)/kcontroller campaign run docs/examples/demote/demote.toml \
-		--plugin demote --seeds $(SEEDS) --out $(RUNS)/demo
-	$(BIN)/kcontroller report $(RUNS)/demo -o $(REPORT)
-	@echo "the report is $(abspath $(REPORT))/report.html"
+		--plugin demote --seeds $(SEEDS) --out "$(RUNS)/demo" $(DEMO_OPTIONS)
+	$(BIN)/kcontroller report "$(RUNS)/demo" -o "$(REPORT)"
+	@echo "the report is $$(CDPATH= cd "$(REPORT)" && pwd)/report.html"
+
+local-engine: $(INSTALLED)
+	@$(BIN)/python tests/tools/demo_engine.py
 
 test: $(DEV_TOOLS)
 	$(BIN)/pytest -q -n 2 --dist loadfile --no-loadscope-reorder
@@ -132,4 +146,4 @@ sim-proof: $(DEV_TOOLS)
 	$(BIN)/tox run -e sim-proof
 
 clean:
-	rm -rf $(RUNS) $(REPORT) .tox .pytest_cache .mypy_cache .ruff_cache dist build
+	rm -rf "$(RUNS)" "$(REPORT)" .tox .pytest_cache .mypy_cache .ruff_cache dist build

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import io
 import os
 import resource
 import signal
 import struct
+import tarfile
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -23,6 +25,7 @@ from pytest_kcontroller.infra.supervision.processes import host, session_id
 from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
 from pytest_kcontroller.model.cluster import Address
 from tests.tools.fixed_times import faults_at_fixed_times
+from tests.tools.toxiproxy_servers import REAL
 
 
 class CuttingProxy:
@@ -164,6 +167,25 @@ def in_containers(kc_settings: KcSettings, zookeeper_image: str) -> str:
     """Like `zookeeper_image`, but also requires the base image for node containers."""
     _image(kc_settings, base(), "tests/tools/node_base/build", _python_mismatch)
     return zookeeper_image
+
+
+@pytest.fixture
+def image_with_toxiproxy(zookeeper_image: str) -> Iterator[str]:
+    """Builds an image like the published one from the real server's binary."""
+    if REAL is None:
+        pytest.skip("no real toxiproxy server")
+    name, context = f"kcontroller-toxiproxy:{os.getpid()}", io.BytesIO()
+    with tarfile.open(fileobj=context, mode="w") as files:
+        text = f'FROM {zookeeper_image}\nCOPY server /toxiproxy\nENTRYPOINT ["/toxiproxy"]\nCMD ["-host=0.0.0.0"]\n'.encode()
+        entry = tarfile.TarInfo("Dockerfile")
+        entry.size = len(text)
+        files.addfile(entry, io.BytesIO(text))
+        files.add(REAL, "server")
+    context.seek(0)
+    with engine() as client:
+        client.images.build(fileobj=context, custom_context=True, tag=name, rm=True)
+        yield name
+        client.images.remove(name, force=True)
 
 
 def _python_mismatch(client: Any) -> str:

@@ -3,18 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import io
-import os
 import sys
-import tarfile
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.errors import StartError, UsageError
-from pytest_kcontroller.infra.docker.containers import engine
 from pytest_kcontroller.infra.docker.leftovers import leftover_containers
 from pytest_kcontroller.infra.proxy import server as proxy_server
 from pytest_kcontroller.infra.proxy.server import find_server
@@ -27,7 +22,7 @@ from pytest_kcontroller.infra.proxy.server_choice import (
 )
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.cluster import Address
-from tests.tools.toxiproxy_servers import REAL, embedded
+from tests.tools.toxiproxy_servers import embedded
 
 
 @pytest.fixture(autouse=True)
@@ -101,25 +96,6 @@ def test_versions_describes_each_kind_of_server(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     monkeypatch.setenv(CHOICE_VARIABLE, "path")
     assert proxy_server.versions(configured_server()) == {"toxiproxy": f"toxiproxy-server 2.9.0 at {binary}"}
-
-
-@pytest.fixture
-def image_with_toxiproxy(zookeeper_image: str) -> Iterator[str]:
-    """Builds an image like the published one from the real server's binary."""
-    if REAL is None:
-        pytest.skip("no real toxiproxy server")
-    name, context = f"kcontroller-toxiproxy:{os.getpid()}", io.BytesIO()
-    with tarfile.open(fileobj=context, mode="w") as files:
-        text = f'FROM {zookeeper_image}\nCOPY server /toxiproxy\nENTRYPOINT ["/toxiproxy"]\nCMD ["-host=0.0.0.0"]\n'.encode()
-        entry = tarfile.TarInfo("Dockerfile")
-        entry.size = len(text)
-        files.addfile(entry, io.BytesIO(text))
-        files.add(REAL, "server")
-    context.seek(0)
-    with engine() as client:
-        client.images.build(fileobj=context, custom_context=True, tag=name, rm=True)
-        yield name
-        client.images.remove(name, force=True)
 
 
 def own_containers() -> list[str]:
