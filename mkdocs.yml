@@ -73,6 +73,7 @@ validation:
 nav:
   - Getting started: index.md
   - Install: install.md
+  - The controller: controller.md
   - Guides:
       - Write a plugin: guides/plugins.md
       - Run campaigns in CI: guides/campaigns.md

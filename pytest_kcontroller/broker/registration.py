@@ -2,6 +2,8 @@
 
 Sources: kafka.zk.KafkaZkClient (registerBroker, CheckedEphemeral, createOrGetClusterId), KafkaServer.startup and
 kafka.server.BrokerMetadataCheckpoint (3.9).
+
+In older Kafka, KafkaHealthcheck registers the broker with ZkUtils.registerBrokerInZk and ZKCheckedEphemeral.
 """
 
 from __future__ import annotations

@@ -8,6 +8,8 @@ number of partitions per request is limited, so that handling one request never 
 
 Kafka's brokers get whole requests. They rewrite their checkpoint of high watermarks after the first LeaderAndIsr
 (ReplicaManager.startHighWatermarkCheckPointThread), and would show clients a part of a topic between UpdateMetadatas.
+
+`Requests.send` is Kafka's sendRequestsToBrokers.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """Controller election: one multi creates /controller and increments the epoch, as since Kafka 2.1 (KAFKA-6082).
 
 Source: kafka.zk.KafkaZkClient.registerControllerAndIncrementControllerEpoch (3.9).
+
+Older Kafka takes two steps: ZookeeperLeaderElector.elect, and KafkaController.incrementControllerEpoch.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The event handlers are in `events`. Source: kafka.controller.KafkaController (3.9).
 kcontroller_chaos/conformance/deliberate.py lists the deliberate differences from it.
+
+`resign` is Kafka's onControllerResignation, which older releases call as onResigningAsLeader.
 """
 
 from __future__ import annotations

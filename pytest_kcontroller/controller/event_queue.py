@@ -1,4 +1,7 @@
-"""The controller's unbounded FIFO event queue (kafka.controller.ControllerEventManager)."""
+"""The controller's unbounded FIFO event queue (kafka.controller.ControllerEventManager).
+
+Older Kafka has no queue: its listeners share controllerLock.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The failover of a newly elected controller, in Kafka's order (KafkaController.onControllerFailover, 3.9)."""
+"""The failover of a newly elected controller, in Kafka's order (KafkaController.onControllerFailover, 3.9).
+
+Older Kafka calls it as onBecomingLeader. `load` is Kafka's initializeControllerContext.
+"""
 
 from __future__ import annotations
 

@@ -34,6 +34,9 @@ The controller rereads the ISR from ZooKeeper after a reassignment request, an A
 notification (leaders before Kafka 2.7), the start of a target broker, and a failover.
 
 docs/protocols.md describes invalid requests and the special cases.
+
+In older Kafka, `start` is initiateReassignReplicasForTopicPartition, and `complete` is
+ReassignedPartitionsIsrChangeListener.
 """
 
 from __future__ import annotations

@@ -73,7 +73,7 @@ async def resume_for_brokers(term: Term, brokers: Iterable[int]) -> None:
 
 
 async def resume_for_topics(term: Term, topics: Sequence[str]) -> None:
-    """Makes these topics eligible again and resumes their deletion."""
+    """Makes these topics eligible again and resumes their deletion (resumeDeletionForTopics)."""
     queued = [topic for topic in topics if topic in term.context.deletions.queued]
     if queued:
         term.context.deletions.mark_eligible(queued)

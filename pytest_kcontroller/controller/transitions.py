@@ -1,7 +1,8 @@
 """The states and transition tables of the partition and replica state machines.
 
 An illegal transition changes nothing and is recorded as `controller.state-change-failed`. The rest of its batch
-continues. Source: `validPreviousStates` in kafka.controller.PartitionStateMachine and ReplicaStateMachine (3.9).
+continues. Source: `validPreviousStates` in kafka.controller.PartitionStateMachine and ReplicaStateMachine (3.9),
+formerly assertValidPreviousStates.
 """
 
 from __future__ import annotations

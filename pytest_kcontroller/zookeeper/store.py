@@ -7,6 +7,8 @@ reads; reading first and watching later would miss updates.
 A failed multi reports only its first failing operation, and a lost response reports nothing. In both cases the chunk is
 read back in one MultiRead. Each operation is then written (the znode has its data at the next version), stale, or sent
 again.
+
+Kafka's counterpart is KafkaZkClient, formerly ZkUtils.
 """
 
 from __future__ import annotations

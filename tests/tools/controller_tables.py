@@ -1,16 +1,14 @@
-"""Generates the event, state machine and selector tables of the docs."""
+"""Generates the event and selector tables of the docs."""
 
 from __future__ import annotations
 
 import importlib
 import inspect
 import pkgutil
-from collections.abc import Iterator, Mapping
-from enum import StrEnum
+from collections.abc import Iterator
 
 from pytest_kcontroller.controller import events
 from pytest_kcontroller.controller.events.event import Event
-from pytest_kcontroller.controller.transitions import PARTITION_FROM, REPLICA_FROM, PartitionState, ReplicaState
 from pytest_kcontroller.plugin.manager import load_plugins
 
 
@@ -30,23 +28,6 @@ def all_events() -> Iterator[type[Event]]:
         for _, kind in inspect.getmembers(importlib.import_module(name), inspect.isclass):
             if issubclass(kind, Event) and kind.__module__ == name and not inspect.isabstract(kind):
                 yield kind
-
-
-def partition_machine() -> str:
-    return _machine(PARTITION_FROM, PartitionState)
-
-
-def replica_machine() -> str:
-    return _machine(REPLICA_FROM, ReplicaState)
-
-
-def _machine(legal: Mapping[StrEnum, frozenset[StrEnum]], states: type[StrEnum]) -> str:
-    """Returns the valid transitions as a table, in declaration order."""
-    lines = ["| Target state | Valid previous states |", "|---|---|"]
-    for target in states:
-        origins = [state for state in states if state in legal[target]]
-        lines.append(f"| `{target}` | {', '.join(f'`{state}`' for state in origins)} |")
-    return "\n".join(lines) + "\n"
 
 
 def selectors_table() -> str:

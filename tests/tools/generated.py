@@ -34,6 +34,7 @@ from tests.tools import (
     fidelity_tables,
     history_tables,
     reference_tables,
+    state_diagrams,
 )
 
 ROOT = Path(__file__).parents[2]
@@ -129,8 +130,8 @@ FILES = (
     Generated("docs/protocols.md", deliberate.docs_table, part="controller-differences"),
     Generated("docs/kafka.md", releases.docs_table, part="releases"),
     Generated("docs/protocols.md", controller_tables.events_table, part="controller-events"),
-    Generated("docs/protocols.md", controller_tables.partition_machine, part="partition-machine"),
-    Generated("docs/protocols.md", controller_tables.replica_machine, part="replica-machine"),
+    Generated("docs/images/partition-states.svg", state_diagrams.partition_machine),
+    Generated("docs/images/replica-states.svg", state_diagrams.replica_machine),
     Generated("benchmarks/README.md", fault_table.table, part="faults-seen"),
     Generated("tests/fidelity/README.md", fidelity_tables.vectors_table, part="fidelity-vectors"),
     Generated("tests/fidelity/README.md", fidelity_tables.left_out_table, part="fidelity-left-out"),

@@ -1,4 +1,7 @@
-"""`controlled-shutdown`: Kafka 3.9's rule for a partition whose leader is in controlled shutdown."""
+"""`controlled-shutdown`: Kafka 3.9's rule for a partition whose leader is in controlled shutdown.
+
+ControlledShutdownLeaderSelector elects the same leader in Kafka 0.10 to 1.0. Before, see `controlled-shutdown@0.8.2`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""`offline`: Kafka 3.9's rule for a partition that lost its leader."""
+"""`offline`: Kafka 3.9's rule for a partition that lost its leader.
+
+OfflinePartitionLeaderSelector has the same rule in Kafka 0.8.2 to 1.0. It throws NoReplicaOnlineException where this
+selector returns None.
+"""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ class OfflineSelector080:
     first. Always allows an unclean election.
 
     If the config forbids unclean elections, the controller rejects such a choice and uses the default selector. Source:
-    kafka.controller.OfflinePartitionLeaderSelector (0.8.0).
+    kafka.controller.OfflinePartitionLeaderSelector (0.8.0). That class's later, safe rule is `offline`.
     """
 
     name = "offline@0.8.0"

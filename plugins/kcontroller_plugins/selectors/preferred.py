@@ -1,4 +1,7 @@
-"""`preferred`: Kafka 3.9's rule for moving leadership back to a partition's first replica."""
+"""`preferred`: Kafka 3.9's rule for moving leadership back to a partition's first replica.
+
+It replaces PreferredReplicaPartitionLeaderSelector, whose exact rule is `preferred@0.8.0`.
+"""
 
 from __future__ import annotations
 

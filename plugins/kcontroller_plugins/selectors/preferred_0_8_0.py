@@ -11,7 +11,7 @@ class PreferredSelector080:
     """Like `preferred`, but elects no leader if the first replica already leads (LeaderElectionNotNeeded). Since Kafka
     1.1, the controller checks that before the election.
 
-    Source: kafka.controller.PreferredReplicaPartitionLeaderSelector (0.8.0 to 1.0).
+    Source: kafka.controller.PreferredReplicaPartitionLeaderSelector and LeaderElectionNotNeededException (0.8.0 to 1.0).
     """
 
     name = "preferred@0.8.0"

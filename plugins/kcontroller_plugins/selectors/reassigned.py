@@ -1,4 +1,7 @@
-"""`reassigned`: Kafka 3.9's rule for a partition whose leader is not in the target of its reassignment."""
+"""`reassigned`: Kafka 3.9's rule for a partition whose leader is not in the target of its reassignment.
+
+ReassignedPartitionLeaderSelector has the same rule in Kafka 0.8.1 to 1.0.
+"""
 
 from __future__ import annotations
 

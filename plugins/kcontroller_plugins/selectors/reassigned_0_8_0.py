@@ -11,7 +11,7 @@ class ReassignedSelector080:
     """Like `reassigned`, but elects the first live target replica even if it is out of sync, which can lose records.
 
     The controller rejects an out-of-sync leader and uses the default selector. Source:
-    kafka.controller.ReassignedPartitionLeaderSelector (0.8.0).
+    kafka.controller.ReassignedPartitionLeaderSelector (0.8.0). That class's later, safe rule is `reassigned`.
     """
 
     name = "reassigned@0.8.0"

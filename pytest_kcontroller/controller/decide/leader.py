@@ -4,6 +4,8 @@ A selector may be plugin code. If its choice is unsafe, or it raises or times ou
 reason decides instead, and the history records the plugin's name.
 
 Source: kafka.controller.Election and ZkPartitionStateMachine.initializeLeaderAndIsrForPartitions (3.9).
+
+`hookspecs.LeaderSelector.select` corresponds to PartitionLeaderSelector.selectLeader (Kafka 1.0 and earlier).
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""AutoPreferredReplicaLeaderElection: periodically moves leadership to preferred replicas if it is imbalanced."""
+"""AutoPreferredReplicaLeaderElection: periodically moves leadership to preferred replicas if it is imbalanced.
+
+In older Kafka, autoRebalanceScheduler runs checkAndTriggerPartitionRebalance.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""BrokerChange: the children of /brokers/ids changed. Handles new, bounced and dead brokers, in that order."""
+"""BrokerChange: the children of /brokers/ids changed. Handles new, bounced and dead brokers, in that order.
+
+Kafka's watch is BrokerChangeHandler, formerly BrokerChangeListener.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""ControlledShutdown: a broker that is about to stop asks the controller to move its leaders away."""
+"""ControlledShutdown: a broker that is about to stop asks the controller to move its leaders away.
+
+In older Kafka, this is KafkaController.shutdownBroker.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Expire: the ZooKeeper session has ended."""
+"""Expire: the ZooKeeper session has ended.
+
+In older Kafka, SessionExpirationListener does the work of this event and of RegisterBrokerAndReelect.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""IsrChangeNotification: leaders have written ISR changes to ZooKeeper, as before Kafka 2.7 (KIP-497)."""
+"""IsrChangeNotification: leaders have written ISR changes to ZooKeeper, as before Kafka 2.7 (KIP-497).
+
+Kafka's watch is IsrChangeNotificationHandler, formerly IsrChangeNotificationListener.
+"""
 
 from __future__ import annotations
 

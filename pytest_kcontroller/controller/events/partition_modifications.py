@@ -1,4 +1,7 @@
-"""PartitionModifications: the data of a topic znode changed."""
+"""PartitionModifications: the data of a topic znode changed.
+
+Kafka's watch is PartitionModificationsHandler, formerly AddPartitionsListener (registerPartitionChangeListener).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Reelect: /controller was deleted."""
+"""Reelect: /controller was deleted.
+
+Kafka's watch is ControllerChangeHandler, formerly LeaderChangeListener. Its other event is ControllerChange.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ The triggers are an ElectLeaders request, /admin/preferred_replica_election (old
 rebalance.
 
 Source: kafka.controller.KafkaController.processReplicaLeaderElection, onReplicaElection (3.9).
+
+Kafka's watch is PreferredReplicaElectionHandler, formerly PreferredReplicaElectionListener. Older Kafka elects in
+onPreferredReplicaElection, which a failover calls through maybeTriggerPreferredReplicaElection.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""TopicChange: the children of /brokers/topics changed."""
+"""TopicChange: the children of /brokers/topics changed.
+
+Kafka's watch is TopicChangeHandler, formerly TopicChangeListener, which calls onNewTopicCreation.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""TopicDeletion: the children of /admin/delete_topics changed. Each child marks a topic for deletion."""
+"""TopicDeletion: the children of /admin/delete_topics changed. Each child marks a topic for deletion.
+
+Kafka's watch is TopicDeletionHandler, formerly DeleteTopicsListener.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""TopicDeletionStopReplicaResponseReceived: a broker reports the result of deleting replicas of a deleted topic."""
+"""TopicDeletionStopReplicaResponseReceived: a broker reports the result of deleting replicas of a deleted topic.
+
+In older Kafka, this is the stopReplicaResponseCallback of a replica's transition.
+"""
 
 from __future__ import annotations
 

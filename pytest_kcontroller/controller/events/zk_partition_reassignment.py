@@ -1,4 +1,8 @@
-"""ZkPartitionReassignment: a tool or the controller itself changed /admin/reassign_partitions."""
+"""ZkPartitionReassignment: a tool or the controller itself changed /admin/reassign_partitions.
+
+Kafka's watch is PartitionReassignmentHandler, formerly PartitionsReassignedListener
+(registerReassignedPartitionsListener).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The partition state machine (kafka.controller.ZkPartitionStateMachine, 3.9)."""
+"""The partition state machine (kafka.controller.ZkPartitionStateMachine, 3.9).
+
+`transition` is PartitionStateMachine.handleStateChanges. In older Kafka, `_initialise` is
+initializeLeaderAndIsrForPartition, and `_elect` is electLeaderForPartition.
+"""
 
 from __future__ import annotations
 

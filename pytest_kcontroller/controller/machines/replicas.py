@@ -1,4 +1,7 @@
-"""The replica state machine, broker by broker (kafka.controller.ZkReplicaStateMachine, 3.9)."""
+"""The replica state machine, broker by broker (kafka.controller.ZkReplicaStateMachine, 3.9).
+
+`transition` is ReplicaStateMachine.handleStateChanges, and `start` includes initializeReplicaState.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 Writes use the versions cached in the context, without reading first. A version conflict returns the current data. When
 a call returns, the context has what was written, or what was found instead.
+
+`compare_and_set` is Kafka's updateLeaderAndIsr, in KafkaZkClient and formerly in ReplicationUtils.
 """
 
 from __future__ import annotations
