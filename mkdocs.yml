@@ -41,7 +41,7 @@ plugins:
   - mkdocstrings:
       handlers:
         python:
-          paths: [., chaos, reports]
+          paths: [., chaos, plugins, reports]
           options:
             allow_inspection: false # read the source; the docs environment does not install the package
             extensions: [dataclasses, "docs/site_hooks.py:ForReaders"] # in this order

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -76,3 +77,11 @@ def test_table_cells_are_labelled_and_braces_are_kept(site: Path) -> None:
     assert '<td data-label="Default"><code>{}</code></td>' in campaigns
     assert "assignment strategy, or {name = ..., options}" in campaigns
     assert not (site / "site_hooks.py").exists()
+
+
+def test_the_api_pages_find_their_source_without_an_install() -> None:
+    """`make docs` does not install the package, although the tests' build has it."""
+    (folders,) = re.findall(r"(?m)^ +paths: \[(.+)\]", (ROOT / "mkdocs.yml").read_text())
+    found = {path.name for folder in folders.split(", ") for path in (ROOT / folder).iterdir()}
+    for page in (ROOT / "docs/api").glob("*.md"):
+        assert set(re.findall(r"(?m)^::: (\w+)", page.read_text())) <= found, page
