@@ -324,7 +324,12 @@ def test_the_architecture_names_seven_files_to_read() -> None:
 
 ARCHITECTURE, CONTRIBUTING = ROOT / "ARCHITECTURE.md", ROOT / "CONTRIBUTING.md"
 DEVELOPMENT = sorted((ROOT / "docs/development").glob("*.md"))
-PATH_ROOTS = (ROOT, ROOT / "pytest_kcontroller", ROOT / "pytest_kcontroller/controller")
+PATH_ROOTS = (
+    ROOT,
+    ROOT / "pytest_kcontroller",
+    ROOT / "pytest_kcontroller/controller",
+    ROOT / "chaos/kcontroller_chaos",
+)
 """Directories that paths in these pages may be relative to."""
 
 
