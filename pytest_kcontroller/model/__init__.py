@@ -1,4 +1,4 @@
-"""Frozen values and small helpers that every layer shares. Only text_files.py does I/O."""
+"""Frozen values and small helpers that every layer shares. Only text_files, file_kinds and paths do I/O."""
 
 # The public submodules. `import *` loads them.
 __all__ = [

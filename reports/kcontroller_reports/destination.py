@@ -12,6 +12,7 @@ from pathlib import Path
 
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import paths
 from pytest_kcontroller.model.file_kinds import is_incidental
 
 #: The files of a report. A directory that holds other files, except incidental ones, is never replaced.
@@ -50,10 +51,10 @@ def _check_names(names: Iterable[str], where: str) -> None:
 def _check_local(out: Path) -> None:
     hint = "choose another directory with -o"
     try:
-        if os.path.lexists(out) and not out.is_dir():
+        if os.path.lexists(out) and not paths.is_dir(out):
             raise UsageError("not a directory or a link to one", where=str(out), hint=hint)
-        parts = {entry.name for entry in out.iterdir()} if out.exists() else set[str]()
-        parent = next(folder for folder in (out.absolute(), *out.absolute().parents) if folder.exists())
+        parts = {entry.name for entry in out.iterdir()} if paths.exists(out) else set[str]()
+        parent = next(folder for folder in (out.absolute(), *out.absolute().parents) if paths.exists(folder))
     except OSError as error:
         raise UsageError(f"cannot list this directory ({error.strerror})", where=str(out), hint=hint) from None
     _check_names(parts, str(out))

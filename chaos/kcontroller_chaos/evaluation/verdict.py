@@ -54,6 +54,7 @@ from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run, kcontroller_invariants
 from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from pytest_kcontroller.errors import KControllerError, UsageError
+from pytest_kcontroller.model import paths
 from pytest_kcontroller.model.history import RunAudited, RunEnded, RunFailed, RunStarted
 
 
@@ -69,7 +70,7 @@ def evaluate_run(
     directory = RunDirectory.open(run)
     log_error = None
     try:  # a simulated ZooKeeper writes its history itself and has no log to import
-        if not (directory.history / f"{ZOOKEEPER}.jsonl").exists() or any(directory.zookeeper.rglob("log.*")):
+        if not paths.exists(directory.history / f"{ZOOKEEPER}.jsonl") or any(directory.zookeeper.rglob("log.*")):
             import_txn_log(run, directory.start)
     except (KControllerError, OSError, KeyError, ValueError) as error:
         log_error = str(error)
@@ -121,7 +122,7 @@ def select_recorded(directory: RunDirectory, available: Sequence[Invariant]) -> 
 
 
 def _read_schedule(path: Path) -> list[dict[str, Any]]:
-    actions = list(read_actions(path)) if path.exists() else []
+    actions = list(read_actions(path)) if paths.exists(path) else []
     for where, action in actions:
         if invalid := [name for name in ("id", "what") if not isinstance(action.get(name), str)]:
             raise UsageError(f"`{invalid[0]}` must be a string", where=where, hint=SCHEDULE_HINT)

@@ -35,7 +35,7 @@ from typing import Any
 from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, legacy_invariants, upgrade_document
 from pytest_kcontroller.errors import UsageError, writing
-from pytest_kcontroller.model import file_kinds
+from pytest_kcontroller.model import file_kinds, paths
 from pytest_kcontroller.runtime.platforms import file_name
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -172,7 +172,7 @@ def new_run_document(
     }
 
 
-def probe_path(path: Path, test: Callable[[Path], bool] = Path.exists) -> bool:
+def probe_path(path: Path, test: Callable[[Path], bool] = paths.exists) -> bool:
     """Returns `test(path)`. Raises UsageError if a parent directory is inaccessible or a name is too long."""
     try:
         return test(path)

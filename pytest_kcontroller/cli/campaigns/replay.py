@@ -50,11 +50,12 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.history.rundir import probe_path
     from kcontroller_chaos.search import RunSpec, StoredRun
     from pytest_kcontroller.cli.campaigns.batch import Batch
+    from pytest_kcontroller.model import paths
 
     arguments.check_minimums(args, times=1)
     arguments.check_seed(args.seed, "--seed")
     stored = None
-    if probe_path(args.what, Path.is_dir):
+    if probe_path(args.what, paths.is_dir):
         options = {"seed": "seed", "backend": "backend", "kafka-release": "Kafka release", "plugin": "plugins"}
         options |= {"selector": "selectors", "assignment": "assignment strategy"}
         options |= {"zookeeper": "ZooKeeper", "zookeeper-image": "ZooKeeper image", "controllers": "controllers"}

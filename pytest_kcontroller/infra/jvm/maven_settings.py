@@ -9,6 +9,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from pytest_kcontroller.infra.jvm.environment import OPTION_VARIABLES
+from pytest_kcontroller.model import paths
 
 _SETTINGS_OPTION = re.compile(
     r"""(?:^|[\s"'=])(-g?s(?!erver)|-o\b|--offline|--(?:global-|install-)?settings|-Duser\.home|-Dmaven\.conf)"""
@@ -23,7 +24,7 @@ def central_restriction(maven: Path) -> str | None:
             if option := _SETTINGS_OPTION.search(options):
                 return f"{source} changes Maven's settings with {option[1]}"
         for file in _settings_files(maven):
-            if file.exists() and (restriction := _restriction(file)):
+            if paths.exists(file) and (restriction := _restriction(file)):
                 return f"{file} {restriction}"
     except OSError as error:
         return f"Maven's settings cannot be read: {error}"

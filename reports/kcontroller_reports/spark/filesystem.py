@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import paths
 
 _URL = re.compile(r"(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*)://(?P<authority>[^/]*)(?P<path>.*)", re.DOTALL)
 _WITHOUT_HOST = re.compile(r"\A(file|hdfs|viewfs|s?webhdfs|s3a?|gs|abfss?|wasbs?):/(?!/)", re.IGNORECASE)
@@ -100,14 +101,14 @@ class Location:
     def exists(self) -> bool:
         with self._errors("read"):
             if self.local:
-                return self.local.exists()
+                return paths.exists(self.local)
             files, path = self._hadoop()
             return bool(files.exists(path))
 
     def is_dir(self) -> bool:
         with self._errors("read"):
             if self.local:
-                return self.local.is_dir()
+                return paths.is_dir(self.local)
             files, path = self._hadoop()
             return bool(files.isDirectory(path))
 
@@ -119,8 +120,8 @@ class Location:
             else:
                 files, path = self._hadoop()
                 hadoop = _context()._jvm.org.apache.hadoop.fs
-                paths = hadoop.FileUtil.stat2Paths(_array_of(hadoop.FileStatus, files.listStatus(path)))
-                names = [text.rpartition("/")[2] for text in strings(paths)]
+                listed = hadoop.FileUtil.stat2Paths(_array_of(hadoop.FileStatus, files.listStatus(path)))
+                names = [text.rpartition("/")[2] for text in strings(listed)]
         return [self / name for name in sorted(names)]
 
     def read_bytes(self) -> bytes:

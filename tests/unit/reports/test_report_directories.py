@@ -12,7 +12,7 @@ import pytest
 from kcontroller_reports.destination import _replace, check_output
 from kcontroller_reports.inputs.scan import find_runs
 from kcontroller_reports.spark.filesystem import Location
-from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.errors import KControllerError, UsageError
 
 PARTS = ("junit.xml", "report.html", "report.md", "summary.json")
 NOBODY = 65534
@@ -75,6 +75,14 @@ def test_unreadable_history_is_not_reported_as_missing(place: Path, mode: int) -
     found = find_runs([place])
     assert [one.read_error for one in found.places] == ["history cannot be read (Permission denied)"]
     assert found.remarks == ()
+
+
+def test_inaccessible_part_of_a_store_is_not_taken_for_missing(place):
+    (place / "store" / "runs").mkdir(parents=True)
+    closed(place / "store")
+    with pytest.raises(KControllerError, match="Permission denied"):
+        Location.of(place / "store" / "runs").exists()
+    assert not Location.of(place / "other" / "runs").exists()
 
 
 # --- output ---
