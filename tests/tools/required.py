@@ -11,6 +11,13 @@ from typing import NoReturn
 
 import pytest
 
+from pytest_kcontroller.runtime.platforms import LINUX
+
+
+def needs_linux(feature: str) -> pytest.MarkDecorator:
+    """Skips a test on other systems, and on their imitations (tests/tools/other_systems)."""
+    return pytest.mark.skipif(not LINUX, reason=f"{feature} needs Linux")
+
 
 def skip_or_fail(name: str, reason: str) -> NoReturn:
     """Skips the test, or fails it if `name` is required."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shlex
 import shutil
-import subprocess
 from importlib.resources import files
 
 import pytest
@@ -15,6 +14,7 @@ from kcontroller_reports.output.overview import overview_text
 from kcontroller_reports.report import write_report
 from tests.docs.pages import ROOT, blocks
 from tests.tools import schemas
+from tests.tools.git import git
 from tests.tools.programs import run_kcontroller
 
 pytestmark = pytest.mark.slow
@@ -32,14 +32,9 @@ three = { cluster.racks = { 0 = "a", 1 = "b", 2 = "c" } }
 MESSAGE = "AssertionError: a demoted broker leads"
 
 
-def git(project, *arguments):
-    identity = ["-c", "user.name=a", "-c", "user.email=a@example.org", "-c", "commit.gpgsign=false"]
-    return subprocess.check_output(["git", *identity, *arguments], cwd=project, text=True).strip()
-
-
 def commit(project):
-    git(project, "add", "demote.py", "deep.toml")
-    git(project, "commit", "--allow-empty", "-m", "Change")
+    git("-C", project, "add", "demote.py", "deep.toml")
+    git("-C", project, "commit", "--allow-empty", "-m", "Change")
 
 
 def run_night(project, file, out, seeds="1,6"):
@@ -54,8 +49,8 @@ def project(tmp_path_factory):
     selector = (ROOT / "docs/examples/demote/demote.py").read_text()
     (project / "demote.py").write_text(selector)
     (project / "deep.toml").write_text(CAMPAIGN)
-    git(project, "init", "-b", "main")
-    git(project, "remote", "add", "origin", "git@github.com:team/demote.git")
+    git("-C", project, "init", "-b", "main")
+    git("-C", project, "remote", "add", "origin", "git@github.com:team/demote.git")
     commit(project)
     assert run_night(project, "deep.toml", "broken/1") == 0
 
@@ -86,7 +81,7 @@ def reports(spark, project):
 @pytest.mark.parametrize("night", ["broken", "absent"])
 def test_one_failure_leads_with_its_message_range_and_command(project, reports, night):
     report = reports[night]
-    good, bad = git(project, "rev-parse", "HEAD~3", "HEAD~1").split()
+    good, bad = git("-C", project, "rev-parse", "HEAD~3", "HEAD~1").split()
     (failure,) = report.overview.failures
     assert failure.title == "selector-results-valid: the plugin demote broke its own rule"
     assert failure.links[0][1] == f"https://github.com/team/demote/compare/{good}...{bad}"
@@ -100,7 +95,7 @@ def test_one_failure_leads_with_its_message_range_and_command(project, reports, 
 @pytest.mark.parametrize("night", ["broken", "absent"])
 def test_the_command_needs_only_a_clone_and_the_report(project, reports, night, tmp_path):
     folder = reports[night].page.parent
-    git(project, "clone", ".", str(tmp_path / "clone"))
+    git("-C", project, "clone", ".", str(tmp_path / "clone"))
     shutil.copytree(folder, tmp_path / "clone" / folder.name)
     command = reports[night].overview.failures[0].command
 

@@ -42,10 +42,11 @@ def _caller():
 
 
 class _Sys(ModuleType):
-    @property
-    def platform(self):
-        """Libraries get the real value: they would load extension modules that exist only on the other system."""
-        return PLATFORM if _caller().startswith(PROJECT_MODULES) else vars(self)["platform"]
+    def __getattribute__(self, name):  # Python 3.14 can bypass a property of a module
+        """Libraries get the real platform: they would load extension modules that exist only on the other system."""
+        if name == "platform" and _caller().startswith(PROJECT_MODULES):
+            return PLATFORM
+        return super().__getattribute__(name)
 
 
 def _hide_proc_and_prctl(event, arguments):
@@ -104,6 +105,8 @@ def _remove(names_by_module):
 
 
 _remove(LINUX_ONLY)
+if hasattr(os, "process_cpu_count"):
+    os.process_cpu_count = os.cpu_count  # as on any system without affinity masks
 selectors.DefaultSelector = selectors.PollSelector
 sys.addaudithook(_hide_proc_and_prctl)
 if PLATFORM == "darwin":

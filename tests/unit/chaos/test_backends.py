@@ -27,6 +27,7 @@ from pytest_kcontroller.infra.proxy.server_choice import (
     ServerChoice,
     configured_server,
 )
+from tests.tools.required import needs_linux
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 20\nseeds = "1"\n\n[cluster]\nnodes = 3\n\n'
 
@@ -99,6 +100,7 @@ def no_proxies_named(monkeypatch: pytest.MonkeyPatch) -> None:
         (CHOICE_VARIABLE, "path", "a local Toxiproxy binary"),
     ],
 )
+@needs_linux("the docker backend")
 def test_docker_rejects_a_proxy_server_outside_its_network(
     variable: str, value: str, other: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -120,12 +122,14 @@ def test_docker_ignores_a_toxiproxy_binary_on_the_path(tmp_path: Path, monkeypat
     assert (configured_server(), proxy_server_choice()) == (ServerChoice("path", str(binary)), ServerChoice("embedded"))
 
 
+@needs_linux("the docker backend")
 def test_rejects_kafka_brokers_in_docker_before_anything_starts(tmp_path: Path) -> None:
     with pytest.raises(NotOnThisBackend, match="Apache Kafka brokers cannot run in Docker containers"):
         asyncio.run(RealCluster.start(ClusterSettings(), tmp_path, host=DockerHost(), kind=KafkaNodes))
     assert not any(tmp_path.iterdir())
 
 
+@needs_linux("a user's service")
 def test_rejects_a_program_on_the_wrong_host(tmp_path: Path) -> None:
     for image, host in (("", DockerHost()), ("serve:1", LocalHost())):
         settings = ClusterSettings(program=Program(command=("serve", "{zk}"), image=image))

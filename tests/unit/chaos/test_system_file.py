@@ -14,7 +14,8 @@ from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.history import PROCESS_EXITED
 
 HEAD = '[campaign]\nname = "mine"\nduration_s = 20\n'
-SYSTEM = f"[system]\ncommand = '{sys.executable} -c pass --zk {{zk}} --id {{id}}'\n"
+PYTHON = f'"{sys.executable}"'  # the path may have a space
+SYSTEM = f"[system]\ncommand = '{PYTHON} -c pass --zk {{zk}} --id {{id}}'\n"
 FAULT = '[[faults]]\nkind = "pause"\ntarget = "owner-of:/my/leader"\nat_s = 2\n'
 
 
@@ -200,15 +201,15 @@ def test_peer_placeholder_enables_link_faults(tmp_path: Path, place: str) -> Non
 
 
 def test_other_braces_in_the_command_are_kept(tmp_path: Path) -> None:
-    command = f"[system]\ncommand = '''{sys.executable} '{{\"a\": {{1}}}}' ${{HOME}} {{{{id}}}} {{zk}}'''\n"
+    command = f"[system]\ncommand = '''{PYTHON} '{{\"a\": {{1}}}}' ${{HOME}} {{{{id}}}} {{zk}}'''\n"
     assert loaded(tmp_path, command).program is not None
-    filters = f"[system]\ncommand = '{sys.executable} \"{{port: 9}}\" {{id}} {{zk}}'\n"
+    filters = f"[system]\ncommand = '{PYTHON} \"{{port: 9}}\" {{id}} {{zk}}'\n"
     assert loaded(tmp_path, filters).program is not None
 
 
 def test_quoted_shell_operators_are_arguments(tmp_path: Path) -> None:
     words = "-d ';' -e \"> 5\" a\\>b \\| {zk}"
-    program = loaded(tmp_path, f"[system]\ncommand = '''{sys.executable} {words}'''\n").program
+    program = loaded(tmp_path, f"[system]\ncommand = '''{PYTHON} {words}'''\n").program
     assert program is not None and program.command[1:] == ("-d", ";", "-e", "> 5", "a>b", "|", "{zk}")
 
 

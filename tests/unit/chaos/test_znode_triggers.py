@@ -20,7 +20,8 @@ from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 
 HEAD = '[campaign]\nname = "znodes"\nduration_s = 6\n'
-SYSTEM = f"[system]\ncommand = '{sys.executable} -c pass {{zk}}'\n"
+PYTHON = f'"{sys.executable}"'  # the path may have a space
+SYSTEM = f"[system]\ncommand = '{PYTHON} -c pass {{zk}}'\n"
 LOG: list[tuple[int, str, tuple[Op, ...]]] = [
     (1, "create", (Op(type="create", path="/a/leader", ephemeral=True),)),
     (2, "multi", (Op(type="error", code=0), Op(type="error", code=-110))),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -36,13 +37,13 @@ def test_table_shows_the_schedule_of_the_seed(capsys: pytest.CaptureFixture[str]
     assert [row.split()[0] for row in rows] == [f"{(action.at_us or 0) / 1e6:.3f}" for action in actions]
     column = output[head].index("ACTION")
     assert [row[column:].split()[0] for row in rows] == [action.kind for action in actions], "the columns are aligned"
-    assert output[-1] == f"To run it: kcontroller campaign run {SMOKE} --seeds 7"
+    assert output[-1] == f"To run it: kcontroller campaign run {shlex.quote(str(SMOKE))} --seeds 7"
 
 
 def test_sim_only_campaign_suggests_the_sim_backend(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["campaign", "plan", str(CAMPAIGNS / "explore.toml"), "--seed", "7"]) == 0
     last = capsys.readouterr().out.splitlines()[-1]
-    assert last.endswith(f"{CAMPAIGNS / 'explore.toml'} --seeds 7 --backend sim")
+    assert shlex.split(last)[-5:] == [str(CAMPAIGNS / "explore.toml"), "--seeds", "7", "--backend", "sim"]
 
 
 def test_suggested_command_has_all_needed_options(

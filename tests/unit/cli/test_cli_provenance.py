@@ -11,6 +11,7 @@ import pytest
 from kcontroller_chaos.runner.provenance import MAX_ANCESTORS, missing_commit_warning, provenance, web_url
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
+from tests.tools.git import git
 
 SHA = "ab" * 20
 COMMIT_URL, JOB_URL = f"https://github.com/o/r/commit/{SHA}", "https://ci.example/7"
@@ -20,11 +21,6 @@ COMMIT_URL, JOB_URL = f"https://github.com/o/r/commit/{SHA}", "https://ci.exampl
 def outside_a_checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("GIT_CEILING_DIRECTORIES", str(tmp_path.parent))
-
-
-def git(*arguments: str) -> str:
-    identity = ("-c", "user.name=dev", "-c", "user.email=dev@example.org", "-c", "commit.gpgsign=false")
-    return subprocess.run(["git", *identity, *arguments], check=True, capture_output=True, text=True).stdout.strip()
 
 
 @pytest.mark.parametrize(
@@ -65,9 +61,17 @@ def test_variables_give_the_commit_without_git(
     found = provenance()
     assert (found["commit"], found["commit_url"], found["job_url"]) == (SHA, commit_url, job_url)
     assert (found["branch"], found["ancestors"]) == (None, "")
+    assert "found no commit" not in missing_commit_warning()
+
+
+@pytest.mark.slow
+def test_no_warning_outside_a_checkout_if_git_is_installed(monkeypatch):
+    git("version")
+    monkeypatch.setenv("GITHUB_SHA", SHA)
     assert not missing_commit_warning()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("commit", [SHA, ""])
 def test_warning_quotes_git_if_it_refuses_the_checkout(commit, monkeypatch):
     git("init")
@@ -85,12 +89,14 @@ def test_missing_git_is_named_only_where_a_history_is_expected(in_ci, tmp_path, 
     assert ("git is not on the PATH" in missing_commit_warning()) == in_ci
 
 
+@pytest.mark.slow
 def test_new_repository_is_not_called_unreadable(monkeypatch):
     git("init")
     monkeypatch.setenv("KC_COMMIT", SHA)
     assert not missing_commit_warning()
 
 
+@pytest.mark.slow
 def test_git_precedes_the_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GITHUB_SHA", SHA)
     monkeypatch.setenv("GIT_COMMITTER_DATE", "2026-03-01T02:00:00Z")
@@ -103,6 +109,7 @@ def test_git_precedes_the_service(monkeypatch: pytest.MonkeyPatch) -> None:
     assert found["commit_url"] == f"https://github.com/o/r/commit/{head}"
 
 
+@pytest.mark.slow
 def test_a_run_records_its_branch_and_the_ancestors_that_the_clone_has(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -137,6 +144,7 @@ def test_a_run_records_its_branch_and_the_ancestors_that_the_clone_has(
     assert recorded(Path.cwd()) == (None, {root})
 
 
+@pytest.mark.slow
 def test_the_number_of_recorded_ancestors_is_limited() -> None:
     git("init", "-b", "main")
     stream = "commit refs/heads/main\ncommitter dev <dev@example.org> 1 +0000\ndata 0\n" * (MAX_ANCESTORS + 5)

@@ -12,6 +12,7 @@ from pytest_kcontroller import cli
 from pytest_kcontroller.cli.environment.node import _connect_string
 from pytest_kcontroller.cli.parser import COMMA_LISTS, OVERRIDABLE
 from pytest_kcontroller.cli.placement.brokers import combine_brokers
+from tests.tools.required import needs_linux
 
 PARSER = cli._parser(cli._commands())
 SINGLE = {
@@ -104,6 +105,7 @@ def test_the_last_list_wins_only_if_the_lists_cannot_add_up(combine, values, res
     assert (f"instead of '{values[0]}'" in capsys.readouterr().err) == noted
 
 
+@needs_linux("recording Kafka's controller")
 def test_conform_takes_its_default_seeds_for_an_empty_list(tmp_path, capsys):
     cli.main(["conform", "--against", f"jars:{tmp_path}/missing", "--seeds", "", "--out", str(tmp_path)])
     note, error = capsys.readouterr().err.split("\n", 1)

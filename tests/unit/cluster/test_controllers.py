@@ -16,6 +16,7 @@ from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.fixtures.cluster import marker
 from pytest_kcontroller.fixtures.options import KcSettings
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition
+from tests.tools.required import needs_linux
 
 
 def options(backend, release=""):
@@ -85,6 +86,7 @@ def test_other_releases_are_rejected(release):
         (ClusterSettings(selectors={"offline": "least-loaded"}), KafkaNodes, "set `controllers = 2`"),
     ],
 )
+@needs_linux("the kafka backend")
 def test_nothing_starts(settings, kind, message, tmp_path):
     with pytest.raises(NotOnThisBackend, match=message):
         asyncio.run(RealCluster.start(settings, tmp_path, kind=kind))

@@ -12,6 +12,7 @@ import pytest
 from pytest_kcontroller.cluster.capabilities import PEERS
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program, substitute
 from pytest_kcontroller.cluster.program.templates import MAX_TEMPLATE_BYTES
+from tests.tools.required import needs_linux
 
 VALUES = {"zk": "zk:1", "id": 2, "port": 7, "port:pg": 8, "dir": "/d", "peer:1": "p:1"}
 
@@ -21,6 +22,7 @@ def with_template(directory: Path, data: bytes, command: str = "true {zk}") -> P
     return parse_program(command, directory=str(directory), templates=["my.yml"], ports=["pg"], nodes=3)
 
 
+@needs_linux("a user's service")
 def test_placeholders_in_a_template_count_as_used(tmp_path: Path) -> None:
     program = with_template(tmp_path, b"hosts: {zk}\nconnect: {advertise:pg}\n", "true")
     assert [program.uses(name) for name in ("zk", "advertise:pg", "advertise:NAME", "advertise")] == [True] * 3 + [

@@ -9,6 +9,7 @@ import pytest
 
 from pytest_kcontroller.cluster.network.sockets import ESTABLISHED, LISTEN, End, Socket, ip_sockets, socket_inodes
 from pytest_kcontroller.cluster.nodes.program.traffic import attribute
+from tests.tools.required import needs_linux
 
 TIME_WAIT, CLOSE_WAIT = 0x6, 0x8
 OWNERS = {10: 0, 11: 0, 20: 1}
@@ -60,6 +61,7 @@ def test_a_socket_whose_peer_has_closed_is_not_open() -> None:
 
 
 @pytest.mark.parametrize("host", ["127.0.0.2", "::1", "::ffff:127.0.0.1"])
+@needs_linux("reading the socket tables")
 def test_the_tables_have_the_sockets_of_this_process(host: str) -> None:
     try:
         server = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)

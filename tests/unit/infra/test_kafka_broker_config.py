@@ -16,6 +16,7 @@ from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.kafka.broker import internal_topic_settings
 from pytest_kcontroller.infra.kafka.config import find_ignored
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
+from tests.tools.required import needs_linux
 
 KAFKA = backends.with_releases()
 PLUGIN = {"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}
@@ -103,6 +104,7 @@ def test_workload_needs_its_records(broker: str, topic: str, valid: bool) -> Non
             spec.load_campaign()
 
 
+@needs_linux("the kafka backend")
 def test_option_overrides_campaign_key_and_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(RELEASE_VARIABLE, "3.0.2")
     spec = RunSpec(campaign=f'{HEAD}[cluster]\nkafka_release = "2.8.2"\n', backend=KAFKA.name)

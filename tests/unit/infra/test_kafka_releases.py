@@ -17,6 +17,7 @@ from pytest_kcontroller.infra.jvm.fetchers import pom
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.kafka.releases import TABLE, artifacts, check_log_dirs, check_release
 from pytest_kcontroller.infra.kafka.tools import main_class
+from tests.tools.required import needs_linux
 
 
 def test_each_release_has_its_extra_jars() -> None:
@@ -38,6 +39,7 @@ def test_each_release_has_its_extra_jars() -> None:
 
 
 @pytest.mark.parametrize("version", ["0.10.2.2", "0.11.0.3"])
+@needs_linux("the kafka backend")
 def test_rejects_several_log_dirs_before_kafka_1_0(
     version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -17,6 +17,7 @@ from pytest_kcontroller.infra.kafka.broker import BrokerFiles
 from pytest_kcontroller.infra.kafka.inspection import broker_jar, check_available, check_log_dirs, digest
 from pytest_kcontroller.infra.kafka.sources import parse_source, with_properties
 from pytest_kcontroller.node.properties import parse_properties, read_properties
+from tests.tools.required import needs_linux
 
 CAMPAIGN = """
 [campaign]
@@ -147,6 +148,7 @@ def test_a_release_has_a_digest_if_the_user_supplies_its_jars(tmp_path: Path, mo
     assert digest(parse_source("3.9.1")) != before
 
 
+@needs_linux("the kafka backend")
 def test_a_variant_chooses_the_source() -> None:
     spec, variant = RunSpec(campaign=CAMPAIGN.format("2.8.2"), backend="sim"), {"kafka_release": "command:true"}
     with pytest.raises(UsageError, match="no effect on backend sim"):

@@ -9,6 +9,7 @@ import pytest
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker import locality
 from pytest_kcontroller.infra.docker.diagnosis import ADDRESS_VARIABLE
+from tests.tools.required import needs_linux
 
 pytest.importorskip("docker")
 
@@ -68,6 +69,7 @@ def test_the_backend_rejects_another_machine_and_names_the_runner(route):
         locality.require_local_engine()
 
 
+@needs_linux("a local engine")
 def test_docker_desktop_is_local_only_inside_its_virtual_machine(monkeypatch):
     monkeypatch.setattr(locality, "_is_engine_process", lambda pid: True)
     monkeypatch.setenv("DOCKER_HOST", SOCKET)

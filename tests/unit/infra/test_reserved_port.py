@@ -12,6 +12,9 @@ import pytest
 
 from pytest_kcontroller.infra.zookeeper import ports
 from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
+from tests.tools.required import needs_linux
+
+pytestmark = needs_linux("reserving a TCP port on every address")
 
 IP_LOCAL_PORT_RANGE = 51
 """Linux 6.3: limits the range from which the kernel picks this socket's port."""

@@ -12,6 +12,7 @@ from kcontroller_chaos.search.compared_variants import variant_spec
 from kcontroller_chaos.search.executor import Executor
 from pytest_kcontroller.errors import UsageError
 from tests.tools.histories.service_runs import CAMPAIGN, Service, limit, summary
+from tests.tools.required import needs_linux
 
 
 def outcomes(verdicts):
@@ -168,6 +169,7 @@ def test_a_limit_for_a_service_is_rejected_without_one():
         RunSpec(campaign='[campaign]\nname = "c"\nduration_s = 5\n[thresholds]\nmax_respawns = 0\n').check()
 
 
+@needs_linux("a user's service")
 def test_a_variant_changes_the_system():
     spec = RunSpec(campaign=CAMPAIGN)
     changed = variant_spec(spec, spec.load_campaign(), {"env.FAST": True, "system.respawn": False}, "variant B")
@@ -178,6 +180,7 @@ def test_a_variant_changes_the_system():
             variant_spec(spec, spec.load_campaign(), invalid, "variant B")
 
 
+@needs_linux("a user's service")
 def test_a_comparison_reports_failovers_that_finish_in_neither_variant():
     class Built(Executor):
         def run(self, specs):
