@@ -43,6 +43,14 @@ together() {
   return "$status"
 }
 
+# pytest only lists deprecations, so that a new release of a library cannot fail a newcomer (pyproject.toml).
+reject_deprecations() {
+  local found
+  found=$(grep -Ei '^  [^ ].*:[0-9]+: \w*((Deprecation|Future|RemovedIn\w+)Warning: |Warning: .*deprecat)' "$log") || return 0
+  sort --unique <<<"$found" | sed 's/^ /FAILED deprecation:/'
+  return 1
+}
+
 # Repeats the skips and the first lines of each failure, because a CI system may show only the end of the output.
 summarize_steps() {
   echo "== summary"

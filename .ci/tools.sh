@@ -183,6 +183,7 @@ require_test_tools() {
     installers+=(build_toxiproxy)
     KC_TEST_REQUIRE+=,go
   fi
+  ! have git || KC_TEST_REQUIRE+=,git
   ! have npm || KC_TEST_REQUIRE+=,node
   ! have micromamba || export TOX_OVERRIDE=testenv:suite.base_python=$optimized/bin/python
   installers+=(install_wheel)

@@ -1,0 +1,74 @@
+# Sourced by .ci/run: sets up a machine that differs from a maintainer's, for the README's two commands.
+#
+# The source has no .git and a space in its path. The user is ordinary, and has no git, Java or Docker engine.
+
+newcomer_python=3.14
+newcomer_id=54321 # needs no account
+newcomer=
+
+# as_newcomer COMMAND...
+as_newcomer() {
+  local as_user=()
+  [[ $(id -u) != 0 ]] || as_user=(setpriv --reuid "$newcomer_id" --regid "$newcomer_id" --clear-groups)
+  (
+    cd "$newcomer/home/source archive"
+    unset JAVA_HOME USER LOGNAME "${!XDG_@}"
+    without_docker "${as_user[@]}" env HOME="$newcomer/home" PATH="$newcomer/bin" "$@"
+  )
+}
+
+# copy_source DIRECTORY: includes changes that are not committed.
+copy_source() {
+  mkdir -p "$1"
+  tar --create --exclude .git --exclude-from <(sed 's#/$##; s#^/#./#' .gitignore) . | tar --extract --directory "$1"
+}
+
+link_system_programs() {
+  mkdir "$newcomer/bin"
+  ln --symbolic --force /usr/bin/* "$newcomer/bin"
+  rm -f "$newcomer"/bin/{git,java,mvn,docker,python}*
+}
+
+# use_python PROGRAM: fails unless the newcomer can create a virtual environment with it.
+use_python() {
+  local program
+  program=$("$1" -c 'import os, sys; print(os.path.realpath(sys.executable))' 2>/dev/null) || return 1
+  as_newcomer "$program" -c 'import venv, ensurepip' 2>/dev/null || return 1
+  printf '#!/bin/sh\nexec %q "$@"\n' "$program" >"$newcomer/bin/python3"
+  chmod 755 "$newcomer/bin/python3"
+}
+
+use_newest_python() {
+  local program
+  for program in $(type -aP python3.{15..11}); do
+    if use_python "$program"; then return 0; fi
+  done
+  return 1
+}
+
+install_newcomer_python() {
+  if use_python "python$newcomer_python"; then return 0; fi
+  if have micromamba && create_python "$newcomer/python" "$newcomer_python"; then
+    use_python "$newcomer/python/bin/python"
+    return
+  fi
+  if ! use_newest_python; then
+    install python3-venv
+    use_newest_python
+  fi
+  echo "== Python $newcomer_python cannot be installed: the two commands run on $(as_newcomer python3 --version)"
+}
+
+# The directory is outside the checkout, which only its owner may be able to read.
+set_up_newcomer() {
+  newcomer=$(mktemp -d)
+  chmod 755 "$newcomer"
+  copy_source "$newcomer/home/source archive"
+  [[ $(id -u) != 0 ]] || chown --recursive "$newcomer_id:$newcomer_id" "$newcomer/home"
+  link_system_programs
+  install_newcomer_python
+}
+
+remove_newcomer() {
+  [[ -z $newcomer ]] || rm -rf --one-file-system "$newcomer"
+}
