@@ -27,7 +27,7 @@ LEGACY = DATA / "schema-1-release-0.1.0"
 CURRENT = DATA / f"schema-{SCHEMA}"
 FORMAT = DATA / f"schema-{SCHEMA}.txt"
 RUNS = sorted(path.parent for path in DATA.glob("*/run.json"))
-RELEASED_SCHEMAS = {"0.1.0": 1, "0.2.0": 2, "0.3.0": 4, "0.4.0": 6, "0.5.0": 8, "0.6.0": 10, "0.7.0": 12}
+RELEASED_SCHEMAS = {"0.1.0": 1, "0.2.0": 2, "0.3.0": 4, "0.4.0": 6, "0.5.0": 8, "0.6.0": 10, "0.7.0": 12, "0.8.0": 13}
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
     "0.4.0": dict.fromkeys(("drain", "durable", "explore", "records"), "held")
@@ -43,13 +43,15 @@ RELEASED_VERDICTS = {
     | {"KAFKA-14140": "violated"},
     "0.7.0": dict.fromkeys(("controlled", "judged", "noted", "plugins"), "held")
     | dict.fromkeys(("declined", "own-rules", "strict"), "violated"),
+    "0.8.0": dict.fromkeys(("controlled", "plugins", "triggered"), "held")
+    | dict.fromkeys(("accepted", "ranked", "strict"), "violated"),
 }
 """The archive of a release has one complete run of each of these campaigns.
 
 The archives of 0.4.0 and 0.6.0 also have `election.py`, the program of their kazoo runs. That of 0.4.0 has a recording in
 `conformance`, and its `zombie` run has a shrunk campaign and a regression test. `smoke` of 0.6.0 has chosen plugins.
-That of 0.7.0 has `team_rules.py`, the plugin of `own-rules`. Its `controlled` ran on Kafka's brokers, and `declined` has an
-`[[expected]]` entry.
+That of 0.7.0 has `team_rules.py`, the plugin of `own-rules`, and that of 0.8.0 has `team_ranks.py`, the plugin of `ranked`.
+`controlled` ran on Kafka's brokers. `declined` and `accepted` have an `[[expected]]` entry.
 """
 
 _FREE_FORM = (

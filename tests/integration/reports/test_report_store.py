@@ -29,6 +29,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import store_writers, stored_runs, stored_stores
 from tests.tools.histories.service_runs import Service
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 
@@ -298,7 +299,7 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
 
 @pytest.mark.parametrize(
     ("version", "added", "stored"),
-    [("0.5.0", 5, 12), pytest.param("0.6.0", 6, 13, marks=pytest.mark.exhaustive), ("0.7.0", 3, 9)],
+    [("0.5.0", 5, 12), exhaustive("0.6.0", 6, 13), exhaustive("0.7.0", 3, 9), ("0.8.0", 1, 8)],
 )
 @pytest.mark.fixed_times("it only reads stored runs")
 def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark, tmp_path, version, added, stored):

@@ -40,6 +40,7 @@ from tests.tools.stored_runs import (
     stored_events,
     unpacked,
 )
+from tests.tools.tiers import exhaustive_except
 
 RELEASED = [
     pytest.param(f"{version}/{name}", marks=() if name == "smoke" or name.startswith("KAFKA") else pytest.mark.slow)
@@ -68,7 +69,8 @@ def released_run(request, monkeypatch):
     (run,) = (unpacked(version, Path(version)) / name).iterdir()
     monkeypatch.syspath_prepend(Path(version).absolute())
     yield run
-    sys.modules.pop("team_rules", None)  # each test has its own copy of this plugin
+    for plugin in Path(version).glob("*.py"):
+        sys.modules.pop(plugin.stem, None)  # each test has its own copy
 
 
 def copy_of(stored):
@@ -202,11 +204,7 @@ def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "run",
-    [pytest.param(path, id=path.name) for path in RUNS],
-    indirect=True,
-)
+@pytest.mark.parametrize("run", exhaustive_except(RUNS, LEGACY, CURRENT), ids=lambda path: path.name, indirect=True)
 def test_shrinking_leaves_the_fault_that_causes_the_violation(run, monkeypatch):
     if load(run / "run.json")["schema"] != SCHEMA:  # one run is enough to test the new worker, which costs a second
         monkeypatch.setattr(search, "LocalExecutor", lambda: contextlib.nullcontext(search.InProcessExecutor()))
