@@ -31,7 +31,7 @@ OPTIONAL = ("cramjam",)
 OWN_PACKAGES = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos")
 """This project's packages. They are located by import, since an editable install keeps them elsewhere."""
 NOT_NEEDED = ("pytest", "toxiproxy-python")
-"""Dependencies that are left out of the image unless the project asks for them."""
+"""Dependencies that are left out of the image unless the project asks for them. A conftest.py implies pytest."""
 REQUIREMENTS_VARIABLE = "KCONTROLLER_NODE_REQUIREMENTS"
 VARIABLE_PREFIX = "env:"
 
@@ -70,9 +70,11 @@ def settings_paths() -> list[str]:
 
 
 def dependency_files(plugins: Sequence[str]) -> Files:
-    """Returns the files of dependencies, installed plugins, `plugins` and `requirements()`. Raises UsageError."""
+    """Returns the files of dependencies, installed plugins, plugin modules and `requirements()`. Raises UsageError."""
     names = [point.dist.name for point in entry_points() if point.dist]
     names += [name for name in OPTIONAL if any(importlib.metadata.distributions(name=name))]
+    if any(is_conftest(plugin) or plugin.rpartition(".")[2] == "conftest" for plugin in plugins):
+        names.append("pytest")
     folders = list[Path]()
     for wanted in requirements():
         if wanted.startswith(VARIABLE_PREFIX):
@@ -91,13 +93,8 @@ def dependency_files(plugins: Sequence[str]) -> Files:
         found |= _files_of(distribution)
     found = _with_imported_copies(found)
     for module in plugins:
-        if is_conftest(module):
-            raise UsageError(
-                f"nodes in containers cannot load the hooks of {module}",
-                hint="move the hooks to a module and name it in kc_plugins or --plugin, or use a backend without containers",
-            )
         top = module.partition(".")[0]
-        if top not in OWN_PACKAGES:
+        if top not in OWN_PACKAGES and not is_conftest(module):
             found |= _module(top)
     for folder in folders:
         found |= _folder(folder)

@@ -24,6 +24,7 @@ from pytest_kcontroller.infra.supervision.directories import new_directory
 from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.plugin.importing import is_conftest
+from pytest_kcontroller.plugin.manager import child_environment
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 
 
@@ -38,6 +39,7 @@ class DockerHost(Host):
         self._bridge: Network | None = None
         self._network: ContainerNetwork | None = None
         self._machines = NodeTable[ContainerMachine]()
+        self._import_variables: dict[str, str] = {}
 
     @property
     def network(self) -> ContainerNetwork:
@@ -48,8 +50,10 @@ class DockerHost(Host):
         settings = config.settings
         logs = config.logs
         self._work = work = new_directory(short_temp_dir())
-        # Only built-in nodes need a conftest's hooks, and the image rejects those.
+        # Only built-in nodes need a conftest's hooks.
         plugins = tuple(plugin for plugin in settings.plugins if settings.program is None or not is_conftest(plugin))
+        if any(map(is_conftest, plugins)):  # the image has these files at the same paths
+            self._import_variables = child_environment()
         building = asyncio.create_task(run_in_thread(partial(node_image, plugins), grace_s=0), name="build the image")
         try:
             self._bridge = await Network.start(log=logs / "network.log")
@@ -105,7 +109,7 @@ class DockerHost(Host):
         check_zookeeper_version(await self.zookeeper.version())
 
     def machine(self, node: int) -> Machine:
-        self._machines[node] = ContainerMachine(node, self.network, self.relays.pid)
+        self._machines[node] = ContainerMachine(node, self.network, self.relays.pid, self._import_variables)
         return self._machines[node]
 
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:

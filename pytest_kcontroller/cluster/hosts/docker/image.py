@@ -1,4 +1,4 @@
-"""Builds the node image from a Python base image and the files that contents.py lists, once per base and content."""
+"""Builds the node image from a Python base image and the files that nodes import, once per base and content."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ import tarfile
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
-from pathlib import Path
 from typing import Any, TypeVar
 
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
+from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
 from pytest_kcontroller.cluster.hosts.docker.contents import Files, dependency_files, own_files, with_compiled
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import engine, error_in, pull
@@ -26,6 +26,8 @@ BASE = f"python:{PYTHON}-slim"
 REPOSITORY = "kcontroller-node"
 LABEL = "kcontroller.node"
 INSTALL_DIR = "/opt/kcontroller"
+PROJECT_LAYER = "project.tar"
+"""The files that keep their absolute paths. They are an archive, because COPY would reset the mode of /tmp."""
 BUILD_S = 600
 KEPT = 8
 """This many of the newest images are never removed."""
@@ -57,6 +59,8 @@ def node_image(plugins: Sequence[str]) -> str:
     Raises UsageError, or EnvironmentFailure if there is no engine or the build fails.
     """
     layers = [("dependencies", with_compiled(dependency_files(plugins))), ("own", with_compiled(own_files()))]
+    if project := conftest_files(plugins):
+        layers.append((PROJECT_LAYER, project))
     with engine() as client:
         name = image_name(client, layers)
         if not mark_used(client, name):
@@ -84,7 +88,7 @@ def mark_used(client: Any, name: str) -> bool:
 
 def image_name(client: Any, layers: Sequence[tuple[str, Files]]) -> str:
     """Returns a name derived from all inputs of the build. Raises EnvironmentFailure if the base is unavailable."""
-    digest = hashlib.sha256(f"{_base_id(client)} {PYTHON} {_dockerfile()}".encode())
+    digest = hashlib.sha256(f"{_base_id(client)} {PYTHON} {_dockerfile(layers)}".encode())
     for _, files in layers:
         for name, path in sorted(files.items()):
             if "__pycache__" not in name:
@@ -113,8 +117,9 @@ def _base_id(client: Any) -> str:
         raise _build_error(error, []) from None
 
 
-def _dockerfile() -> str:
+def _dockerfile(layers: Sequence[tuple[str, Files]]) -> str:
     """Returns the Dockerfile, with the rarely changing steps first so that the engine can reuse their layers."""
+    add_project = f"ADD {PROJECT_LAYER} /\n" if PROJECT_LAYER in dict(layers) else ""
     return (
         f"FROM {base()}\n"
         f"RUN {json.dumps(['python3', '-c', _SAME_PYTHON])}\n"
@@ -123,6 +128,7 @@ def _dockerfile() -> str:
         f"COPY dependencies {INSTALL_DIR}\n"
         f"COPY own {INSTALL_DIR}\n"
         f"RUN {json.dumps(['python3', '-c', _COMPILE])}\n"
+        f"{add_project}"
     )
 
 
@@ -194,19 +200,30 @@ def _build_error(error: object, output: Sequence[str]) -> EnvironmentFailure:
     return EnvironmentFailure(message, where=base(), hint=_HINT)
 
 
-def _context(layers: Sequence[tuple[str, Mapping[str, Path]]]) -> io.BytesIO:
-    """Returns the build context. It keeps modification times, which Python uses to validate bytecode."""
-    context = io.BytesIO()
-    with tarfile.open(fileobj=context, mode="w", dereference=True) as tar:  # some installers symlink to their cache
-        text = _dockerfile().encode()
-        info = tarfile.TarInfo("Dockerfile")
-        info.size = len(text)
-        tar.addfile(info, io.BytesIO(text))
-        for layer, files in layers:
-            for name, path in sorted(files.items()):
-                tar.add(path, f"{layer}/{name}", recursive=False, filter=_world_readable)
-    context.seek(0)
-    return context
+def _context(layers: Sequence[tuple[str, Files]]) -> io.BytesIO:
+    """Returns the build context."""
+    generated = {"Dockerfile": _dockerfile(layers).encode()}
+    copied: Files = {}
+    for layer, files in layers:
+        if layer == PROJECT_LAYER:
+            generated[layer] = _archive(files, {}).getvalue()
+        else:
+            copied |= {f"{layer}/{name}": path for name, path in files.items()}
+    return _archive(copied, generated)
+
+
+def _archive(files: Files, generated: Mapping[str, bytes]) -> io.BytesIO:
+    """Returns a tar archive. It keeps modification times, which Python uses to validate bytecode."""
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w", dereference=True) as tar:  # some installers symlink to their cache
+        for name, content in generated.items():
+            info = tarfile.TarInfo(name)
+            info.size = len(content)
+            tar.addfile(info, io.BytesIO(content))
+        for name, path in sorted(files.items()):
+            tar.add(path, name, recursive=False, filter=_world_readable)
+    archive.seek(0)
+    return archive
 
 
 def _world_readable(info: tarfile.TarInfo) -> tarfile.TarInfo:

@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import errno
 import os
+import re
 import signal
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -113,9 +115,12 @@ class ContainerMachine(_InContainer):
     the lifetime of the cluster. A user's program runs under Docker's init process, which forwards the stop signal.
     """
 
-    def __init__(self, node: int, network: ContainerNetwork, relay_pid: int | None) -> None:
+    def __init__(
+        self, node: int, network: ContainerNetwork, relay_pid: int | None, import_variables: Mapping[str, str]
+    ) -> None:
         super().__init__(node, network.work / f"node-{node}")
         self._network = network
+        self._import_variables = import_variables
         if node in network.disks:
             if relay_pid is None:
                 raise EnvironmentFailure("the session relay container, which holds the nodes' disks, has exited")
@@ -150,7 +155,7 @@ class ContainerMachine(_InContainer):
         settings = tuple(dict.fromkeys(settings_paths()))
         return replace(
             container,
-            environment={**passed_variables(), **spec.env},
+            environment={**passed_variables(), **self._import_variables, **spec.env},
             volumes={path: path for path in shared},
             read_only=settings,
             directory=str(current_directory()) if settings else work,  # where relative paths start
@@ -163,11 +168,14 @@ class ContainerMachine(_InContainer):
         return self._container_spec(replace(spec, env=spec.redacted_env)).shell_command + NO_ZOOKEEPER
 
     def start_hint(self, spec: ProcessSpec) -> str:
-        log = spec.log.read_bytes()
+        log = spec.log.read_text(encoding="utf-8", errors="replace")
         setting = f"--node-requirements (pytest: --kc-node-requirements) or ${REQUIREMENTS_VARIABLE}"
-        if b"No module named" in log:
-            return f"add the plugin's dependencies to the node image with {setting}"
-        if spec.builtin and b"the plugin " in log:
+        if spec.builtin and (missing := re.findall(r"No module named '(.+?)'", log)):
+            return (
+                f"the node image lacks the module {missing[-1]}: add its distribution or path with {setting}. "
+                "If only a fixture needs the module, import it inside that fixture"
+            )
+        if spec.builtin and "the plugin " in log:
             return (
                 f"a container has only the files and variables that you name with {setting}, "
                 'as in "policy.json env:ZONE" (docs/guides/plugins.md, Settings)'

@@ -1,0 +1,59 @@
+"""Which of a project's files a conftest.py takes into the node image."""
+
+import pytest
+
+from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
+from pytest_kcontroller.cluster.hosts.docker.contents import dependency_files
+from pytest_kcontroller.plugin.importing import ROOT_VARIABLE
+
+
+@pytest.fixture
+def copied(tmp_path, monkeypatch):
+    """Writes a project, and returns the names of the files that the plugins need."""
+
+    def copied(files, *plugins):
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(text)
+        monkeypatch.setenv(ROOT_VARIABLE, str(tmp_path))
+        monkeypatch.syspath_prepend(tmp_path / "lib")
+        monkeypatch.syspath_prepend(tmp_path / "site-packages")
+        return {file.relative_to(tmp_path).as_posix() for file in conftest_files(plugins).values()}
+
+    return copied
+
+
+def test_imports_are_followed_through_the_project(copied):
+    needed = {
+        "conftest.py": "import os, pytest, kcontroller_plugins, kct_sibling",
+        "kct_sibling.py": "import conftest\ndef rank():\n    from kct_namespace import weights",
+        "lib/kct_namespace/weights.py": "from . import broken",
+        "lib/kct_namespace/broken.py": "def",
+        "nested/conftest.py": "",
+    }
+    others = dict.fromkeys(["test_it.py", "other/conftest.py", "lib/kct_namespace/unused.py"], "")
+    assert copied(needed | others, "conftest.py", "nested/conftest.py") == needed.keys()
+
+
+def test_package_comes_without_hidden_files_and_other_directories(copied):
+    needed = {
+        "suite/__init__.py": "import kct_first",
+        "suite/weights.csv": "",
+        "suite/rules.py": "import kct_second",
+        "suite/inner/__init__.py": "",
+        "suite/inner/conftest.py": "from ..rules import Rule",
+        "kct_first.py": "",
+        "kct_second.py": "",
+    }
+    others = {"suite/.env": "", "suite/runs/run.json": ""}
+    assert copied(needed | others, "suite/inner/conftest.py") == needed.keys()
+
+
+def test_unused_copy_does_not_replace_an_installed_module(copied):
+    files = {"conftest.py": "import kct_twice", "site-packages/kct_twice.py": "", "lib/kct_twice.py": ""}
+    assert copied(files, "conftest.py") == {"conftest.py"}
+
+
+@pytest.mark.slow
+def test_conftest_implies_pytest():
+    assert {"pytest/__init__.py", "iniconfig/__init__.py"} <= dependency_files(["a/conftest.py"]).keys()
