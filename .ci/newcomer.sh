@@ -13,6 +13,7 @@ as_newcomer() {
   (
     cd "$newcomer/home/source archive"
     unset JAVA_HOME USER LOGNAME "${!XDG_@}"
+    export TMPDIR=$newcomer/tmp
     without_docker "${as_user[@]}" env HOME="$newcomer/home" PATH="$newcomer/bin" "$@"
   )
 }
@@ -63,6 +64,7 @@ install_newcomer_python() {
 set_up_newcomer() {
   newcomer=$(mktemp -d)
   chmod 755 "$newcomer"
+  mkdir --mode 1777 "$newcomer/tmp"
   copy_source "$newcomer/home/source archive"
   [[ $(id -u) != 0 ]] || chown --recursive "$newcomer_id:$newcomer_id" "$newcomer/home"
   link_system_programs
