@@ -14,11 +14,13 @@ from kcontroller_chaos.conformance.recordings import Recording, builtin_recordin
 from pytest_kcontroller.errors import UsageError
 from tests.fidelity.evaluation import why_not_run
 from tests.fidelity.vectors import Vector, VectorFileError, load, shared
-from tests.tools.tiers import exhaustive
+from tests.tools.tiers import exhaustive, slow
 
 VECTORS = pytest.StashKey[list[Vector]]()
 SCENARIOS = pytest.StashKey[list[Recording]]()
 
+FAST = ("1006", "1029", "cancellations", "short-failover", "short-moves")
+"""The recordings that `make test` runs on the simulator."""
 REAL_RECORDS = ("1006", "1029", "cancellations")
 """The recordings that also run with real processes, at several seconds each. `make twin` runs all of them."""
 REAL_IN_CI = "cancellations"
@@ -69,7 +71,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         run = [vector for vector in _vectors(config) if why_not_run(vector) is None]
         metafunc.parametrize("vector", [pytest.param(vector, id=vector.id) for vector in run])
     if "simulated" in names:
-        metafunc.parametrize("simulated", _simulated(config), ids=lambda record: record.name)
+        cases = [record if record.name in FAST else slow(record) for record in _simulated(config)]
+        metafunc.parametrize("simulated", cases, ids=lambda record: record.name)
     if "real" in names:
         cases = [record if record.name == REAL_IN_CI else exhaustive(record) for record in _real(config)]
         metafunc.parametrize("real", cases, ids=lambda record: record.name)

@@ -15,6 +15,8 @@ from tests.fidelity.evaluation import observe, problems, unknown_key_errors, why
 from tests.fidelity.vectors import DATA, load, shared
 from tests.tools.programs import run_pytest
 
+pytestmark = pytest.mark.simulated
+
 ROOT = Path(__file__).parents[2]
 PER_OPERATION = 3
 """The number of vectors to run per operation. Running all of them would double the time of the vector tests."""

@@ -19,11 +19,14 @@ def causes_in(recording: Recording, controller: Controller, directory: Path) -> 
     return {one.cause.situation for one in result.comparison.excused.values()}
 
 
+@pytest.mark.simulated
 def test_in_simulated_time(simulated: Recording, tmp_path: Path) -> None:
     cited = {one.situation for one in DELIBERATE if simulated.name in one.recordings}
     assert causes_in(simulated, Controller(), tmp_path) >= cited
 
 
+@pytest.mark.slow
+@pytest.mark.simulated
 @pytest.mark.parametrize("name", ["1001", "1018", "1033"])
 def test_mutant_reproduces_kafkas_preferred_election_bug(name: str, tmp_path: Path) -> None:
     (recording,) = read_recordings(names=[name])

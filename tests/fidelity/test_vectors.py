@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from tests.fidelity.evaluation import observe, problems, unknown_key_errors
 from tests.fidelity.vectors import Vector
 from tests.tools.corrupt import changed, places
 
 
+@pytest.mark.simulated
 def test_vector(vector: Vector) -> None:
     """The result matches the vector, and altering any expected value causes a mismatch."""
     assert unknown_key_errors(vector) == []

@@ -14,6 +14,7 @@ from collections.abc import Generator
 import pytest
 
 from kcontroller_chaos import backends
+from pytest_kcontroller.fixtures.cluster.backend_choice import chosen_by
 from pytest_kcontroller.infra.jvm.java import JAVA_VARIABLE
 
 pytest_plugins = ["tests.tools.garbage"]
@@ -36,7 +37,8 @@ def group_of(item: pytest.Item) -> str:
         return JVM
     if marked := [mark.name for mark in item.iter_markers() if mark.name in (JVM, SIMULATED, SESSIONS)]:
         return JVM if JVM in marked else SESSIONS if SESSIONS in marked else SIMULATED
-    if used == [backends.simulated()] or "browser" in fixtures:
+    chooses_sim = chosen_by(item).get("backend") == backends.simulated().name
+    if chooses_sim or used == [backends.simulated()] or "browser" in fixtures:
         return SIMULATED
     return SESSIONS
 
