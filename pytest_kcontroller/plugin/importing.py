@@ -24,6 +24,8 @@ CONFTEST = "conftest.py"
 
 conftest_modules: dict[Path, ModuleType] = {}
 """The imported conftest.py files. The pytest plugin adds pytest's own modules, so that no file runs twice."""
+pytest_root = ""
+"""pytest's rootdir, if pytest runs in this process. It applies while a test has removed `ROOT_VARIABLE`."""
 
 
 def is_conftest(plugin: str) -> bool:
@@ -40,7 +42,7 @@ def current_directory() -> Path:
 
 
 def root() -> Path:
-    return current_directory() / os.environ.get(ROOT_VARIABLE, "")
+    return current_directory() / os.environ.get(ROOT_VARIABLE, pytest_root)
 
 
 def conftest_file(plugin: str) -> Path:
