@@ -7,6 +7,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Any
 
+from kcontroller_plugins import _rank_order
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 
 
@@ -29,7 +30,7 @@ class RankingSelector(ABC):
         if not candidates:
             return None
         partition = self._kcontroller_view(partition, reason)
-        leader = min(candidates, key=lambda broker: self.rank(partition, broker))
+        leader = _rank_order.lowest_ranked({broker: self.rank(partition, broker) for broker in candidates})[0]
         if leader not in partition.isr:
             return LeaderChoice(leader, (leader,))
         return LeaderChoice(leader, tuple(filter(partition.brokers.live, partition.isr)))

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from pytest_kcontroller.model.assignment import AssignmentRequest
+from pytest_kcontroller.model.exclusions import Exclusions, TooFewAllowedError, allowed_brokers
 
 Placement = Mapping[int, tuple[int, ...]]
 
@@ -26,21 +27,26 @@ def is_first_topic(request: AssignmentRequest) -> bool:
     return is_new and not any(broker.replicas for broker in request.brokers)
 
 
-def rejection_problem(request: AssignmentRequest, *, rejected: bool) -> str | None:
-    if has_partial_racks(request):
+def rejection_problem(request: AssignmentRequest, rejection: BaseException | None) -> str | None:
+    if has_partial_racks(request) or _is_unavoidable(rejection, request):
         return None
-    return "the strategy rejected a request that passes Kafka's checks" if rejected else ""
+    return "the strategy rejected a request that passes Kafka's checks" if rejection is not None else ""
 
 
-def spread_problem(placement: Placement, request: AssignmentRequest) -> str | None:
+def _is_unavoidable(rejection: BaseException | None, request: AssignmentRequest) -> bool:
+    """A subclass may have passed another request to the base class, such as one with fewer brokers."""
+    return isinstance(rejection, TooFewAllowedError) and rejection.request == request
+
+
+def spread_problem(placement: Placement, request: AssignmentRequest, excluded: Exclusions) -> str | None:
     if has_partial_racks(request) or not is_first_topic(request) or request.partitions < MANY * len(request.brokers):
         return None
     used = {broker for replicas in placement.values() for broker in replicas}
-    unused = [broker.id for broker in request.brokers if broker.id not in used]
+    unused = [broker for broker in allowed_brokers(request, excluded) if broker not in used]
     return f"brokers {unused} get no replica" if unused else ""
 
 
-def rack_problem(placement: Placement, request: AssignmentRequest) -> str | None:
+def rack_problem(placement: Placement, request: AssignmentRequest, excluded: Exclusions) -> str | None:
     """An existing partition needs only the racks that it can reach without moving a replica that may stay."""
     racks = {broker.id: broker.rack for broker in request.brokers}
     rack_count = len(set(racks.values()))
@@ -51,5 +57,16 @@ def rack_problem(placement: Placement, request: AssignmentRequest) -> str | None
         possible = min(request.replication_factor - len(staying) + len(set(staying)), rack_count)
         used = len({racks[broker] for broker in replicas})
         if used < possible:
+            possible = min(possible, _allowed_racks(partition, replicas, request, excluded))
+        if used < possible:
             return f"the replicas {list(replicas)} of partition {partition} use {used} of {possible} possible racks"
     return ""
+
+
+def _allowed_racks(partition: int, replicas: tuple[int, ...], request: AssignmentRequest, excluded: Exclusions) -> int:
+    """Counts the racks that the partition uses, and those that were allowed for a replica that repeats a rack."""
+    racks = {broker.id: broker.rack for broker in request.brokers}
+    used = [racks[broker] for broker in replicas]
+    repeats = [position for position, rack in enumerate(used) if rack in used[:position]]
+    allowed = allowed_brokers(request, excluded, repeats, [partition])
+    return len({racks[broker] for broker in (*replicas, *allowed)})

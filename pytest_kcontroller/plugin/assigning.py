@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.config_input import needs_config
+from pytest_kcontroller.model.exclusions import Exclusions, exclusions_of
 from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.text import safe_repr
@@ -78,6 +79,7 @@ class Assigner:
         judge = None if is_fallback else self._judge
         given = copy_request(request)
         replicas: dict[int, tuple[int, ...]] = {}
+        excluded: Exclusions = {}
         problem = None
         traceback = ""
         if not is_fallback:
@@ -86,9 +88,9 @@ class Assigner:
             self.record(judge.called(request))
         try:
             if is_fallback:
-                replicas, problem = self._assign_and_validate(self._fallback, given, request)
+                replicas, excluded, problem = self._assign_and_validate(self._fallback, given, request)
             else:
-                replicas, problem = call_with_timeout(
+                replicas, excluded, problem = call_with_timeout(
                     self._limit_s, lambda: self._assign_and_validate(strategy, given, request)
                 )
         except AssignmentError as rejection:
@@ -104,9 +106,9 @@ class Assigner:
             problem = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
             traceback = format_traceback(error)
         if problem is not None:
-            replicas, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
+            replicas, _, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
         elif judge is not None:
-            self._record_all(judge.placed(request, replicas))
+            self._record_all(judge.placed(request, replicas, excluded))
         return Assigned(replicas, strategy.name, problem, traceback)
 
     def _record_all(self, events: Iterable[HistoryEvent]) -> None:
@@ -115,9 +117,10 @@ class Assigner:
 
     def _assign_and_validate(
         self, strategy: AssignmentStrategy, given: AssignmentRequest, request: AssignmentRequest
-    ) -> tuple[dict[int, tuple[int, ...]], str | None]:
-        """Returns (replicas, None) or ({}, error). The strategy gets the copy `given`, so it cannot alter the check."""
-        result = plain_placement(strategy.assign(given, self._draw))
+    ) -> tuple[dict[int, tuple[int, ...]], Exclusions, str | None]:
+        """Returns (replicas, exclusions, error). The strategy gets the copy `given`, so it cannot alter the check."""
+        returned = strategy.assign(given, self._draw)
+        result = plain_placement(returned)
         if (problem := rejection_reason(result, request)) is not None:
-            return {}, problem
-        return dict(sorted(result.items())), None
+            return {}, {}, problem
+        return dict(sorted(result.items())), exclusions_of(returned), None

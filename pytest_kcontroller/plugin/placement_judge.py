@@ -9,6 +9,7 @@ from itertools import islice
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model import placement_rules, policies, situations
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
+from pytest_kcontroller.model.exclusions import Exclusions
 from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginJudged, PluginRuleFailed
 from pytest_kcontroller.model.placement_rules import Placement
 from pytest_kcontroller.model.text import safe_repr
@@ -39,13 +40,13 @@ class PlacementJudge:
         )
 
     def rejected(self, request: AssignmentRequest, error: AssignmentError) -> Iterator[HistoryEvent]:
-        problem = placement_rules.rejection_problem(request, rejected=True)
+        problem = placement_rules.rejection_problem(request, error)
         if problem and policies.REJECTIONS not in self._waived:
             yield self._breach(policies.REJECTIONS, problem, request, f"AssignmentError: {safe_repr(error, str)}")
 
-    def placed(self, request: AssignmentRequest, placement: Placement) -> Iterator[HistoryEvent]:
+    def placed(self, request: AssignmentRequest, placement: Placement, excluded: Exclusions) -> Iterator[HistoryEvent]:
         result = _abridged(placement)
-        problem = placement_rules.spread_problem(placement, request)
+        problem = placement_rules.spread_problem(placement, request, excluded)
         if problem and policies.SPREAD not in self._waived:
             yield self._breach(policies.SPREAD, problem, request, result)
 

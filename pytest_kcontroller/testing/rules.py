@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import random  # noqa: TID251 - callers pass a seeded generator
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster_view import Input
+from pytest_kcontroller.model.exclusions import Exclusions
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.runtime.own_rule import OWN_RULE
 from pytest_kcontroller.testing.names import Names
@@ -40,6 +41,7 @@ class Outcome:
     text: str
     value: Any = None
     error: BaseException | None = None
+    excluded: Exclusions = field(default_factory=dict)
 
 
 class Rules(Protocol):

@@ -12,6 +12,7 @@ from pytest_kcontroller.model import placement_rules, policies
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.cluster_view import Input, were_topics_read
 from pytest_kcontroller.model.config_input import UNDECLARED
+from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers, exclusions_of
 from pytest_kcontroller.model.placement_rules import Placement
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.runtime.own_rule import OWN_RULE
@@ -99,10 +100,11 @@ class StrategyRules:
             result = results[len(before)] if len(results) == len(before) + 1 + len(after) else results
         else:
             result = plugin.assign(argument, draw)
+        excluded = exclusions_of(result)
         result = plain_placement(result)
         if isinstance(result, Mapping):
             result = {key: result[key] for key in sorted(result, key=lambda key: (len(str(key)), str(key)))}
-        return Outcome(repr(result) + origin, result)
+        return Outcome(repr(result) + origin, result, excluded=excluded)
 
     def source(self, case: Case) -> str:
         request = f"assignment_request({keywords(_without(case, *_CALL_KEYS))})"
@@ -116,7 +118,7 @@ class StrategyRules:
         error = outcome.error
         rejected = isinstance(error, AssignmentError)
         yield EXCEPTIONS, "" if error is None or rejected else f"the strategy raised {type(error).__name__}"
-        problem = placement_rules.rejection_problem(request, rejected=rejected)
+        problem = placement_rules.rejection_problem(request, error)
         if (error is None or rejected) and problem is not None:
             yield policies.REJECTIONS, problem
         if error is not None:
@@ -126,17 +128,17 @@ class StrategyRules:
         yield "added-partitions" if added else "placement", rejection or ""
         if rejection is not None or placement_rules.has_partial_racks(request):
             return
-        problem = placement_rules.rack_problem(result, request)
+        problem = placement_rules.rack_problem(result, request, outcome.excluded)
         if problem is not None and policies.RACKS not in self.waived:
             uses_racks = self.rack_aware or _uses_racks(case, outcome, call)
             if uses_racks:
                 yield policies.RACKS, problem
             yield policies.CONSISTENT_RACKS, "" if uses_racks else problem
-        problem = placement_rules.spread_problem(result, request)
+        problem = placement_rules.spread_problem(result, request, outcome.excluded)
         if problem is not None:
             yield policies.SPREAD, problem
         if self.balanced and placement_rules.is_first_topic(request):
-            yield from _balance_problems(result, request)
+            yield from _balance_problems(result, request, outcome.excluded)
 
     def own_rule_arguments(self, case: Case, outcome: Outcome) -> Sequence[object] | None:
         request = self.build(case)
@@ -145,12 +147,13 @@ class StrategyRules:
         return request, dict(outcome.value)
 
 
-def _balance_problems(result: Placement, request: AssignmentRequest) -> Iterator[tuple[str, str]]:
-    leaders = _counts(request, (replicas[0] for replicas in result.values()))
+def _balance_problems(result: Placement, request: AssignmentRequest, excluded: Exclusions) -> Iterator[tuple[str, str]]:
+    leaders = _counts(allowed_brokers(request, excluded, positions=[0]), (replicas[0] for replicas in result.values()))
     uneven = max(leaders.values()) - min(leaders.values()) > 1
     yield "leader-balance", f"the preferred leaders per broker are {leaders}" if uneven else ""
-    if request.partitions % len(request.brokers) == 0 and request.brokers[0].rack is None:
-        held = _counts(request, (broker for replicas in result.values() for broker in replicas))
+    allowed = allowed_brokers(request, excluded)
+    if request.partitions % len(allowed) == 0 and request.brokers[0].rack is None:
+        held = _counts(allowed, (broker for replicas in result.values() for broker in replicas))
         yield "replica-balance", f"the replicas per broker are {held}" if len(set(held.values())) > 1 else ""
 
 
@@ -158,9 +161,9 @@ def _without(case: Case, *keys: str) -> Case:
     return {name: value for name, value in case.items() if name not in keys}
 
 
-def _counts(request: AssignmentRequest, brokers: Iterable[int]) -> dict[int, int]:
+def _counts(allowed: Iterable[int], brokers: Iterable[int]) -> dict[int, int]:
     counts = Counter(brokers)
-    return {broker.id: counts[broker.id] for broker in request.brokers}
+    return {broker: counts[broker] for broker in allowed}
 
 
 def _uses_racks(case: Case, outcome: Outcome, call: Callable[[Case], Outcome]) -> bool:

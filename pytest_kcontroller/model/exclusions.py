@@ -1,0 +1,39 @@
+"""The brokers that a RankingStrategy excluded. Its result carries them, so that no rule has to call it again."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from functools import cached_property
+
+from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
+
+Exclusions = Mapping[int, Mapping[int, Collection[int]]]
+"""Partition number -> position of a replica -> the brokers that could not take it."""
+
+
+class RankedPlacement(dict[int, tuple[int, ...]]):
+    """A placement with its `Exclusions`."""
+
+    @cached_property
+    def excluded(self) -> dict[int, Mapping[int, Collection[int]]]:
+        return {}
+
+
+class TooFewAllowedError(AssignmentError):
+    """The exclusions leave no placement for a partition of `request`."""
+
+    request: AssignmentRequest
+
+
+def exclusions_of(result: object) -> Exclusions:
+    return result.excluded if isinstance(result, RankedPlacement) else {}
+
+
+def allowed_brokers(
+    request: AssignmentRequest, excluded: Exclusions, positions: Collection[int] = (), partitions: Collection[int] = ()
+) -> list[int]:
+    """Returns the brokers that are allowed in any of these positions and partitions, by default all of the request."""
+    partitions = partitions or range(request.first_partition, request.first_partition + request.partitions)
+    positions = positions or range(request.replication_factor)
+    slots = [excluded.get(partition, {}).get(position, ()) for partition in partitions for position in positions]
+    return [broker.id for broker in request.brokers if any(broker.id not in slot for slot in slots)]
