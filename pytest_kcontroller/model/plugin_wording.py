@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.model import situations
 from pytest_kcontroller.model.wording import inflect
@@ -16,6 +16,12 @@ _SITUATION_LABELS = {
     situations.FAILED_LOG_DIR: "failed log directory",
     situations.SPARSE_IDS: "sparse broker ids",
 }
+
+
+def called_reasons(calls: Sequence[tuple[str | None, int]]) -> str:
+    """Lists the election reasons that have calls, or all of them if none has. Empty for a strategy."""
+    called = {reason for reason, count in calls if reason and count}
+    return ", ".join(sorted(called or {reason for reason, _ in calls if reason}))
 
 
 def describe_effect(calls: int, differed: int | None, options: str | None) -> str:

@@ -27,6 +27,7 @@ from pytest_kcontroller.model.history import (
     SelectorDiffered,
     SelectorReadUndeclared,
 )
+from pytest_kcontroller.model.plugin_wording import called_reasons
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.plugin.options import PYTHON_VALUES
@@ -129,6 +130,18 @@ def total_calls(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
             total["with_choice"] += entry["with_choice"]
             total["situations_with_choice"] = _added(total["situations_with_choice"], entry["situations_with_choice"])
     return list(totals.values())
+
+
+def total_by_plugin(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
+    """Like `total_calls`, but also adds up a selector's election reasons. `reason` then has the `called_reasons`."""
+    groups: dict[tuple[str, str, str | None], list[PluginCalls]] = {}
+    for entry in entries:
+        groups.setdefault((entry["kind"], entry["name"], entry.get("options")), []).append(entry)
+    totals = []
+    for group in groups.values():
+        reasons = called_reasons([(entry["reason"], entry["calls"]) for entry in group])
+        totals += total_calls({**entry, "reason": reasons or None} for entry in group)
+    return totals
 
 
 def _added(counts: Mapping[str, int], more: Mapping[str, int]) -> dict[str, int]:

@@ -18,7 +18,7 @@ from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
 from kcontroller_chaos.evaluation.documents import Part, PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.explain import by_importance
 from kcontroller_chaos.evaluation.outcome import reported_verdict
-from kcontroller_chaos.evaluation.plugin_calls import total_calls
+from kcontroller_chaos.evaluation.plugin_calls import total_by_plugin, total_calls
 from kcontroller_chaos.evaluation.server_lines import server_line
 from kcontroller_chaos.invariants import kcontroller_invariants
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
@@ -129,7 +129,7 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
         if verbose:
             lines += _coverage_lines(run, details)
     if verbose or only_run:
-        lines += plugin_lines(details.get("plugin_calls", ()) if details else ())
+        lines += plugin_lines(details.get("plugin_calls", ()) if details else (), verbose=verbose)
         lines += [f"{MISSING_FAILURE}: {text}" for text in run.missing_failures]
     lines = [plain_text(line) for line in lines]
     if run.verdict != Outcome.HELD and details:
@@ -152,19 +152,20 @@ def failure_lines(run: RunSummary, reason: str) -> list[str]:
     return [printable_lines(line) for line in lines]
 
 
-def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[str]:
-    """Yields a line such as `selector mine (offline): 12 calls` for each plugin, and its situations below it.
+def plugin_lines(entries: Iterable[PluginCalls], scope: str = "", *, verbose: bool = False) -> Iterator[str]:
+    """Yields a line such as `selector mine (offline): 12 calls` for each plugin.
 
+    With `verbose`, each election reason has a line, and its situations below it.
     `scope` follows the count of several runs. These also get their noted breaches, which one run has among its notes.
     """
-    for entry in entries:
+    for entry in total_calls(entries) if verbose else total_by_plugin(entries):
         calls = entry["calls"]
         count = f"{calls:,} {inflect(calls, 'call')}" if calls else f"{Outcome.NEVER_EXERCISED}, 0 calls"
         effect = describe_effect(calls, entry.get("differed"), entry.get("options"))
         lines = [f"{plugin_label(entry['name'], entry['reason'])}: {count}{scope}{effect}"]
-        if calls:
+        if verbose and calls:
             lines += _situation_lines(entry.get("situations", {}))
-        if calls and "with_choice" in entry:
+        if verbose and calls and "with_choice" in entry:
             counts = {
                 name: count for name, count in entry["situations_with_choice"].items() if entry["situations"][name]
             }
@@ -329,7 +330,7 @@ def _counted(names: Sequence[str]) -> str:
 def batch_lines(runs: Sequence[RunSummary], *, verbose: bool = False) -> Iterator[str]:
     """Summarises several runs: plugin calls, invariants never exercised, missing expected failures, and causes."""
     calls = (entry for run in runs if run.details for entry in run.details.get("plugin_calls", ()))
-    yield from plugin_lines(total_calls(calls), ALL_RUNS)
+    yield from plugin_lines(calls, ALL_RUNS, verbose=verbose)
     if names := never_exercised(runs):
         yield f"never exercised in any run: {_listed(names) if verbose else _counted(names)}"
     for text, count in Counter(text for run in runs for text in run.missing_failures).items():

@@ -37,6 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--from-seed", type=int, default=1, metavar="N", help="first seed to run (default: %(default)s)")
     add("--max-seconds", type=float, default=60.0, metavar="S", help="stop after S seconds (default: %(default)g)")
     add("--max-runs", type=int, metavar="N", help="stop after N runs")
+    add("-v", "--verbose", action="store_true", help="show a plugin's calls by reason and situation")
     add("--jobs", type=int, metavar="N", help="number of worker processes (default: 1; on Spark, all cores)")
     text = "stop shrinking a violation after S seconds (default: %(default)g)"
     add("--shrink-seconds", type=arguments.seconds, default=30.0, metavar="S", help=text)
@@ -159,7 +160,7 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
     if not hunt.counts["violated"]:
         for line in coverage_lines(hunt.coverage):
             screen.print(line)
-    for line in plugin_lines(hunt.plugin_calls, ALL_RUNS):
+    for line in plugin_lines(hunt.plugin_calls, ALL_RUNS, verbose=args.verbose):
         screen.print(line)
     if (mutant := load_plugins((*hunt.spec.plugins, MUTANTS)).mutant(hunt.spec.mutant)) is not None:
         calls = ", ".join(f"{seam} {hunt.mutant_calls[seam]}" for seam, _ in mutant.replacements)

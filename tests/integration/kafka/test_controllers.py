@@ -42,8 +42,7 @@ def test_the_selector_of_getting_started(project):
     project.makepyfile(test_demote=test)
     ran = project.runpytest_subprocess("--kc-plugin=demote", *STRICT)
     ran.assert_outcomes(passed=1, warnings=0)
-    for reason in ("offline", "preferred"):
-        assert f"selector demote ({reason}): 1 call, 1 differed from the built-in rule" in ran.stdout.str()
+    assert "selector demote (offline, preferred): 2 calls, 2 differed from the built-in rule" in ran.stdout.str()
 
 
 def recorded_calls(project, backend):
@@ -63,7 +62,7 @@ def assert_equal_inputs(project):
 def test_clients_faults_and_all_election_reasons(project):
     project.makepyfile(test_scenario=Path(ROOT, "tests/tools/controlled_brokers.py").read_text())
     project.makepyfile(selector_inputs=Path(ROOT, "tests/tools/selector_inputs.py").read_text(), test_on_sim=ON_SIM)
-    ran = project.runpytest_subprocess("-rfE", *STRICT)
+    ran = project.runpytest_subprocess("-v", "-rfE", *STRICT)
     output = ran.stdout.str()
     assert re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", output, re.MULTILINE) == ["test_a_selector_fails"], output
     assert "RuntimeError: no rule for this topic" in output

@@ -100,6 +100,7 @@ def test_counts_include_the_calls_of_a_killed_controller(backend, capsys):
     assert invariants["strategies-answer"]["verdict"] == "never exercised"
     output = capsys.readouterr().out
     assert f"selector counting (offline): {real_calls()} call" in output
+    assert "situations" not in output
     assert "selector gives-up (reassigned): never exercised, 0 calls\n" in output
     assert "assignment strategy rack-aware: never exercised, 0 calls\n" in output
 
@@ -122,7 +123,7 @@ def test_builtin_rules_are_no_checks_of_an_unused_selector():
     ids=["run", "hunt"],
 )
 def test_several_runs_report_the_sum(command, capsys):
-    assert main([*command, "--plugin", MODULE, *CHOSEN]) == 0
+    assert main([*command, "-v", "--plugin", MODULE, *CHOSEN]) == 0
     output = capsys.readouterr().out
     assert re.findall(r"selector counting \(offline\): (\d+) calls in all runs", output) == [str(real_calls())]
     assert "selector gives-up (reassigned): never exercised, 0 calls in all runs" in output
