@@ -13,9 +13,9 @@ from collections.abc import Iterator, Sequence
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 
-from pytest_kcontroller.cluster.hosts.docker.contents import OWN_PACKAGES, Files
+from pytest_kcontroller.cluster.hosts.docker.contents import OWN_PACKAGES, Files, required_code
 from pytest_kcontroller.plugin.copies import pins
-from pytest_kcontroller.plugin.importing import conftest_file, is_conftest, outermost
+from pytest_kcontroller.plugin.importing import conftest_file, current_directory, is_conftest, outermost, root
 
 INSTALL_DIRS = ("site-packages", "dist-packages")
 
@@ -26,7 +26,7 @@ def conftest_files(plugins: Sequence[str]) -> Files:
     if not conftests:
         return {}
     modules = _with_imports(conftests)
-    files = set(modules)
+    files = {*modules, *required_code()}
     for module in modules:
         if module.name == "__init__.py":
             files.update(_package_files(module.parent))
@@ -88,11 +88,16 @@ def _module_files(directory: Path, parts: Sequence[str]) -> Iterator[Path]:
 
 
 def _package_files(package: Path) -> Iterator[Path]:
-    """Yields the files of a package and its subpackages. Other directories may hold runs or a virtual environment."""
+    """Yields the files of a package, with its subpackages and data directories.
+
+    In a package in which the tests run, other directories are left out: they may hold runs or a virtual environment.
+    """
+    is_workspace = root().is_relative_to(package) or current_directory().is_relative_to(package)
     for entry in package.iterdir():
-        if entry.name.startswith(".") or not os.access(entry, os.R_OK):
+        if entry.name.startswith((".", "__pycache__")) or not os.access(entry, os.R_OK):
             continue
+        is_data = entry.is_dir() and not entry.is_symlink() and not is_workspace
         if entry.is_file():
             yield entry
-        elif (entry / "__init__.py").is_file():
+        elif is_data or (entry / "__init__.py").is_file():
             yield from _package_files(entry)

@@ -63,10 +63,20 @@ def settings_paths() -> list[str]:
     """Returns the absolute paths of the required files and directories that are not a Python module or package."""
     found = []
     for path in map(Path, requirements()):
-        is_code = path.suffix == ".py" or (path / "__init__.py").is_file()
-        if path.exists() and not is_code:
+        if path.exists() and not _is_code(path):
             found.append(os.path.normpath(path.absolute()))
     return found
+
+
+def required_code() -> Iterator[Path]:
+    """Yields the absolute path of each file of the modules and packages that are required by path."""
+    for path in map(Path, requirements()):
+        if path.exists() and _is_code(path):
+            yield from _folder(path.absolute()).values()
+
+
+def _is_code(path: Path) -> bool:
+    return path.suffix == ".py" or (path / "__init__.py").is_file()
 
 
 def dependency_files(plugins: Sequence[str]) -> Files:

@@ -3,7 +3,7 @@
 import pytest
 
 from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
-from pytest_kcontroller.cluster.hosts.docker.contents import dependency_files
+from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, dependency_files
 from pytest_kcontroller.plugin.importing import ROOT_VARIABLE
 
 
@@ -35,18 +35,34 @@ def test_imports_are_followed_through_the_project(copied):
     assert copied(needed | others, "conftest.py", "nested/conftest.py") == needed.keys()
 
 
-def test_package_comes_without_hidden_files_and_other_directories(copied):
+def test_package_comes_with_its_data_but_without_hidden_files(copied):
     needed = {
         "suite/__init__.py": "import kct_first",
         "suite/weights.csv": "",
+        "suite/data/zones/east.json": "",
         "suite/rules.py": "import kct_second",
         "suite/inner/__init__.py": "",
         "suite/inner/conftest.py": "from ..rules import Rule",
         "kct_first.py": "",
         "kct_second.py": "",
     }
-    others = {"suite/.env": "", "suite/runs/run.json": ""}
+    others = {"suite/.env": "", "suite/__pycache__/rules.pyc": ""}
     assert copied(needed | others, "suite/inner/conftest.py") == needed.keys()
+
+
+def test_package_in_which_pytest_runs_comes_without_other_directories(copied, tmp_path, monkeypatch):
+    (tmp_path / "suite").mkdir()
+    monkeypatch.chdir(tmp_path / "suite")
+    needed = dict.fromkeys(["suite/__init__.py", "suite/conftest.py", "suite/a/__init__.py", "suite/a/data/b"], "")
+    assert copied(needed | {"suite/runs/run.json": ""}, "suite/conftest.py") == needed.keys()
+
+
+def test_required_code_stays_beside_the_conftest(copied, tmp_path, monkeypatch):
+    """A conftest.py may find these files through `__file__`, without an import."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "./rules weights.py numpy env:ZONE mounted.json")
+    needed = dict.fromkeys(["conftest.py", "weights.py", "rules/__init__.py", "rules/data/east.json"], "")
+    assert copied(needed | {"mounted.json": ""}, "conftest.py") == needed.keys()
 
 
 def test_unused_copy_does_not_replace_an_installed_module(copied):
