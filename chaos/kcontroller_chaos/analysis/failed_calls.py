@@ -11,6 +11,10 @@ from pytest_kcontroller.model.text import json_or_none, printable_lines
 from pytest_kcontroller.plugin.manager import shell_command
 
 WITNESS_KEY = "failed_call"
+_MISSING_MODULE_HINT = (
+    "-> install the module; for nodes in containers, also name its distribution or path with "
+    "--node-requirements (pytest: --kc-node-requirements)"
+)
 
 
 def call_witness(failure: Mapping[str, Any], choices: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
@@ -53,6 +57,8 @@ def call_lines(witness: Any, *, local: bool = True) -> list[str]:
     if not call:
         return []
     lines = str(call.get("traceback", "")).splitlines()
+    if lines and lines[-1].startswith("ModuleNotFoundError"):
+        lines.append(_MISSING_MODULE_HINT)
     if "command" in call:
         variables = shell_command([], [call["module"]]) if local and call.get("module") else ""
         lines.append(f"to repeat the call with its input: {variables}{call['command']}")

@@ -28,6 +28,13 @@ def test_only_a_local_command_sets_the_import_path(local, tmp_path, monkeypatch)
     assert (str(tmp_path) in call_lines(witness, local=local)[-1]) is local
 
 
+def test_a_missing_module_gets_a_hint():
+    failure = FAILURE | {"traceback": "in select\nModuleNotFoundError: No module named 'numpy'"}
+    *_, hint, command = call_lines(call_witness(failure, [CHOSEN]))
+    assert "--kc-node-requirements" in hint
+    assert command == REPEAT
+
+
 def test_a_plugin_that_is_no_selector_gets_only_its_input():
     assert call_lines(call_witness({"input": "{}"}, [CHOSEN | {"reason": None}])) == ["input: {}"]
 
