@@ -438,6 +438,11 @@ def _conftest_variables(conftests: Sequence[str], here: Path) -> dict[str, str]:
     entries = [entry for entry in child_environment()[PATH_VARIABLE].split(os.pathsep) if entry not in known]
     root = importing.root()
     variables = {ROOT_VARIABLE: "" if root == here else str(root), PATH_VARIABLE: os.pathsep.join(entries)}
+    directories = [*entries, *sorted(automatic)]
+    pinned = {name: place for name, place in copies.pins(directories).items() if place in directories}
+    pinned.pop("conftest", None)  # imported by its path
+    if pinned:
+        variables[copies.PINS_VARIABLE] = json.dumps(pinned, sort_keys=True)
     return {name: value for name, value in variables.items() if value}
 
 
