@@ -8,7 +8,10 @@ VENV ?= .venv
 SEEDS ?= 1..3
 RUNS ?= runs
 REPORT ?= report
-# Only the command line sets this, because other programs use an environment variable of the same name.
+# Only the command line sets BACKEND, because other programs use an environment variable of the same name.
+ifeq ($(MAKECMDGOALS) $(origin BACKEND) $(BACKEND),demo environment docker)
+$(warning BACKEND in the environment is ignored. For containers, run: make demo BACKEND=docker)
+endif
 BACKEND := process
 RANGES ?= 1
 SCOPE ?= local

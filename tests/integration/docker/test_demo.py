@@ -54,6 +54,15 @@ def test_nothing_starts_without_a_suitable_engine(checkout, suffix, reason):
     assert list(earlier_run.parent.iterdir()) == [earlier_run]
 
 
+@pytest.mark.parametrize(("value", "is_noted"), [("docker", True), ("postgres", False)])
+def test_environment_does_not_choose_the_backend(checkout, value, is_noted):
+    command = ["make", "demo", "--dry-run", "VENV=.venv", "--old-file=.venv/.kcontroller-installed"]
+    env = {**os.environ, "MAKEFLAGS": "", "BACKEND": value}
+    done = subprocess.run(command, cwd=checkout, env=env, capture_output=True, text=True, check=True)
+    assert "--backend process" in done.stdout
+    assert ("make demo BACKEND=docker" in done.stderr) == is_noted
+
+
 @pytest.mark.exhaustive
 @pytest.mark.jvm
 @pytest.mark.timeout(900)
