@@ -19,6 +19,7 @@ import base64
 import hashlib
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
@@ -43,6 +44,7 @@ from pytest_kcontroller.wire.messages import (
     AlterPartitionTopic,
     ControlledShutdownRequest,
 )
+from pytest_kcontroller.wire.server import Handler, Service, serve
 from pytest_kcontroller.wire.topic_ids import topic_uuid
 from pytest_kcontroller.zookeeper.session import (
     Create,
@@ -137,7 +139,8 @@ class ControllerBox:
         """The controller's sessions, the newest last."""
         self._sent: list[Sent] = []
         self._requests: list[Request] = []
-        self._events_from = self._txns_from = 0
+        self._events_from = self._txns_from = self._bugs_from = 0
+        self._pause_after: str | None = None
         self._world.zookeeper.on_request = self._note_request
         self._others = self._run_outside(self._open_outside)
         self._run_outside(lambda: self._others.ensure_paths(PERSISTENT_PATHS))
@@ -151,6 +154,9 @@ class ControllerBox:
         self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._scheduler.close()
+        if raised is None:
+            bugs = self.take_bugs()
+            assert not bugs, f"the controller survived exceptions that the test did not take: {bugs}"
 
     # --- controller lifecycle
 
@@ -176,6 +182,14 @@ class ControllerBox:
         """Pauses the controller's process, so that it sees the block's changes all at once afterwards."""
         self._scheduler.pause(self._loop)
         yield
+        self.resume()
+
+    def pause_after_reading(self, path: str) -> None:
+        """The controller's next read of `path` pauses it until `resume`, so the test can outdate the result."""
+        self._pause_after = path
+
+    def resume(self) -> None:
+        assert self._pause_after is None, f"the controller has not read {self._pause_after}"
         self._scheduler.resume(self._loop)
         self.settle()
 
@@ -347,6 +361,11 @@ class ControllerBox:
             self._loop.call_soon(self.terms[-1].on_response, one.broker, one.request, response)
         self.settle()
 
+    def serve(self, broker: int, handlers: Mapping[int, Handler]) -> None:
+        """Listens at the broker's address, for requests that bypass the channels."""
+        accept = partial(serve, service=Service(handlers=handlers))
+        self.run(self._runtime.transport.listen(Address("127.0.0.1", 9000 + broker), accept))
+
     def delete_topic(self, *names: str) -> None:
         """Marks topics for deletion."""
         self.write(*[Create(delete_topic_path(name)) for name in names])
@@ -416,13 +435,7 @@ class ControllerBox:
 
     def reads(self) -> list[str]:
         """The path of each znode that was read, in order, also inside MultiReads; GetChildren and Exists too."""
-        paths: list[str] = []
-        for request in self._requests:
-            if isinstance(request, MultiRead):
-                paths += [read.path for read in request.reads]
-            elif not isinstance(request, Create | SetData | Delete) and hasattr(request, "path"):
-                paths.append(request.path)
-        return paths
+        return [path for request in self._requests for path in _paths_read(request)]
 
     def txns(self) -> list[Txn]:
         """The transactions of the controller's sessions, as ZooKeeper's log has them."""
@@ -452,6 +465,12 @@ class ControllerBox:
             if event["kind"] == kind
         ]
 
+    def take_bugs(self) -> list[str]:
+        """Returns the new internal errors. The controller survives them, so one that is not taken fails the test."""
+        events = self._world.events[self._bugs_from :]
+        self._bugs_from += len(events)
+        return [f"{event['doing']}: {event['error']}" for event in events if event["kind"] == "node.internal-error"]
+
     # --- internals
 
     def make_channels(self, answered: ResponseCallback) -> RecordingChannels:
@@ -461,6 +480,9 @@ class ControllerBox:
     def _note_request(self, link: str, request: Request, done: bool) -> None:
         if link == CONTROLLER_HOST and not done:
             self._requests.append(request)
+            if self._pause_after in _paths_read(request):
+                self._pause_after = None
+                self._scheduler.pause(self._loop)
 
     async def _run_sessions(self) -> None:
         """Runs the controller through successive sessions, as node/main.py does."""
@@ -500,6 +522,14 @@ class ControllerBox:
 
 async def _await(response: Any) -> Any:
     return await response
+
+
+def _paths_read(request: Request) -> list[str]:
+    if isinstance(request, MultiRead):
+        return [read.path for read in request.reads]
+    if not isinstance(request, Create | SetData | Delete) and hasattr(request, "path"):
+        return [request.path]
+    return []
 
 
 def _registration(broker: int, rack: str | None, port: int | None = None) -> bytes:

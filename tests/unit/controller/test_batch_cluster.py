@@ -19,6 +19,7 @@ from pytest_kcontroller.model.cluster_view import MAX_RECORDED_PARTITIONS, plain
 from pytest_kcontroller.model.config_input import Unavailable, UnavailableInputError
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice
 from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.runtime.plugin_guard import CallAborted
 
 DEFAULTS = load_plugins(installed=False).selectors_for({})
 CONFIG = {"min.insync.replicas": "2"}
@@ -114,6 +115,26 @@ def test_a_recorded_input_repeats_the_call():
     cluster = Cluster(lambda view: choose(view) if view.partition < 2 else seen.append(everything(view)) or "invalid")
     cluster.elect(CONFIG)
     assert [everything(parse_view(cluster.recorded(), Path("view"), cluster.reason))] == seen
+
+
+def test_a_recorded_input_counts_the_earlier_choices_of_its_chunk():
+    cluster = Cluster(lambda view: "invalid" if view.partition else choose(view), partitions=2)
+    cluster.elect()
+    brokers = parse_view(cluster.recorded(), Path("view"), cluster.reason).brokers
+    assert [brokers.leaders(broker) for broker in (0, 1, 2)] == [2, 1, 0]
+
+
+def test_a_new_partition_counts_with_its_whole_isr_whatever_the_choice():
+    context = Cluster(choose).context
+    (tp,) = context.assign("orders", {3: Assignment((0, 1, 2))})
+    state = LeaderAndIsr(leader=-1, leader_epoch=0, isr=(1, 2), controller_epoch=1)
+    batch = BatchCluster(context)
+    batch.add(tp, state, LeaderChoice(2, (2,)))
+    assert batch.out_of_sync(1) == {0: 1, 3: 1}
+    assert batch.topics_digest(0) != batch.topics_digest(1)
+    batch.close()
+    with pytest.raises(CallAborted):
+        batch.add(tp, state, None)
 
 
 def test_a_recorded_input_has_only_what_was_read():

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pytest_kcontroller.controller.candidacy import ElectedEpoch, register_controller
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
-from pytest_kcontroller.zookeeper.session import Delete, Node
+from pytest_kcontroller.zookeeper.session import Create, Delete, Node, SetData
 from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH
+from tests.tools.controller_box import NODE
 
 
 def test_winner_without_a_response_does_not_adopt_the_epoch_of_its_successor() -> None:
@@ -33,3 +36,18 @@ def test_winner_without_a_response_does_not_adopt_the_epoch_of_its_successor() -
         runtime = World(scheduler, seed=1).runtime(loop, "candidates", session_timeout_ms=6000)
         scheduler.run_until_complete(loop.create_task(main(), name="candidates"))
     assert results == [ElectedEpoch(2, 2), None]
+
+
+@pytest.mark.parametrize(
+    ("change", "result"),
+    [
+        (Create("/other"), ElectedEpoch(1, 1)),
+        (SetData(CONTROLLER_EPOCH, b"7"), ElectedEpoch(7, 2)),
+        (Delete(CONTROLLER_EPOCH), None),
+    ],
+)
+def test_winner_without_a_response_adopts_the_stored_epoch(box, change, result) -> None:
+    box.start()
+    term = box.controller.term
+    box.write(change)
+    assert box.act(register_controller(term.store, NODE, term.runtime.clock)) == result

@@ -5,8 +5,11 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+import pytest
+
 from pytest_kcontroller.controller.channels import Channels
 from pytest_kcontroller.model.cluster import Address, Broker
+from pytest_kcontroller.runtime.holds import SENDER, sender
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Stream
 from pytest_kcontroller.runtime.scheduler import Scheduler
@@ -83,3 +86,52 @@ def test_queued_requests_follow_broker_to_new_address_in_order() -> None:
         loop = scheduler.process("controller")
         runtime = World(scheduler, seed=1).runtime(loop, "controller", session_timeout_ms=6000)
         scheduler.run_until_complete(loop.create_task(move(runtime)))
+
+
+@pytest.fixture
+def runtime(box):
+    box.start()
+    return box.controller.term.runtime
+
+
+async def deliver(runtime: SimRuntime, disturb) -> list[int]:
+    """Queues a request for OLD, which starts to listen after `disturb`. Returns the time of each response."""
+    times_us: list[int] = []
+    start_us = runtime.clock.now_us()
+    async with Nursery() as tasks:
+        channels = Channels(
+            tasks,
+            runtime.transport,
+            runtime.clock,
+            lambda broker: broker.address,
+            lambda *_: times_us.append(runtime.clock.now_us() - start_us),
+            timeout_us=60_000_000,
+            holds=runtime.holds,
+        )
+        channels.add(OLD)
+        channels.send(2, request(1))
+        await runtime.clock.sleep_us(20_000)
+        disturb(channels)
+        listener = Listener()
+        listener.awake.set()
+        await listener.listen(runtime, OLD.address)
+        await runtime.clock.sleep_us(1_000_000)
+        channels.close()
+        assert channels.unanswered == 0
+    return times_us
+
+
+def test_request_is_retried_after_100_ms(box, runtime) -> None:
+    (time_us,) = box.run(deliver(runtime, lambda _: None))
+    assert 100_000 < time_us < 200_000
+
+
+@pytest.mark.parametrize("end", [Channels.close, lambda channels: channels.remove(2)])
+def test_requests_to_a_removed_broker_are_dropped(box, runtime, end) -> None:
+    assert box.run(deliver(runtime, end)) == []
+
+
+@pytest.mark.parametrize(("point", "responses"), [(SENDER, 0), (sender(2), 0), (sender(3), 1)])
+def test_hold_stops_only_its_channels(box, runtime, point, responses) -> None:
+    box.hold(point)
+    assert len(box.run(deliver(runtime, lambda _: None))) == responses

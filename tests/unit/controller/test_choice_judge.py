@@ -124,6 +124,14 @@ def test_calls_are_counted_by_situation():
     cluster.elect(unclean=True)
     (judged,) = cluster.of("plugin.judged")
     assert judged.situations == {"unclean": 2, "out-of-sync-replica": 2, "new-controller": 2, "failed-log-dir": 1}
+    assert judged.with_choice == 1, "partition 1 has only one candidate"
+    assert judged.situations_with_choice == {"unclean": 1, "out-of-sync-replica": 1, "new-controller": 1}
+
+
+def test_only_the_first_failure_of_a_kind_carries_its_input():
+    cluster = Cluster(returning("invalid"), partitions=2)
+    cluster.elect()
+    assert [bool(failure.input) for failure in cluster.of("selector.bad-answer")] == [True, False]
 
 
 def test_only_the_first_breaches_of_a_batch_carry_their_input():

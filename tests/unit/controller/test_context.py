@@ -159,5 +159,25 @@ class AnyContext(RuleBasedStateMachine):
         assert context.partitions_in(*known) == sorted(tp for tp, now in self.states.items() if now in known)
         assert context.offline_partition_count == len(context.partitions_in(PartitionState.OFFLINE))
 
+    @invariant()
+    def offline_replicas_agree(self) -> None:
+        for tp, assignment in self.assigned.items():
+            offline = tuple(replica for replica in assignment.replicas if not self.context.live(replica))
+            assert self.context.offline_of(tp) == offline
+
 
 TestAnyContext = pytest.mark.slow(AnyContext.TestCase)
+
+
+def test_dropped_topic_leaves_nothing_for_a_topic_of_the_same_name() -> None:
+    context = Context(1, 1)
+    context.add_topic("t", "id")
+    (tp,) = context.assign("t", {0: Assignment((1,))})
+    for leader in (1, NO_LEADER):
+        context.set_leadership({tp: LeaderAndIsr(leader=leader, leader_epoch=0, isr=(1, 2), controller_epoch=1)})
+    context.strays[tp] = (2,)
+    context.begin_reassignment(tp)
+    context.set_replica_state(1, [tp], ReplicaState.ONLINE)
+    context.drop_topic("t")
+    assert context.strays == context.previous_leaders == context.replica_states(1) == context.leader_counts() == {}
+    assert (context.reassigning(), context.topic_of_id("id")) == ([], None)

@@ -173,6 +173,27 @@ def test_stopped_and_then_unknown_brokers_keep_the_replication_factor(box, writt
     assert len(box.events("controller.event-failed")) == reports
 
 
+def test_without_live_brokers_the_stopped_ones_take_turns(box):
+    box.start()
+    box.remove_broker(1, 2, 3)
+    box.create_topic("t", [[101, 102]] * 3)
+    assert replicas(box) == [[1, 2], [2, 3], [3, 1]]
+
+
+def test_unknown_brokers_have_neither_a_known_id_nor_a_controllers():
+    with ControllerBox(brokers=(0,), controllers=(1,)) as box:
+        box.start()
+        box.create_topic("t", [[1, 0]])
+        assert replicas(box) == [[0, 2]]
+
+
+def test_known_partition_without_a_leader_stays_when_an_added_one_moves(box):
+    box.start()
+    box.create_topic("t", [[9]])
+    box.change_topic("t", [[9], [101]])
+    assert replicas(box)[0] == [9]
+
+
 def test_a_concurrent_change_of_the_topic_is_not_overwritten(box):
     box.start()
     box.hold(BEFORE_TOPIC_WRITE)
@@ -180,6 +201,7 @@ def test_a_concurrent_change_of_the_topic_is_not_overwritten(box):
     box.change_topic("t", [[101], [3]])
     box.release(BEFORE_TOPIC_WRITE)
     assert replicas(box) == [[box.state(name).leader] for name in ("t-0", "t-1")]
+    assert len([op for op in box.written() if op.path == topic_path("t")]) == 1
 
 
 def test_a_partition_with_a_state_is_not_rewritten_and_no_controller_leads_it(box):
@@ -189,6 +211,8 @@ def test_a_partition_with_a_state_is_not_rewritten_and_no_controller_leads_it(bo
     assert replicas(box) == [[101, 2]]
     assert box.state("t-0").leader == 2
     assert list(box.recipients("LeaderAndIsr")) == [2]
+    box.create_topic("u", [[1, 2, 3, 102]])
+    assert sorted(replicas(box, "u")[0]) == [0, 1, 2, 3]
 
 
 def test_reassignments_to_a_controller_are_rejected(box):

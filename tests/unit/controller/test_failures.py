@@ -13,7 +13,12 @@ from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.seams import Mutant, counts, installed, original
 from pytest_kcontroller.zookeeper.session import ConnectionLossError, Create, SessionExpiredError
 from pytest_kcontroller.zookeeper.store import FencedError
-from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, CorruptZnodeError
+from pytest_kcontroller.zookeeper.znodes import (
+    CONTROLLER_EPOCH,
+    REASSIGN_PARTITIONS,
+    CorruptZnodeError,
+    encode_reassignments,
+)
 from tests.tools.controller_box import ControllerBox, partition
 
 
@@ -36,10 +41,21 @@ def test_unexpected_exception_fails_only_its_event(caplog: pytest.LogCaptureFixt
             box.remove_broker(2)
         (failed,) = box.events("controller.event-failed")
         assert failed["event"] == "BrokerChange" and "KeyError" in failed["error"]
+        (bug,) = box.take_bugs()
+        assert bug.startswith("the controller event BrokerChange: KeyError")
         assert "Traceback" in caplog.text and "KeyError" in caplog.text
         assert box.controller.active
         box.create_topic("u", [[1, 3]])
         assert box.state("u-0").leader == 1
+
+
+def test_unexpected_exception_in_a_reassignment_is_recorded_as_a_bug() -> None:
+    with ControllerBox(selectors={}) as box:
+        box.create_topic("t", [[1, 2]])
+        box.start()
+        box.write(Create(REASSIGN_PARTITIONS, encode_reassignments({partition("t-0"): (2,)})))
+        (bug,) = box.take_bugs()
+        assert bug.startswith("a reassignment: KeyError")
 
 
 def test_a_corrupt_znode_is_recorded_and_logged_without_a_traceback(caplog: pytest.LogCaptureFixture) -> None:
@@ -90,6 +106,7 @@ def test_term_ends_when_written_state_cannot_be_sent(caplog: pytest.LogCaptureFi
         assert resigned["reason"] == "requests to brokers were prepared and could not be sent"
         assert box.controller.active and box.controller.epoch == 2
         assert box.entry("UpdateMetadata", "t-0", to=3).isr == box.state("t-0").isr == (1, 3)
+        assert len(box.take_bugs()) == 1
 
 
 def test_unsent_batch_blocks_the_next_one() -> None:

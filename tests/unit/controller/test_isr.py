@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.decide.isr import AlterPartitionItem, check, check_broker
+from pytest_kcontroller.controller.decide.isr import AlterPartitionItem, check, check_broker, without
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.wire.errors import ErrorCode
 
@@ -63,3 +63,17 @@ def test_leader_ends_recovery() -> None:
 def test_a_broker_epoch_must_be_the_registered_one(number: int, epoch: int) -> None:
     assert check_broker(term(), number, epoch) == ErrorCode.STALE_BROKER_EPOCH
     assert check_broker(term(), 1, 101) == ErrorCode.NONE
+
+
+def test_removed_replica_may_stay_in_the_isr_until_it_is_stopped() -> None:
+    context = term()
+    context.reassign(TP, Assignment((1, 4)))
+    assert isinstance(check(context, TP, item()), LeaderAndIsr)
+
+
+@pytest.mark.parametrize("replicas", [(4,), (4, 3, 1)])
+def test_leader_keeps_leading_when_a_removed_replica_leaves_the_isr(replicas: tuple[int, ...]) -> None:
+    context = term()
+    context.reassign(TP, Assignment(replicas))
+    state = without(context, context.leadership, 2)[TP]
+    assert (state.leader, state.isr) == (1, (1,))

@@ -53,9 +53,15 @@ def test_deleted_records_do_not_lower_the_epoch(log_start):
 
 def test_an_error_gives_no_result():
     assert not EpochSearch(7, 5).narrow(response(ErrorCode.KAFKA_STORAGE_ERROR))
+    assert not EpochSearch(7, 5).narrow(response(diverging_epoch=None))
 
 
 def test_a_log_without_epochs_outranks_only_the_shorter_logs():
     ends = {0: LogEnd(1, 2), 1: LogEnd(-1, 6), 2: LogEnd(3, 7), 3: LogEnd(-1, 0)}
 
     assert with_inferred_epochs(ends) == ends | {1: LogEnd(1, 6)}
+
+
+def test_epoch_0_is_not_taken_for_a_missing_epoch():
+    ends = {0: LogEnd(0, 9), 1: LogEnd(3, 7)}
+    assert with_inferred_epochs(ends) == ends

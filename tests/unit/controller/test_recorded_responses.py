@@ -25,3 +25,11 @@ def test_does_not_record_failed_partition(box: ControllerBox) -> None:
     (sent,) = box.sent("LeaderAndIsr", to=1)
     box.respond(sent, failed={"t-0": ErrorCode.STALE_CONTROLLER_EPOCH})
     assert recorded_count(box) == 0
+
+
+def test_failed_partition_does_not_hide_the_others(box: ControllerBox) -> None:
+    box.create_topic("t", [[1], [1]])
+    box.start()
+    box.respond(*box.sent("LeaderAndIsr"), failed={"t-0": ErrorCode.STALE_CONTROLLER_EPOCH})
+    (event,) = box.events("leader.answered")
+    assert event["topics"] == {"t": {"partition": [1], "leader_epoch": [0]}}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import threading
 from collections.abc import Iterator
 
@@ -22,6 +23,8 @@ class Sleepy:
     """Chooses the last live in-sync replica, but hangs or raises on the partition `hangs_on`."""
 
     name = "sleepy"
+    needs_config = True
+    needs_log_ends = True
 
     def __init__(self) -> None:
         self.calls: list[str] = []
@@ -69,15 +72,17 @@ def test_default_selector_takes_over_at_the_timeout(box: ControllerBox, sleepy: 
 
 
 def test_selector_is_disabled_until_next_term(box: ControllerBox, sleepy: Sleepy) -> None:
+    box.create_topic("u", [[2, 3]])
     box.remove_broker(1)
     box.remove_broker(2)
+    assert "/config/topics/u" not in box.reads(), "a disabled selector needs no inputs"
     assert sleepy.calls == ["t-0", "t-1"]
     assert [box.state(f"t-{number}").leader for number in range(3)] == [3, 3, 3]
     sleepy.hangs_on = ""
     box.expire_session()
     box.register_broker(2)
     box.remove_broker(3)
-    assert sleepy.calls[2:] == ["t-0", "t-1", "t-2"]
+    assert sleepy.calls[2:] == ["t-0", "t-1", "t-2", "u-0"]
     assert len(box.events("selector.bad-answer")) == 1
 
 
@@ -118,6 +123,8 @@ def test_selector_that_hangs_in_preflight_is_disabled_in_every_term(box: Control
             "the call did not return within 0.2 s; it was stuck at test_selector_timeouts.py:"
         )
         assert event["why"].endswith(", in the check at node start; the selector is disabled for all terms")
+        assert json.loads(event["input"])["topic"] == "__trial"
+    assert box.events("selector.waiting") == [], "a disabled selector needs no inputs"
 
 
 @never_times_out

@@ -2,8 +2,22 @@
 
 from __future__ import annotations
 
+import json
+from dataclasses import replace
+
+import pytest
+
+from pytest_kcontroller.controller.decide.preflight import find_hanging
+from pytest_kcontroller.controller.decide.selector_failure import encode_view
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.election import (
+    BrokerTable,
+    BrokerView,
+    ElectionReason,
+    LeaderChoice,
+    LogEnd,
+    PartitionView,
+)
 from pytest_kcontroller.model.selection import partition_view
 from pytest_kcontroller.plugin.manager import load_plugins
 from tests.tools.controller_box import ControllerBox
@@ -21,7 +35,8 @@ class Spy:
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         self.seen.append((partition.leader, partition.previous_leader, partition.brokers.rack(2)))
-        return DEFAULTS[reason].select(partition, reason)
+        self.choice = DEFAULTS[reason].select(partition, reason)
+        return self.choice
 
 
 def test_previous_leader_and_its_rack_outlast_the_leaderless_state() -> None:
@@ -62,3 +77,36 @@ def test_view_depends_on_the_reason() -> None:
     assert view(ElectionReason.OFFLINE, 3).assignment == moving
     assert [reason for reason in ElectionReason if view(reason, 3).unclean_allowed] == [ElectionReason.OFFLINE]
     assert not view(ElectionReason.OFFLINE, 1).unclean_allowed
+
+
+def test_recorded_view_has_the_state_of_each_broker() -> None:
+    brokers = {1: BrokerView(id=1, shutting_down=True), 2: BrokerView(id=2, rack="b")}
+    table = BrokerTable(brokers, leader_counts={-1: 4, 1: 3}, racks={0: "a"})
+    state = LeaderAndIsr(leader=1, leader_epoch=0, isr=(1, 2), controller_epoch=1)
+    view = partition_view(
+        TopicPartition("t", 0), Assignment((1, 2)), state, table, ElectionReason.OFFLINE, controller_epoch=1
+    )
+    recorded = json.loads(encode_view(replace(view, log_ends={2: LogEnd(5, 9)}, existing={0: (1, 2)})))
+    assert recorded["brokers"] == [
+        {"id": 0, "rack": "a", "dead": True},
+        {"id": 1, "shutting_down": True, "leaders": 3},
+        {"id": 2, "rack": "b", "last_epoch": 5, "end_offset": 9},
+    ]
+    assert (recorded["assignment"], recorded["existing"]) == ({"replicas": [1, 2]}, {"0": [1, 2]})
+    assert "omitted" not in recorded
+
+
+@pytest.mark.parametrize(
+    ("reason", "leader", "choice"),
+    [
+        (ElectionReason.OFFLINE, 0, (1, (1, 2))),
+        (ElectionReason.CONTROLLED_SHUTDOWN, 0, (1, (1, 2))),
+        (ElectionReason.REASSIGNED, 0, (1, (0, 1, 2, 3))),
+        (ElectionReason.PREFERRED, 1, (0, (0, 1, 2))),
+    ],
+)
+def test_preflight_view_needs_an_election_for_its_reason(reason, leader, choice) -> None:
+    spy = Spy()
+    assert find_hanging({reason: spy}, (), limit_s=60) == {}
+    assert spy.seen == [(leader, leader, None)]
+    assert (spy.choice.leader, spy.choice.isr) == choice

@@ -44,6 +44,14 @@ def test_skips_block_allocated_by_another_writer(box: ControllerBox) -> None:
     assert allocate(box, 1) == (ErrorCode.NONE, 6000, 1000)
 
 
+def test_retries_after_a_concurrent_allocation(box: ControllerBox) -> None:
+    box.pause_after_reading(PATH)
+    task = box.ask(AllocateProducerIdsRequest(broker_id=1, broker_epoch=box.broker_epoch(1)))
+    box.write(SetData(PATH, b'{"version":1,"broker":7,"block_start":"0","block_end":"999"}'))
+    box.resume()
+    assert task.result().producer_id_start == 1000
+
+
 def test_rejects_unregistered_broker_and_wrong_epoch(box: ControllerBox) -> None:
     assert allocate(box, 9, epoch=1)[0] == ErrorCode.BROKER_ID_NOT_REGISTERED
     assert allocate(box, 1, epoch=box.broker_epoch(1) + 1)[0] == ErrorCode.STALE_BROKER_EPOCH

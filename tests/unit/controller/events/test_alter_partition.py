@@ -77,7 +77,6 @@ REJECTED: dict[str, tuple[dict[str, Any], ErrorCode, ErrorCode | None]] = {
     "a greater leader epoch": ({"leader_epoch": 6}, ErrorCode.NONE, ErrorCode.NOT_CONTROLLER),
     "a smaller leader epoch": ({"leader_epoch": 4}, ErrorCode.NONE, ErrorCode.FENCED_LEADER_EPOCH),
     "a smaller partition epoch": ({"partition_epoch": -1}, ErrorCode.NONE, ErrorCode.INVALID_UPDATE_VERSION),
-    "recovering with two": ({"isr": [1, 4], "recovering": True}, ErrorCode.NONE, ErrorCode.INVALID_REQUEST),
     "recovering after all": ({"isr": [1], "recovering": True}, ErrorCode.NONE, ErrorCode.INVALID_REQUEST),
     "a dead member": ({"isr": [1, 2, 3]}, ErrorCode.NONE, ErrorCode.INELIGIBLE_REPLICA),
     "an empty ISR": ({"isr": []}, ErrorCode.NONE, ErrorCode.INELIGIBLE_REPLICA),
@@ -138,6 +137,18 @@ def test_leader_ends_recovery() -> None:
         box.start()
         box.alter_partition("t-0", [1])
         assert (box.state("t-0").isr, box.state("t-0").recovering) == ((1,), False)
+
+
+@pytest.mark.parametrize(
+    ("isr", "recovering", "error"),
+    [([1, 2], True, ErrorCode.INVALID_REQUEST), ([1, 2], False, ErrorCode.NONE), ([2], True, ErrorCode.NONE)],
+)
+def test_recovering_partition_cannot_expand_isr(isr: list[int], recovering: bool, error: ErrorCode) -> None:
+    """The partition is recovering already, so only the size of the ISR can be the reason."""
+    with ControllerBox(brokers=(1, 2)) as box:
+        box.create_topic("t", [[1, 2]], states={0: replace(STATE, isr=(1,), recovering=True)})
+        box.start()
+        assert errors(box.alter_partition("t-0", isr, recovering=recovering)) == (ErrorCode.NONE, error)
 
 
 def test_version_conflict_fails_and_refreshes_the_cache(box: ControllerBox) -> None:

@@ -82,6 +82,31 @@ def test_skips_out_of_sync_preferred_replica() -> None:
     with moved_away(2, 2, isr=(2,)) as box:
         box.pass_time(6)
         assert (elected(box), box.events("controller.state-change-failed")) == ([], [])
+        assert box.events("selector.called") == []
+
+
+def test_skips_offline_preferred_replica() -> None:
+    with moved_away(0, 1, isr=(1,)) as box:
+        box.remove_broker(1)
+        box.forget()
+        box.pass_time(6)
+        assert box.events("selector.called") == []
+
+
+def test_partitions_without_a_state_or_replicas_do_not_stop_the_rebalance() -> None:
+    with moved_away(1, 1) as box:
+        box.create_topic("u", [[0], []])
+        box.pass_time(6)
+        assert elected(box) == ["t-0"]
+
+
+def test_topics_being_deleted_do_not_count_towards_the_imbalance() -> None:
+    with moved_away(1, 10) as box:
+        box.create_topic("u", [[1, 2]])
+        box.delete_topic("u")
+        box.forget()
+        box.pass_time(6)
+        assert elected(box) == []
 
 
 def test_skips_topics_being_deleted() -> None:

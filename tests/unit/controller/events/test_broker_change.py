@@ -36,7 +36,8 @@ def test_dead_follower_leaves_isr_and_other_replicas_are_notified(box: Controlle
     expected = LeaderAndIsr(leader=1, leader_epoch=1, isr=(1, 2), controller_epoch=1, partition_epoch=1)
     assert box.states_written() == [("t-0", expected)]
     assert box.recipients("LeaderAndIsr") == {1: ["t-0"], 2: ["t-0"]}
-    assert list(box.recipients("UpdateMetadata")) == [1, 2]
+    assert [sent.broker for sent in box.sent("UpdateMetadata")] == [1, 2]
+    assert list(box.terms[-1].brokers) == [1, 2]
 
 
 def test_leader_outside_isr_keeps_leading_when_follower_dies(box: ControllerBox) -> None:
@@ -65,12 +66,32 @@ def test_death_of_broker_without_replicas_updates_metadata(box: ControllerBox) -
     assert [[broker.id for broker in sent.request.live_brokers] for sent in box.sent("UpdateMetadata")] == [[1, 2]] * 2
 
 
+def test_election_on_broker_failure_replaces_the_empty_metadata_update(box: ControllerBox) -> None:
+    """KAFKA-13225. Broker 3 has no replica, but its failure retries the offline partition."""
+    box.create_topic("t", [[9, 2]], states={0: LeaderAndIsr(leader=9, leader_epoch=0, isr=(9,), controller_epoch=0)})
+    box.start()
+    box.set_state("t-0", replace(box.state("t-0"), isr=(9, 2)))
+    box.forget()
+    box.remove_broker(3)
+    assert [list(sent.entries) for sent in box.sent("UpdateMetadata", to=1)] == [["t-0"]]
+
+
+def test_broker_that_unregisters_before_it_is_read_is_ignored(box: ControllerBox) -> None:
+    running(box, [[4]])
+    box.pause_after_reading("/brokers/ids")
+    box.register_broker(4)
+    box.remove_broker(4)
+    box.resume()
+    assert box.written() == box.sent() == []
+
+
 def test_only_new_broker_gets_full_metadata(box: ControllerBox) -> None:
     running(box, [[1, 2], [2, 1]])
     box.register_broker(4)
     assert box.recipients("LeaderAndIsr") == {}
     assert box.recipients("UpdateMetadata") == {1: [], 2: [], 3: [], 4: ["t-0", "t-1"]}
     assert box.written() == []
+    assert [sent.broker for sent in box.sent()] == [1, 2, 3, 4]
 
 
 def test_returning_broker_gets_leader_and_isr(box: ControllerBox) -> None:

@@ -50,3 +50,20 @@ def test_repaired_registration_counts_as_new_broker(box: ControllerBox) -> None:
     box.write(SetData("/brokers/ids/3", good))
     assert box.terms[-1].brokers[3].epoch == box.broker_epoch(3)
     assert box.state("t-0").leader == 3
+
+
+def test_corrupt_registration_keeps_the_known_address(box: ControllerBox) -> None:
+    box.start()
+    box.forget()
+    box.write(SetData("/brokers/ids/2", b"{"))
+    assert box.sent() == []
+
+
+def test_new_address_with_a_new_broker_epoch_is_a_bounce(box: ControllerBox) -> None:
+    box.create_topic("t", [[2, 1]])
+    box.start()
+    with box.paused():
+        box.move_broker(2, 9998)
+        box.bounce_broker(2)
+        box.move_broker(2, 9999)
+    assert box.state("t-0").leader == 1

@@ -9,9 +9,10 @@ from dataclasses import replace
 
 import pytest
 
+from pytest_kcontroller.controller.candidacy import step_down
 from pytest_kcontroller.controller.channels import ResponseCallback
 from pytest_kcontroller.model.cluster import Broker, LeaderAndIsr
-from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, BEFORE_TOPIC_WRITE
+from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, BEFORE_TOPIC_WRITE, CONTROLLER_EVENTS
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.zookeeper.session import Create, Delete, SetData
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, decode_controller, encode_controller
@@ -70,6 +71,17 @@ def test_own_id_from_another_session_is_not_a_win(box: ControllerBox) -> None:
     assert not box.controller.active
 
 
+def test_loser_of_a_concurrent_election_watches_the_winner(box: ControllerBox) -> None:
+    box.write(Create(CONTROLLER_EPOCH, b"1"))
+    box.pause_after_reading(CONTROLLER_EPOCH)
+    box.start()
+    box.write(Create(CONTROLLER, encode_controller(2, 0), ephemeral=True), SetData(CONTROLLER_EPOCH, b"2"))
+    box.resume()
+    assert box.controller.phase == "follower"
+    box.write(Delete(CONTROLLER))
+    assert box.controller.epoch == 3
+
+
 def test_reelects_when_controller_znode_is_deleted_before_watch_is_renewed(box: ControllerBox) -> None:
     """The election's watch fires on creation and is renewed only by that event. Kafka resigns here and never re-elects."""
     box.create_topic("t", [[1, 2]])
@@ -96,6 +108,18 @@ def test_fenced_failover_steps_down_and_reelects(box: ControllerBox) -> None:
     assert box.state("t-0").controller_epoch == 8
     (resigned,) = box.events("controller.resigned")
     assert resigned["reason"] == "its failover was fenced"
+
+
+def test_end_of_failover_is_recorded_with_its_duration(box: ControllerBox) -> None:
+    box.create_topic("t", [[1, 2]])
+    box.hold(BEFORE_STATE_WRITE)
+    box.start()
+    box.pass_time(10)
+    assert (box.controller.phase, box.controller.term.context.failed_over) == ("loading", False)
+    box.release(BEFORE_STATE_WRITE)
+    (event,) = box.events("controller.failover")
+    assert 10_000_000 < event["duration_us"] < 12_000_000
+    assert box.controller.term.context.failed_over
 
 
 def test_failover_sends_live_brokers_before_leader_and_isr(box: ControllerBox) -> None:
@@ -177,6 +201,32 @@ def test_term_ends_with_its_controller_znode(box: ControllerBox, how: str) -> No
     assert box.events("controller.resigned")[0]["epoch"] == 1
     assert box.controller.active == (how != "deposed")
     assert box.controller.epoch == (0 if how == "deposed" else 2)
+    assert box.controller.phase == ("follower" if how == "deposed" else "active")
+    assert ("expired" in box.events("controller.resigned")[0]["reason"]) == (how == "expired")
+
+
+def test_events_between_two_sessions_do_not_use_zookeeper(box: ControllerBox) -> None:
+    box.start()
+    box.forget()
+    box.act(box.controller.on_session_expired())
+    box.write(Delete(CONTROLLER))
+    assert (box.controller.phase, box.controller.active, box.reads()) == ("expired", False, [])
+
+
+def test_reelect_does_not_restart_the_term_of_the_owner(box: ControllerBox) -> None:
+    box.start()
+    box.forget()
+    box.act(box.controller.elect())
+    assert box.events("controller.elected") == box.sent() == []
+
+
+def test_held_events_wait_until_they_are_released(box: ControllerBox) -> None:
+    box.start()
+    box.hold(CONTROLLER_EVENTS)
+    task = box.shut_down(2)
+    assert not task.done()
+    box.release(CONTROLLER_EVENTS)
+    assert task.result().error_code == ErrorCode.NONE
 
 
 def test_new_session_starts_new_term_and_reloads(box: ControllerBox) -> None:
@@ -235,6 +285,40 @@ def test_deposed_controller_cannot_write(box: ControllerBox) -> None:
     assert not box.controller.active
 
 
+def test_fenced_controller_resigns_before_the_next_event(box: ControllerBox) -> None:
+    box.create_topic("t", [[1, 2]])
+    box.start()
+    box.hold(BEFORE_STATE_WRITE)
+    box.remove_broker(1)
+    queued = box.shut_down(3)  # needs no write
+    box.depose()
+    box.release(BEFORE_STATE_WRITE)
+    assert queued.result().error_code == ErrorCode.NOT_CONTROLLER
+
+
+def test_fenced_controller_stays_while_it_owns_the_controller_znode(box: ControllerBox) -> None:
+    """Source: maybeResign."""
+    box.create_topic("t", [[1, 2]])
+    box.start()
+    box.write(SetData(CONTROLLER_EPOCH, b"7"))
+    box.remove_broker(2)
+    assert (len(box.events("controller.fenced")), box.controller.epoch) == (1, 1)
+
+
+@pytest.mark.parametrize("change", ["successor", CONTROLLER, CONTROLLER_EPOCH])
+def test_stepping_down_deletes_only_the_own_fenced_znode(box: ControllerBox, change: str) -> None:
+    box.start()
+    store = box.controller.term.store
+    box.hold(CONTROLLER_EVENTS)
+    if change == "successor":
+        box.depose()
+    else:
+        box.write(Delete(change))
+    box.forget()
+    box.act(step_down(store))
+    assert box.txns() == []
+
+
 def test_every_write_checks_controller_epoch(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2], [2, 3]])
     box.start()
@@ -270,6 +354,8 @@ def test_failed_failover_deletes_controller_znode() -> None:
         assert box.events("controller.resigned")[0]["reason"].startswith("its failover failed: Bug")
         assert box.data(CONTROLLER) is None
         assert not box.controller.active
+        assert [event["exception"] for event in box.events("controller.event-failed")] == ["Bug"]
+        assert box.controller.phase == "follower"
 
 
 def test_failed_failover_keeps_successors_controller_znode() -> None:

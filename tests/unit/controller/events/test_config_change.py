@@ -19,7 +19,7 @@ from pytest_kcontroller.zookeeper.config_znodes import (
     encode_config,
     encode_config_change,
 )
-from pytest_kcontroller.zookeeper.session import Create, SetData
+from pytest_kcontroller.zookeeper.session import Create, Delete, SetData
 from tests.tools.controller_box import NODE, ControllerBox
 
 UNCLEAN = "unclean.leader.election.enable"
@@ -64,6 +64,7 @@ def leaders(box: ControllerBox) -> dict[str, int]:
 def test_enabling_for_topic_elects_leader_at_once(box: ControllerBox, admin: Admin, notification: bytes | None) -> None:
     """The notification may have version 1, or version 2 as since Kafka 0.10.1."""
     box.start()
+    box.write(Create(config_path(TOPIC_CONFIGS, "u"), encode_config({UNCLEAN: "true"})))  # without a notification
     box.forget()
     admin.set(TOPIC_CONFIGS, "t", "true", notification=notification)
     assert leaders(box) == {"t": 2, "u": -1}
@@ -112,12 +113,54 @@ def test_can_be_disabled_again(box: ControllerBox, admin: Admin) -> None:
     assert leaders(box) == {"t": -1, "u": -1}
 
 
+def test_removed_default_falls_back_to_the_static_setting(box: ControllerBox, admin: Admin) -> None:
+    admin.set(BROKER_CONFIGS, DEFAULT, "true")
+    box.start()
+    box.write(SetData(config_path(BROKER_CONFIGS, DEFAULT), encode_config({})))
+    admin.notify(encode_config_change(BROKER_CONFIGS, DEFAULT))
+    box.remove_broker(2)
+    box.register_broker(1)
+    assert leaders(box) == {"t": -1, "u": -1}
+
+
+@pytest.mark.parametrize("value", ["true", "false"])
+def test_unchanged_default_triggers_no_election(box: ControllerBox, admin: Admin, value: str) -> None:
+    box.remove_broker(2)
+    admin.set(BROKER_CONFIGS, DEFAULT, value)
+    box.start()
+    box.forget()
+    admin.set(BROKER_CONFIGS, DEFAULT, value)
+    assert box.events("selector.called") == []
+
+
+@pytest.mark.parametrize(("kind", "name"), [(TOPIC_CONFIGS, "t"), (BROKER_CONFIGS, DEFAULT)])
+def test_invalid_value_is_reported(box: ControllerBox, admin: Admin, kind: str, name: str) -> None:
+    box.start()
+    admin.set(kind, name, "perhaps")
+    (failed,) = box.events("controller.event-failed")
+    assert config_path(kind, name) in failed["error"]
+    assert leaders(box) == {"t": -1, "u": -1}
+
+
+def test_notification_that_vanishes_does_not_hide_others(box: ControllerBox, admin: Admin) -> None:
+    box.start()
+    box.pause_after_reading(CONFIG_CHANGES)
+    admin.set(TOPIC_CONFIGS, "u", "false")
+    box.write(Delete(f"{CONFIG_CHANGES}/config_change_0000000000"))
+    admin.set(TOPIC_CONFIGS, "t", "true")
+    box.resume()
+    assert leaders(box) == {"t": 2, "u": -1}
+
+
 def test_each_notification_is_read_once(box: ControllerBox, admin: Admin) -> None:
     admin.set(TOPIC_CONFIGS, "t", "false")
     box.start()
     box.forget()
     admin.set(TOPIC_CONFIGS, "u", "false")
     assert [path for path in box.reads() if path.startswith("/config/topics")] == ["/config/topics/u"]
+    box.forget()
+    admin.notify(encode_config_change("clients", "t"))
+    assert [path for path in box.reads() if not path.startswith(CONFIG_CHANGES)] == []
 
 
 def test_old_notifications_are_deleted(box: ControllerBox, admin: Admin) -> None:

@@ -39,6 +39,7 @@ def test_follower_is_stopped_and_leaves_isr(box: ControllerBox) -> None:
     assert set(box.recipients("StopReplica")) == {1}
     assert not box.entry("StopReplica", "t-0", to=1).delete_partition
     assert set(box.recipients("LeaderAndIsr")) == {2, 3}
+    assert [sent.kind for sent in box.sent(to=1)] == ["StopReplica", "UpdateMetadata", "StopReplica"]
 
 
 def test_partition_without_other_candidate_remains(box: ControllerBox) -> None:
@@ -64,6 +65,23 @@ def test_partitions_with_one_replica_do_not_count(box: ControllerBox) -> None:
     running(box, [[1]])
     assert list(box.shut_down(1).result().remaining_partitions) == []
     assert box.written() == []
+    assert [event["relieved"] for event in box.events("controller.controlled-shutdown")] == [{}]
+
+
+def test_history_separates_moved_from_remaining_partitions(box: ControllerBox) -> None:
+    running(box, [[1, 2], [1, 9]])
+    box.shut_down(1)
+    (event,) = box.events("controller.controlled-shutdown")
+    assert (event["relieved"], event["remaining"]) == ({"t-0": 1}, ["t-1"])
+
+
+def test_partitions_without_a_state_do_not_count(box: ControllerBox) -> None:
+    box.start()
+    box.shut_down(1)
+    box.create_topic("t", [[1, 9]])
+    assert box.events("controller.event-failed")[0]["error"].endswith("none of its replicas [1, 9] is online")
+    response = box.shut_down(1).result()
+    assert (response.error_code, list(response.remaining_partitions)) == (0, [])
 
 
 def test_broker_is_shutting_down_until_it_unregisters(box: ControllerBox) -> None:

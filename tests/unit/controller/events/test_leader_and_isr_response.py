@@ -5,8 +5,11 @@ Source: kafka.controller.KafkaController.processLeaderAndIsrResponseReceived (3.
 
 from __future__ import annotations
 
+import pytest
+
 from pytest_kcontroller.model.cluster import LeaderAndIsr
 from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.zookeeper.session import Delete
 from tests.tools.controller_box import ControllerBox
 
 FAILED = ErrorCode.KAFKA_STORAGE_ERROR
@@ -99,3 +102,49 @@ def test_ignores_response_from_earlier_term(box: ControllerBox) -> None:
     box.forget()
     box.respond(sent, failed={"t-0": FAILED})
     assert box.written() == box.sent() == []
+
+
+def test_ignores_partition_errors_of_a_rejected_request(box: ControllerBox) -> None:
+    started(box)
+    box.respond(*box.sent("LeaderAndIsr", to=1), failed={"t-0": FAILED}, error=ErrorCode.STALE_BROKER_EPOCH)
+    assert box.state("t-0").leader == 1
+    assert box.events("leader.answered") == []
+
+
+def test_response_of_a_dead_broker_does_not_outlast_its_restart(box: ControllerBox) -> None:
+    box.create_topic("t", [[2]])
+    box.start()
+    box.remove_broker(2)
+    respond(box, 2, failed=("t-0",))
+    box.register_broker(2)
+    assert box.state("t-0").leader == 2
+
+
+@pytest.mark.parametrize("delayed", [False, True])
+def test_failed_replica_does_not_outlast_its_topic(box: ControllerBox, delayed: bool) -> None:
+    box.create_topic("t", [[2]])
+    box.start()
+    (sent,) = box.sent("LeaderAndIsr")
+    if not delayed:
+        box.respond(sent, failed={"t-0": FAILED})
+    box.write(
+        *[Delete(f"/brokers/topics/t{path}") for path in ("/partitions/0/state", "/partitions/0", "/partitions", "")]
+    )
+    if delayed:
+        box.respond(sent, failed={"t-0": FAILED})
+    box.create_topic("t", [[2]])
+    assert box.state("t-0").leader == 2
+
+
+def test_failed_follower_causes_no_election(box: ControllerBox) -> None:
+    started(box)
+    respond(box, 2, failed=("t-0",))
+    assert (box.state("t-0").leader, box.state("t-0").isr) == (1, (1, 3))
+    assert box.events("leader.elected") == []
+
+
+def test_deposed_controller_ignores_response(box: ControllerBox) -> None:
+    started(box)
+    box.depose()
+    respond(box, 1, failed=("t-0",))
+    assert box.txns() == []

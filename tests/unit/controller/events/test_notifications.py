@@ -11,7 +11,7 @@ import pytest
 
 from pytest_kcontroller.model.cluster import LeaderAndIsr
 from pytest_kcontroller.zookeeper.partition_lists import encode_partitions
-from pytest_kcontroller.zookeeper.session import Create
+from pytest_kcontroller.zookeeper.session import Create, Delete
 from pytest_kcontroller.zookeeper.znodes import (
     ISR_CHANGE_NOTIFICATION,
     LOG_DIR_EVENT_NOTIFICATION,
@@ -43,6 +43,22 @@ def test_isr_change_is_read_and_sent_to_all_brokers(box: ControllerBox) -> None:
     assert (entry.isr, entry.zk_version) == ((1, 3), 1)
     assert box.sent("LeaderAndIsr") == []
     assert box.children(ISR_CHANGE_NOTIFICATION) == []
+    assert box.events("controller.event-failed")[0]["error"].endswith("[gone-7]")
+
+
+def test_notification_of_unknown_partitions_sends_nothing(box: ControllerBox) -> None:
+    started(box)
+    notify_isr(box, 0, "gone-7")
+    assert box.sent() == []
+
+
+def test_notification_that_vanishes_is_ignored(box: ControllerBox) -> None:
+    started(box)
+    box.pause_after_reading(ISR_CHANGE_NOTIFICATION)
+    notify_isr(box, 0, "t-0")
+    box.write(Delete(f"{ISR}0000000000"))
+    box.resume()
+    assert box.sent() == box.events("controller.event-failed") == []
 
 
 def test_notifications_are_batched_and_watch_is_renewed(box: ControllerBox) -> None:

@@ -84,6 +84,12 @@ def leadership(box: ControllerBox, name: str) -> tuple[int, int, tuple[int, ...]
     return state.leader, state.leader_epoch, state.isr
 
 
+def remove_topic(box: ControllerBox) -> None:
+    box.write(
+        *[Delete(f"{topic_path('t')}{path}") for path in ("/partitions/0/state", "/partitions/0", "/partitions", "")]
+    )
+
+
 @pytest.fixture
 def box(box: ControllerBox) -> ControllerBox:
     """t-0 is on broker 1 alone."""
@@ -110,6 +116,16 @@ def test_new_replicas_follow_while_target_is_out_of_sync(box: ControllerBox) -> 
     assert box.entry("UpdateMetadata", "t-0", to=3).leader_epoch == 1
     assert box.recipients("StopReplica") == {}
     assert ongoing(box) == ["t-0"]
+    assert box.events("reassignment.requested") == [{"topic": "t", "partition": 0, "target": [2, 3]}]
+    assert [event["replicas"] for event in box.events("replicas.reassigned")] == [[2, 3, 1]]
+
+
+def test_partly_in_sync_target_does_not_take_leadership(box: ControllerBox) -> None:
+    reassign(box, t_0=(2, 3))
+    box.alter_partition("t-0", [1, 2])
+    box.bounce_broker(3)  # repeats phase A
+    assert leadership(box, "t-0") == (1, 2, (1, 2))
+    assert box.events("controller.state-change-failed") == []
 
 
 def test_in_sync_target_leads_and_old_replicas_are_deleted(box: ControllerBox) -> None:
@@ -134,8 +150,10 @@ def test_topic_znode_keeps_origin_until_the_end(box: ControllerBox) -> None:
     box.alter_partition("t-0", [1, 2])
     assert leadership(box, "t-0") == (2, 3, (2,))
     assert assignment(box, "t-0") == Assignment((2, 1), adding=(2,), removing=(1,))
+    box.forget()
     box.release(BEFORE_TOPIC_WRITE)
     assert assignment(box, "t-0") == Assignment((2,))
+    assert box.recipients("UpdateMetadata") == {1: ["t-0"], 2: ["t-0"], 3: ["t-0"]}
 
 
 def test_leader_in_target_keeps_leading(box: ControllerBox) -> None:
@@ -174,6 +192,14 @@ def test_other_partitions_of_the_topic_are_left_alone(box: ControllerBox) -> Non
     assert box.state("t-2").leader == 3
 
 
+def test_partition_added_between_read_and_write_is_kept(box: ControllerBox) -> None:
+    box.pause_after_reading(topic_path("t"))
+    write(box, {"t-0": (2,)})
+    box.change_topic("t", [[1], [3]])
+    box.resume()
+    assert [assignment(box, name).replicas for name in ("t-0", "t-1")] == [(2, 1), (3,)]
+
+
 # --- errors
 
 
@@ -210,10 +236,53 @@ def test_existing_replicas_need_not_be_live(box: ControllerBox) -> None:
     assert assignment(box, "u-0") == Assignment((2, 1))
 
 
+def test_broker_0_is_a_valid_target(box: ControllerBox) -> None:
+    box.register_broker(0)
+    assert reassign(box, t_0=(0,)) == {"t-0": ErrorCode.NONE}
+
+
 def test_deposed_controller_responds_with_not_controller(box: ControllerBox) -> None:
     box.depose()
     assert box.put(ApiPartitionReassignment, {partition("t-0"): (2,)}).result().error is ErrorCode.NOT_CONTROLLER
     assert box.put(ListPartitionReassignments, None).result().error is ErrorCode.NOT_CONTROLLER
+
+
+def test_fenced_write_responds_with_not_controller(box: ControllerBox) -> None:
+    box.hold(BEFORE_TOPIC_WRITE)
+    task = box.put(ApiPartitionReassignment, {partition("t-0"): (2,)})
+    box.depose()
+    box.release(BEFORE_TOPIC_WRITE)
+    assert task.result().error is ErrorCode.NOT_CONTROLLER
+
+
+def test_replicas_are_validated_before_the_partition(box: ControllerBox) -> None:
+    assert reassign(box, missing_0=(9,)) == {"missing-0": ErrorCode.INVALID_REPLICA_ASSIGNMENT}
+
+
+def test_leader_epoch_of_a_newer_controller_is_not_raised(box: ControllerBox) -> None:
+    box.set_state("t-0", LeaderAndIsr(leader=1, leader_epoch=0, isr=(1,), controller_epoch=2))
+    assert reassign(box, t_0=(2,)) == {"t-0": ErrorCode.UNKNOWN_SERVER_ERROR}
+    assert box.states_written() == box.sent() == []
+
+
+@pytest.mark.parametrize("recreated", [False, True])
+def test_topic_that_is_removed_meanwhile_is_not_reassigned(box: ControllerBox, recreated: bool) -> None:
+    box.hold(BEFORE_TOPIC_WRITE)
+    write(box, {"t-0": (2,)})
+    remove_topic(box)
+    if recreated:
+        box.create_topic("t", [[3]], topic_id="AAAAAAAAAAAAAAAAAAAAAQ")
+    box.release(BEFORE_TOPIC_WRITE)
+    assert "the topic t has been deleted" in box.events("reassignment.failed")[0]["why"]
+    assert topic_path("t") not in [op.path for op in box.written()]
+    assert requested(box) is None
+
+
+def test_assignment_over_the_packet_limit_fails(box: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
+    box.change_topic("t", [[1]] * 60)
+    monkeypatch.setattr("pytest_kcontroller.sim.zookeeper.session.MAX_REQUEST_BYTES", 480)
+    assert reassign(box, t_0=(2,)) == {"t-0": ErrorCode.UNKNOWN_SERVER_ERROR}
+    assert assignment(box, "t-0") == Assignment((1,))
 
 
 def test_lists_only_requested_ongoing_reassignments(box: ControllerBox) -> None:
@@ -279,6 +348,24 @@ def test_rejects_cancellation_that_leaves_no_possible_leader(box: ControllerBox)
     assert leadership(box, "u-0")[0] == 2
 
 
+def test_rejects_cancellation_whose_only_in_sync_replica_is_shutting_down(box: ControllerBox) -> None:
+    reassign(box, t_0=(2, 3))
+    box.shut_down(1)
+    box.set_state("t-0", LeaderAndIsr(leader=1, leader_epoch=1, isr=(1, 2), controller_epoch=1))
+    box.write(Create("/isr_change_notification/isr_change_1", encode_partitions([partition("t-0")])))
+    assert reassign(box, t_0=None) == {"t-0": ErrorCode.INVALID_REPLICA_ASSIGNMENT}
+
+
+def test_last_in_sync_replica_leads_when_it_is_added_again() -> None:
+    """KAFKA-14424 leaves a partition whose only ISR member is not assigned."""
+    with ControllerBox() as box:
+        state = LeaderAndIsr(leader=-1, leader_epoch=5, isr=(2,), controller_epoch=0)
+        box.create_topic("t", [[1]], states={0: state})
+        box.start()
+        reassign(box, t_0=(2, 3))
+        assert box.state("t-0").leader == 2
+
+
 def test_replacement_that_drops_leader_elects_another(box: ControllerBox) -> None:
     """The leader was added by the replaced reassignment."""
     box.register_broker(4)
@@ -313,6 +400,7 @@ def test_dropped_leader_is_replaced_before_it_is_stopped(
     reassign(box, u_0=target)
     assert {state.leader for _, state in box.states_written()} == {leader}
     assert 2 not in box.state("u-0").isr
+    assert len(box.events("selector.called")) == 1, "no election runs without a candidate"
 
 
 @pytest.mark.parametrize("trigger", ["request", "topic setting", "broker setting", "broker failure"])
@@ -361,11 +449,11 @@ def test_znode_is_deleted_on_completion(box: ControllerBox) -> None:
 
 def test_a_request_shrinks_while_its_partitions_complete(box: ControllerBox) -> None:
     box.create_topic("u", [[1], [1, 2]])
-    write(box, {"u-0": (2,), "u-1": (2, 1), "t-0": (3,)})
-    assert requested(box) == {"u-0": (2,), "t-0": (3,)}
+    write(box, {"u-0": (2,), "u-1": (2, 1), "t-0": (2,), "missing-0": (2,)})
+    assert requested(box) == {"u-0": (2,), "t-0": (2,)}
     box.alter_partition("u-0", [1, 2])
-    assert requested(box) == {"t-0": (3,)}
-    box.alter_partition("t-0", [1, 3])
+    assert requested(box) == {"t-0": (2,)}
+    box.alter_partition("t-0", [1, 2])
     assert requested(box) is None
 
 
@@ -455,12 +543,32 @@ def test_concurrently_added_entry_is_not_overwritten(box: ControllerBox) -> None
     """KAFKA-9478, the other half: the controller replaces only what it has read."""
     box.create_topic("u", [[1]])
     write(box, {"t-0": (2,)})
-    box.hold(BEFORE_TOPIC_WRITE)
+    box.pause_after_reading(REASSIGN_PARTITIONS)
     box.alter_partition("t-0", [1, 2])
     box.write(SetData(REASSIGN_PARTITIONS, encode_reassignments(values({"t-0": (2,), "u-0": (3,)}))))
-    box.release(BEFORE_TOPIC_WRITE)
+    box.resume()
     assert assignment(box, "t-0") == Assignment((2,))
     assert (requested(box), assignment(box, "u-0").adding) == ({"u-0": (3,)}, (3,))
+    assert leadership(box, "t-0") == (2, 3, (2,)), "the finished entry does not run again"
+
+
+@pytest.mark.parametrize("first", [(1,), (2, 2)], ids=["completes", "fails"])
+def test_entry_with_a_newer_target_is_not_removed(box: ControllerBox, first: tuple[int, ...]) -> None:
+    box.pause_after_reading(REASSIGN_PARTITIONS)
+    write(box, {"t-0": first})
+    box.write(SetData(REASSIGN_PARTITIONS, encode_reassignments(values({"t-0": (3,)}))))
+    box.resume()
+    assert (requested(box), assignment(box, "t-0").adding) == ({"t-0": (3,)}, (3,))
+    assert box.version(REASSIGN_PARTITIONS) == 1, "the controller had nothing to write"
+
+
+def test_removed_entry_that_is_written_again_at_once_is_a_new_request(box: ControllerBox) -> None:
+    write(box, {"t-0": (2,)})
+    box.hold(BEFORE_TOPIC_WRITE)
+    box.put(ApiPartitionReassignment, {partition("t-0"): None})
+    write(box, {"t-0": (2,)})
+    box.release(BEFORE_TOPIC_WRITE)
+    assert assignment(box, "t-0").adding == (2,)
 
 
 def test_znode_can_be_deleted_and_recreated(box: ControllerBox) -> None:
@@ -520,6 +628,26 @@ def test_failed_step_does_not_fail_the_failover() -> None:
         assert leadership(box, "t-0")[0] == 4
 
 
+def test_reordering_fails_for_a_partition_that_never_had_a_leader(box: ControllerBox) -> None:
+    box.create_topic("u", [[8, 9]])
+    write(box, {"u-0": (9, 8)})
+    assert [event["why"] for event in box.events("reassignment.failed")] == ["u-0 has no leader yet"]
+    assert requested(box) is None
+
+
+def test_failed_last_step_is_retried_when_any_broker_starts(box: ControllerBox) -> None:
+    reassign(box, t_0=(2,))
+    readable = box.data(topic_path("t"))
+    box.hold(BEFORE_TOPIC_WRITE)
+    box.alter_partition("t-0", [1, 2])
+    box.write(SetData(topic_path("t"), b"{"))
+    box.release(BEFORE_TOPIC_WRITE)
+    box.write(SetData(topic_path("t"), readable))
+    assert not [event for event in box.events("controller.event-failed") if "ignored" in event["error"]]
+    box.register_broker(4)
+    assert assignment(box, "t-0") == Assignment((2,))
+
+
 def test_successor_resumes_after_controller_is_deposed_midway(box: ControllerBox) -> None:
     write(box, {"t-0": (2,)})
     box.hold(BEFORE_TOPIC_WRITE)
@@ -541,6 +669,7 @@ def test_keeps_leader_when_no_target_replica_can_lead(box: ControllerBox) -> Non
     assert leadership(box, "t-0")[0] == 1
     assert assignment(box, "t-0") == Assignment((2, 1), adding=(2,), removing=(1,))
     assert "no replica in the target [2] can lead" in box.events("reassignment.failed")[0]["why"]
+    assert ongoing(box) == ["t-0"]
     box.bounce_broker(2)
     box.alter_partition("t-0", [1, 2])
     assert assignment(box, "t-0") == Assignment((2,))
@@ -549,9 +678,7 @@ def test_keeps_leader_when_no_target_replica_can_lead(box: ControllerBox) -> Non
 
 def test_removed_topic_ends_its_reassignment(box: ControllerBox) -> None:
     reassign(box, t_0=(2,))
-    box.write(
-        *[Delete(f"{topic_path('t')}{path}") for path in ("/partitions/0/state", "/partitions/0", "/partitions", "")]
-    )
+    remove_topic(box)
     assert ongoing(box) == []
     box.register_broker(4)
     assert box.events("controller.event-failed") == []
@@ -570,6 +697,7 @@ def test_isr_change_notification_completes_reassignment(box: ControllerBox) -> N
     """Leaders before Kafka 2.7 write the ISR and then a notification (KIP-497)."""
     reassign(box, t_0=(2,))
     box.set_state("t-0", LeaderAndIsr(leader=1, leader_epoch=1, isr=(1, 2), controller_epoch=1))
+    box.alter_partition("t-0", [1, 2], leader_epoch=0)  # a rejected request completes nothing
     assert ongoing(box) == ["t-0"]
     box.write(Create("/isr_change_notification/isr_change_0000000000", encode_partitions([partition("t-0")])))
     assert assignment(box, "t-0") == Assignment((2,))
@@ -602,6 +730,9 @@ def test_next_controller_stops_unassigned_isr_member(box: ControllerBox) -> None
     assert box.entry("StopReplica", "t-0", to=2).delete_partition
     assert assignment(box, "t-0") == Assignment((1,))
     assert ongoing(box) == []
+    box.forget()
+    reassign(box, t_0=(1, 3))
+    assert box.sent("StopReplica") == [], "it is stopped only once"
 
 
 def test_unassigned_leader_loses_leadership_when_last_replica_dies(box: ControllerBox) -> None:
@@ -637,6 +768,8 @@ def test_topic_queued_for_deletion_is_not_reassigned(box: ControllerBox) -> None
     box.bounce_broker(2)
     assert assignment(box, "t-0") == Assignment((2, 1), adding=(2,), removing=(1,))
     assert {sent.broker: sent.entries["t-0"].leader_epoch for sent in box.sent("StopReplica")} == {1: -2, 2: -2}
+    assert leadership(box, "t-0") == (1, 2, (1, 2))
+    assert box.events("reassignment.failed") == []
 
 
 def test_a_partition_that_never_had_a_leader_can_be_deleted_while_it_is_reassigned(box: ControllerBox) -> None:

@@ -5,8 +5,11 @@ Source: kafka.controller.KafkaController.processReplicaLeaderElection (3.9).
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from pytest_kcontroller.controller.transitions import FailureReason
 from pytest_kcontroller.model.cluster import LeaderAndIsr
 from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -40,6 +43,13 @@ def test_each_partition_has_its_own_result(box: ControllerBox) -> None:
         "u-0": "UNKNOWN_TOPIC_OR_PARTITION",
     }
     assert [name for name, _ in box.states_written()] == ["t-1"]
+
+
+def test_brokers_learn_of_a_preferred_leader_that_is_only_in_zookeeper(box: ControllerBox) -> None:
+    led_by_second(box)
+    box.set_state("t-0", replace(box.state("t-0"), leader=1, leader_epoch=6))
+    assert errors(elect(box, ElectionType.PREFERRED, "t-0")) == {"t-0": "NONE"}
+    assert box.entry("LeaderAndIsr", "t-0", to=2).leader == 1
 
 
 def test_rejects_topic_being_deleted(box: ControllerBox) -> None:
@@ -138,6 +148,7 @@ def test_znode_is_deleted_after_its_elections(box: ControllerBox) -> None:
     request_znode(box, "t-0", "t-2", "t-9")
     assert [name for name, _ in box.states_written()] == ["t-0"]
     assert box.data(PREFERRED_ELECTION) is None
+    assert box.events("controller.event-failed")[0]["error"].endswith("[t-9]")
     box.forget()
     request_znode(box, "t-1")  # the watch was renewed
     assert [name for name, _ in box.states_written()] == ["t-1"]
@@ -226,3 +237,4 @@ def test_corrupt_config_affects_only_its_topic(box: ControllerBox) -> None:
     box.start()
     box.remove_broker(1)
     assert (box.state("t-0").leader, box.state("u-0").leader) == (-1, 2)
+    assert box.events("controller.state-change-failed")[0]["failed"] == {"t-0": FailureReason.NO_CONFIG.value}

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from pytest_kcontroller.controller.transitions import ReplicaState
 from pytest_kcontroller.model.cluster import LeaderAndIsr
 from pytest_kcontroller.zookeeper.session import Delete, SetData
-from tests.tools.controller_box import ControllerBox
+from tests.tools.controller_box import ControllerBox, partition
 
 FIRST = LeaderAndIsr(leader=1, leader_epoch=0, isr=(1, 2), controller_epoch=1, partition_epoch=0)
 
@@ -30,6 +31,7 @@ def test_replicas_get_is_new_and_all_brokers_get_metadata(box: ControllerBox) ->
     assert box.recipients("UpdateMetadata") == {1: ["t-0"], 2: ["t-0"], 3: ["t-0"]}
     assert all(sent.entries["t-0"].is_new for sent in box.sent("LeaderAndIsr"))
     assert box.recipients("StopReplica") == {}
+    assert box.controller.term.context.replica_state(partition("t-0"), 2) is ReplicaState.ONLINE
 
 
 def test_partition_without_live_replica_waits_for_a_broker(box: ControllerBox) -> None:
@@ -47,6 +49,7 @@ def test_new_partitions_of_a_topic_leave_the_others_alone(box: ControllerBox) ->
     box.change_topic("t", [[1, 2], [2, 3]])
     assert [name for name, _ in box.states_written()] == ["t-1"]
     assert box.recipients("LeaderAndIsr") == {2: ["t-1"], 3: ["t-1"]}
+    assert box.events("controller.event-failed") == box.events("controller.state-change-failed") == []
 
 
 def test_existing_state_is_not_overwritten(box: ControllerBox) -> None:

@@ -7,6 +7,7 @@ import pytest
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
+from pytest_kcontroller.runtime.holds import BEFORE_MARKER_DELETE, BEFORE_TOPIC_WRITE
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.zookeeper.session import Create, Delete, SetData
 from pytest_kcontroller.zookeeper.znodes import encode_reassignments
@@ -111,6 +112,13 @@ def test_replica_missing_from_response_is_not_deleted(started: ControllerBox) ->
     assert is_deleted(box)
 
 
+def test_partial_response_counts_for_the_replicas_that_it_names(started: ControllerBox) -> None:
+    box = started
+    box.delete_topic("t", "u")
+    box.respond(*stops(box), unnamed=["t-0"])
+    assert box.children("/brokers/topics") == ["t"]
+
+
 def test_every_delete_is_fenced(started: ControllerBox) -> None:
     box = started
     box.delete_topic("t")
@@ -122,12 +130,35 @@ def test_every_delete_is_fenced(started: ControllerBox) -> None:
     assert not box.controller.active
 
 
+def test_deposed_controller_leaves_the_marker(started: ControllerBox) -> None:
+    box = started
+    box.delete_topic("t")
+    box.hold(BEFORE_MARKER_DELETE)
+    box.respond(*stops(box))
+    box.depose()
+    box.release(BEFORE_MARKER_DELETE)
+    assert (box.children("/brokers/topics"), box.children("/admin/delete_topics")) == (["u"], ["t"])
+
+
+def test_failed_broker_blocks_only_the_marked_topic_and_its_response_is_ignored(started: ControllerBox) -> None:
+    box = started
+    box.delete_topic("t")
+    *others, last = stops(box)
+    box.respond(*others)
+    box.remove_broker(3)
+    box.respond(last)
+    assert states(box)[3] is ReplicaState.OFFLINE, "to be tried again"
+    assert states(box, "u")[3] is ReplicaState.OFFLINE
+    assert box.data(marker("t")) is not None
+
+
 def test_response_to_plain_stop_is_not_a_deletion(started: ControllerBox) -> None:
     """KAFKA-9946."""
     box = started
     box.delete_topic("t")
     box.respond(*[stop for stop in box.sent("StopReplica") if stop not in stops(box)])
     assert states(box) == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
+    assert box.events("replicas.deleted") == []
 
 
 def test_waits_for_offline_broker(started: ControllerBox) -> None:
@@ -147,6 +178,7 @@ def test_waits_for_offline_broker(started: ControllerBox) -> None:
     box.forget()
     box.register_broker(2)
     assert {stop.broker for stop in stops(box)} == {2}, "the others have done it already"
+    assert [event for event in box.events("controller.state-change-failed") if event["machine"] == "partition"] == []
     box.respond(*stops(box))
     assert is_deleted(box)
 
@@ -200,6 +232,7 @@ def test_failures_in_a_response_are_handled_first(box: ControllerBox) -> None:
     assert known.replica_state(TopicPartition("t", 0), 1) is ReplicaState.DELETION_SUCCESSFUL
     assert known.replica_state(TopicPartition("t", 1), 1) is ReplicaState.OFFLINE, "to be tried again"
     assert known.deletions.ineligible.keys() == {"t"}
+    assert [event["topics"] for event in box.events("replicas.deleted")] == [{"t": {"partition": [0]}}]
 
 
 def test_a_deletion_is_taken_over_by_the_next_controller(started: ControllerBox) -> None:
@@ -250,11 +283,32 @@ def test_deletion_continues_when_state_znode_vanishes(started: ControllerBox) ->
     assert is_deleted(box)
 
 
+def test_replicas_are_not_deleted_if_a_newer_controller_wrote_the_state(started: ControllerBox) -> None:
+    box = started
+    box.set_state("t-0", LeaderAndIsr(leader=1, leader_epoch=0, isr=(1, 2, 3), controller_epoch=2))
+    box.delete_topic("t")
+    assert stops(box) == []
+
+
 def test_marker_of_unknown_topic_is_removed(started: ControllerBox) -> None:
     box = started
     box.delete_topic("nothing")
     assert box.data(marker("nothing")) is None
     assert box.sent() == []
+
+
+def test_markers_of_known_corrupt_and_missing_topics_arrive_together(started: ControllerBox) -> None:
+    box = started
+    box.write(Create("/brokers/topics/corrupt", b"{"))
+    with_config(box, "nothing")
+    box.forget()
+    box.delete_topic("t", "corrupt", "nothing")
+    box.respond(*stops(box))
+    assert [event["topics"] for event in box.events("topic-deletion.complete")] == [["corrupt"], ["t"]]
+    assert [event["error"].split(":")[0] for event in box.events("controller.event-failed")] == [
+        f"znode {marker('nothing')}"
+    ]
+    assert box.children("/config/topics") == ["nothing"]
 
 
 def test_a_topic_whose_znode_is_corrupt_can_be_deleted(started: ControllerBox) -> None:
@@ -269,8 +323,10 @@ def test_a_topic_whose_znode_is_corrupt_can_be_deleted(started: ControllerBox) -
 def test_topic_marked_right_after_creation_is_deleted(started: ControllerBox) -> None:
     box = started
     with box.paused():
+        box.delete_topic("t")  # so the markers are read before the topics
         box.create_topic("v", ALL)
         box.delete_topic("v")
+    assert states(box, "v") == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
     box.respond(*stops(box))
     assert is_deleted(box, "v")
 
@@ -299,6 +355,20 @@ def test_partitions_added_during_deletion_are_removed(started: ControllerBox) ->
     assert b'"partitions":{"0":[1,2,3]}' in (box.data("/brokers/topics/t") or b"")
     assert box.topic_id("t") == before
     assert box.sent() == []
+    (report,) = box.events("controller.event-failed")
+    assert "removed the new partitions [1]" in report["error"]
+
+
+def test_deposed_controller_does_not_restore_the_assignment(started: ControllerBox) -> None:
+    box = started
+    box.delete_topic("t")
+    box.hold(BEFORE_TOPIC_WRITE)
+    box.forget()
+    box.change_topic("t", [[3], [2]])
+    box.depose()
+    box.release(BEFORE_TOPIC_WRITE)
+    assert box.written() == []
+    assert len(box.events("controller.event-failed")) == 1, "the edit of partition 0 no longer matters"
 
 
 def test_topic_being_deleted_gets_no_elections(box: ControllerBox) -> None:
@@ -324,6 +394,16 @@ def test_recreated_topic_starts_fresh(started: ControllerBox) -> None:
     assert (box.state("t-0").leader, box.state("t-0").leader_epoch) == (3, 0)
     assert all(sent.entries["t-0"].is_new for sent in box.sent("LeaderAndIsr"))
     assert box.entry("UpdateMetadata", "t-0", to=1).leader == 3
+
+
+def test_topic_restored_with_its_id_right_after_deletion_is_not_deleted_again(started: ControllerBox) -> None:
+    box = started
+    box.delete_topic("t")
+    box.hold(BEFORE_MARKER_DELETE)
+    box.respond(*stops(box))
+    box.create_topic("t", [[3, 2]])
+    box.release(BEFORE_MARKER_DELETE)
+    assert box.state("t-0").leader == 3
 
 
 def test_deletions_are_batched(box: ControllerBox) -> None:
@@ -396,3 +476,33 @@ def test_reassignment_does_not_block_deletion(box: ControllerBox) -> None:
     box.respond(*requests)
     box.respond(*stops(box, to=2))
     assert is_deleted(box, "t")
+
+
+def test_failover_deletes_a_marked_topic_instead_of_reassigning_it(box: ControllerBox) -> None:
+    state = LeaderAndIsr(leader=1, leader_epoch=0, isr=(1, 2), controller_epoch=0)
+    box.create_topic("t", ALL, states={0: state}, adding={0: [3]}, removing={0: [1]})
+    box.delete_topic("t")
+    box.start()
+    box.respond(*stops(box))
+    assert is_deleted(box)
+
+
+def test_deletion_resumes_when_a_reassignment_removes_the_offline_replica(box: ControllerBox) -> None:
+    state = LeaderAndIsr(leader=1, leader_epoch=0, isr=(1,), controller_epoch=0)
+    box.create_topic("t", [[1, 2, 9]], states={0: state}, adding={0: [2]}, removing={0: [9]})
+    box.delete_topic("t")
+    box.start()
+    assert stops(box) == [], "the topic is ineligible"
+    box.alter_partition("t-0", [1, 2])
+    box.respond(*stops(box))
+    assert is_deleted(box)
+
+
+def test_replica_that_a_reassignment_never_started_is_deleted_too(box: ControllerBox) -> None:
+    box.create_topic("t", [[1]])
+    box.start()
+    box.write(Delete("/brokers/topics/t/partitions/0/state"))
+    box.write(Create("/admin/reassign_partitions", encode_reassignments({TopicPartition("t", 0): (2,)})))
+    box.delete_topic("t")
+    box.respond(*stops(box))
+    assert is_deleted(box)

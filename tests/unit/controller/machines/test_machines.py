@@ -138,6 +138,13 @@ def test_new_partition_with_existing_state_stays_new(box: ControllerBox, term: T
     assert box.recipients("LeaderAndIsr") == {}
 
 
+def test_election_fails_for_offline_partition_without_a_state(box: ControllerBox, term: Term) -> None:
+    box.create_topic("u", [[9]])
+    term.context.set_partition_state([TopicPartition("u", 0)], PartitionState.OFFLINE)
+    box.register_broker(9)
+    assert failures(box) == [("partition", {"u-0": FailureReason.NO_STATE.value})]
+
+
 def test_oversized_state_affects_only_its_partition(monkeypatch: pytest.MonkeyPatch) -> None:
     """ZooKeeper's packet limit is set so low that the path of one topic is too long."""
     with ControllerBox(brokers=(1, 2), chunk_ops=1) as box:

@@ -75,6 +75,8 @@ def test_a_state_that_vanished_fails_alone(box: ControllerBox, term: Term) -> No
         box.remove_broker(2)
     assert box.state("t-1").leader == 1
     assert failures(box) == failed_election(FailureReason.VANISHED)
+    assert term.context.replica_state(T0, 2) is ReplicaState.ONLINE
+    assert "t-0" not in box.recipients("LeaderAndIsr")[1]
 
 
 def test_stale_state_is_adopted_and_decided_again(box: ControllerBox, term: Term) -> None:
