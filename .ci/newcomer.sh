@@ -25,7 +25,7 @@ copy_source() {
 }
 
 link_system_programs() {
-  mkdir "$newcomer/bin"
+  mkdir --mode 755 "$newcomer/bin"
   ln --symbolic --force /usr/bin/* "$newcomer/bin"
   rm -f "$newcomer"/bin/{git,java,mvn,docker,python}*
 }
@@ -50,14 +50,19 @@ use_newest_python() {
 install_newcomer_python() {
   if use_python "python$newcomer_python"; then return 0; fi
   if have micromamba && create_python "$newcomer/python" "$newcomer_python"; then
-    use_python "$newcomer/python/bin/python"
-    return
+    chmod -R a+rX "$newcomer/python"
+    if use_python "$newcomer/python/bin/python"; then return 0; fi
   fi
   if ! use_newest_python; then
     install python3-venv
-    use_newest_python
+    if ! use_newest_python; then
+      echo ".ci/run: no Python 3.11 or newer is accessible to an ordinary user" >&2
+      echo "  -> install micromamba, or such a Python outside root's home directory" >&2
+      exit 2
+    fi
   fi
-  echo "== Python $newcomer_python cannot be installed: the two commands run on $(as_newcomer python3 --version)"
+  echo "== Python $newcomer_python cannot be installed: the two commands run on $(as_newcomer python3 --version)" |
+    tee --append "$log"
 }
 
 # The directory is outside the checkout, which only its owner may be able to read.
