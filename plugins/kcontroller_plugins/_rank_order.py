@@ -51,4 +51,4 @@ def _is_same(left: Any, right: Any) -> bool:
 
 
 def _is_nan(value: Any) -> bool:
-    return bool(value != value)  # noqa: PLR0124 - also finds numpy's NaN and NaT
+    return bool(value != value)  # also finds numpy's NaN and NaT

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import traceback
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -14,11 +13,12 @@ from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
 from pytest_kcontroller.model.cluster_view import LazyTopics, Row
 from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input, needs_config
+from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers, exclusions_of
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.text import printable, safe_repr
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
-from pytest_kcontroller.runtime.tracebacks import format_traceback
+from pytest_kcontroller.runtime.tracebacks import at_failed_line, format_traceback
 
 Topics = Mapping[str, Sequence[tuple[int, ...]]]
 """Topic -> the replicas of each partition, preferred leader first."""
@@ -71,6 +71,7 @@ def rebalance(
     limit_s: float,
     fixed_bytes: Mapping[int, int] | None = None,
     configs: Mapping[str, Config] | None = None,
+    on_allowed: Callable[[Sequence[int]], None] = lambda brokers: None,
 ) -> Topics:
     """Returns the new placement of `topics` on the brokers in `racks`. Raises StrategyFailedError.
 
@@ -78,7 +79,7 @@ def rebalance(
     names. `assign` gets one at a time, and sees its earlier results in `existing`, `topics` and the brokers' load. A
     strategy with the method `assign_all` gets all requests in one call instead. `limit_s` is the timeout of each call.
     `fixed_bytes` is each broker's load outside `topics`, which every request includes. `configs` maps a topic to its
-    configs.
+    configs. `on_allowed` receives the brokers that `assign` allowed for each request.
     """
     placed = {topic: dict(enumerate(topics[topic])) for topic in sorted(topics)}
     fixed = BrokerLoads({}, {}, fixed_bytes)
@@ -106,7 +107,9 @@ def rebalance(
                 brokers=tuple(loads.broker(broker.id, broker.rack) for broker in brokers),
                 topics=LazyTopics(partial(_other_rows, topics, placed, request.topic, numbers)),
             )
-            result = _call(f"topic {request.topic!r}: ", limit_s, partial(_assign, strategy, loaded, draw), loaded)
+            assign = partial(_assign, strategy, loaded, draw)
+            result, excluded = _call(f"topic {request.topic!r}: ", limit_s, assign, loaded)
+            on_allowed(allowed_brokers(request, excluded))
             replicas = _validated(result, loaded)
             loads.add(replicas, request.sizes)
             placed[request.topic].update(replicas)
@@ -148,8 +151,11 @@ def _requests(
             first += count
 
 
-def _assign(strategy: AssignmentStrategy, request: AssignmentRequest, draw: Callable[[int], int]) -> object:
-    return plain_placement(strategy.assign(copy_request(request), draw))
+def _assign(
+    strategy: AssignmentStrategy, request: AssignmentRequest, draw: Callable[[int], int]
+) -> tuple[object, Exclusions]:
+    result = strategy.assign(copy_request(request), draw)
+    return plain_placement(result), exclusions_of(result)
 
 
 def _validated(result: object, request: AssignmentRequest) -> dict[int, tuple[int, ...]]:
@@ -168,6 +174,5 @@ def _call(prefix: str, limit_s: float, call: Callable[[], T], request: Assignmen
         raise StrategyFailedError(f"{prefix}the strategy rejected the request: {rejection}") from rejection
     except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
         raised = error.__cause__ or error if isinstance(error, ContainedError) else error
-        frame = traceback.extract_tb(raised.__traceback__)[-1]
-        what = f"the strategy raised {safe_repr(raised)} at {frame.filename}:{frame.lineno}"
+        what = f"the strategy raised {safe_repr(raised)}{at_failed_line(raised)}"
         raise StrategyFailedError(prefix + what, format_traceback(raised), request) from raised

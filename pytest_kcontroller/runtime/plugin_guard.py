@@ -25,7 +25,7 @@ from pytest_kcontroller.per_thread import inheriting
 from pytest_kcontroller.runtime.debugger import is_stopped_in_debugger
 from pytest_kcontroller.runtime.starvation import MAX_STARVATION_FACTOR, ThreadTimes, thread_times
 from pytest_kcontroller.runtime.timeouts import within
-from pytest_kcontroller.runtime.tracebacks import format_stack, is_framework_file
+from pytest_kcontroller.runtime.tracebacks import format_stack, is_framework_frame
 
 T = TypeVar("T")
 
@@ -261,9 +261,9 @@ def wait_slices(
 
 
 def thread_location(thread: int | None) -> str:
-    """Returns `file.py:12` of a thread's innermost frame outside this package and the standard library."""
+    """Returns `file.py:12` of a thread's innermost frame outside the framework and the standard library."""
     inner = frame = sys._current_frames().get(thread or 0)
-    while frame is not None and is_framework_file(frame.f_code.co_filename):
+    while frame is not None and is_framework_frame(frame):
         frame = frame.f_back
     found = frame or inner
     return "" if found is None else f"{Path(found.f_code.co_filename).name}:{found.f_lineno}"

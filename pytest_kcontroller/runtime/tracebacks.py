@@ -1,4 +1,4 @@
-"""Formats the frames of plugin code. The text has no path of this machine, so a history may store it."""
+"""Formats the frames of plugin code. A traceback has no path of this machine, so a history may store it."""
 
 from __future__ import annotations
 
@@ -16,12 +16,47 @@ MAX_FRAMES = 20
 MAX_CAUSES = 3
 
 _PACKAGE_DIR = f"{Path(__file__).parents[1]}{os.sep}"
+_SIBLING_PACKAGES = ("kcontroller_plugins", "kcontroller_chaos", "kcontroller_reports")
+_INSTALL_DIRS = ("site-packages", "dist-packages")
 _STDLIB_DIR = f"{Path(os.__file__).parent}{os.sep}"
 
 
 def is_framework_file(file: str) -> bool:
     """Returns whether the file belongs to this package or to the standard library."""
     return file.startswith((_PACKAGE_DIR, "<")) or (file.startswith(_STDLIB_DIR) and "site-packages" not in file)
+
+
+def is_framework_frame(frame: FrameType) -> bool:
+    """Like `is_framework_file`, but includes the built-in plugins and base classes."""
+    return is_framework_file(frame.f_code.co_filename) or _top_package(frame) in _SIBLING_PACKAGES
+
+
+def failed_line(error: BaseException) -> str:
+    """Returns PATH:LINE of the innermost frame of the user's code or, without one, of any code.
+
+    An installed package counts as the user's only if the framework called it. Any other is a library.
+    """
+    frames = list(traceback.walk_tb(error.__traceback__))
+    outside = [(frame, number) for frame, number in frames if not is_framework_frame(frame)]
+    own = []
+    for frame, number in outside:
+        is_installed = any(name in frame.f_code.co_filename for name in _INSTALL_DIRS)
+        if not is_installed or _top_package(frame) == _top_package(outside[0][0]):
+            own.append((frame, number))
+    if not frames:
+        return ""
+    frame, number = (own or frames)[-1]
+    return f"{frame.f_code.co_filename}:{number}"
+
+
+def at_failed_line(error: BaseException) -> str:
+    """Returns ` at PATH:LINE`. Empty for an error of a base class, whose line would not help the user."""
+    has_user_code = any(not is_framework_frame(frame) for frame, _ in traceback.walk_tb(error.__traceback__))
+    return f" at {failed_line(error)}" if has_user_code else ""
+
+
+def _top_package(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
 
 
 def format_traceback(error: BaseException, max_causes: int = MAX_CAUSES) -> str:

@@ -9,7 +9,6 @@ import pickle
 import random  # noqa: TID251 - seeded below
 import signal
 import sys
-import traceback
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -25,6 +24,7 @@ from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import format_exception
 from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
+from pytest_kcontroller.runtime.tracebacks import at_failed_line
 from pytest_kcontroller.testing.name_discovery import discover_names
 from pytest_kcontroller.testing.names import BROKERS, RACKS, TOPICS, Names
 from pytest_kcontroller.testing.progress import Progress
@@ -181,8 +181,7 @@ class _Checker:
         try:
             return self._progress.calls.timed(case, rules.batch, lambda: rules.call(plugin, case, given))
         except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
-            *_, (frame, line) = traceback.walk_tb(error.__traceback__)
-            return Outcome(f"raised {format_exception(error)} at {frame.f_code.co_filename}:{line}", error=error)
+            return Outcome(f"raised {format_exception(error)}{at_failed_line(error)}", error=error)
         finally:
             self._inputs.update(rules.inputs_read(given))
 

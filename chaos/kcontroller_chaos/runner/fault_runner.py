@@ -11,7 +11,6 @@ import json
 import math
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from traceback import extract_tb
 from typing import Any, TypeVar
 
 from kcontroller_chaos.effects import encode_effect
@@ -47,6 +46,7 @@ from pytest_kcontroller.runtime.plugin_guard import (
     call_guarded,
 )
 from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.tracebacks import failed_line
 
 INJECT_TIMEOUT_S = VERIFY_TIMEOUT_S = HEAL_TIMEOUT_S = 20.0
 RESTART_TIMEOUT_S = 60.0
@@ -299,6 +299,6 @@ def describe_exception(step: str, error: BaseException) -> str:
         summary = f"raised {type(error).__name__}"
     if isinstance(error, CallAborted):
         summary = "blocked the event loop and was aborted"
-    frames = extract_tb(error.__traceback__)
-    where = f" ({Path(frames[-1].filename).name}:{frames[-1].lineno})" if frames else ""
+    line = failed_line(error)
+    where = f" ({Path(line).name})" if line else ""
     return f"{step}() {summary}{where}"

@@ -129,7 +129,7 @@ def _call(
     from pytest_kcontroller.model.text import safe_repr
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
     from pytest_kcontroller.runtime.scale import scale_timeout
-    from pytest_kcontroller.runtime.tracebacks import format_traceback
+    from pytest_kcontroller.runtime.tracebacks import at_failed_line, format_traceback
 
     limit_s = scale_timeout(limit_s or LIMIT_S)
     try:
@@ -140,10 +140,9 @@ def _call(
         raised = error.__cause__ or error if isinstance(error, ContainedError) else error
         if os.environ.get("KCONTROLLER_DEBUG") == "1":
             traceback.print_exception(raised)
-        frame = traceback.extract_tb(raised.__traceback__)[-1]
         return (
             None,
-            f"the selector raised {safe_repr(raised)} at {frame.filename}:{frame.lineno}",
+            f"the selector raised {safe_repr(raised)}{at_failed_line(raised)}",
             format_traceback(raised),
         )
     return choice, None if choice is None else rejection_reason(choice, view, reason), ""

@@ -79,7 +79,7 @@ def run(args: argparse.Namespace) -> int:
     notes += size_notes
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
-            name, placed, config_notes = _place(
+            name, placed, allowed, config_notes = _place(
                 args, layout, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
             )
     except StrategyFailedError as error:
@@ -88,7 +88,7 @@ def run(args: argparse.Namespace) -> int:
         return ExitCode.VIOLATED
     notes += config_notes
     plan = plan_of(layout.topics, placed)
-    figures = figures_of(layout.topics, placed, brokers, racks, sizes, fixed_bytes)
+    figures = figures_of(layout.topics, placed, allowed, racks, sizes, fixed_bytes)
     if not plan["partitions"]:
         notes.append("the plan is empty: there is nothing to execute")
     elif not racks:
@@ -113,8 +113,8 @@ def _place(
     racks: Mapping[int, str | None],
     sizes: Sizes,
     fixed_bytes: Mapping[int, int],
-) -> tuple[str, Topics, list[str]]:
-    """Returns the strategy's name, its placement, and notes."""
+) -> tuple[str, Topics, list[int], list[str]]:
+    """Returns the strategy's name, its placement, the brokers that it allowed, and notes."""
     from pytest_kcontroller.model.config_input import needs_config
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.plugin.rebalancing import rebalance
@@ -125,8 +125,17 @@ def _place(
     strategy = load_plugins(args.plugin).assignments.make(choice, where="--assignment")
     draw = NamedRng(args.seed).stream("assignment").randrange
     limit_s = scale_timeout(args.limit_s)
+    allowed: set[int] = set()
     placed = rebalance(
-        strategy, layout.topics, racks, sizes, draw, limit_s=limit_s, fixed_bytes=fixed_bytes, configs=layout.configs
+        strategy,
+        layout.topics,
+        racks,
+        sizes,
+        draw,
+        limit_s=limit_s,
+        fixed_bytes=fixed_bytes,
+        configs=layout.configs,
+        on_allowed=allowed.update,
     )
     notes = []
     missing = [topic for topic in layout.topics if topic not in layout.configs]
@@ -135,7 +144,8 @@ def _place(
             f"the strategy got an empty `config` for {len(missing)} of {len(layout.topics)} topics, such as "
             f"{missing[0]!r}; only the output of kafka-topics --describe has configs"
         )
-    return strategy.name, placed, notes
+    brokers = [broker for broker in racks if broker in allowed] or list(racks)  # `assign_all` excludes none
+    return strategy.name, placed, brokers, notes
 
 
 def _header(status: int) -> dict[str, object]:
