@@ -9,8 +9,8 @@ env:
   PROCESS_CAMPAIGNS: demote.toml
   SIM_CAMPAIGNS: builtin:plugins builtin:explore
   # A built-in campaign calls your plugin only if you choose it. For a strategy, write --assignment NAME.
-  SIM_PLUGINS: --selector offline=demote:brokers=[0] --selector preferred=demote:brokers=[0]
-  PLUGIN: demote:brokers=[0] --reason offline --reason preferred
+  SIM_PLUGINS: --selector all=demote:brokers=[0]
+  PLUGIN: demote:brokers=[0]
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies real-time limits, but no sleep or session timeout

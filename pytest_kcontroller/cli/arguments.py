@@ -93,7 +93,7 @@ def overrides(args: argparse.Namespace) -> dict[str, Any]:
 
 def add_plugin_choices(parser: argparse.ArgumentParser) -> None:
     """Adds `--selector`, `--assignment` and `--plugin`. `plugin_choices` reads them."""
-    text = "leader selector to use for an election reason, with options as NAME:KEY=VALUE,...; may be repeated"
+    text = "leader selector for an election reason or for `all`, with options as NAME:KEY=VALUE,...; may be repeated"
     parser.add_argument("--selector", action="append", default=[], metavar="REASON=NAME", help=text)
     text = "replica assignment strategy to use, with options as NAME:KEY=VALUE,..."
     parser.add_argument("--assignment", metavar="NAME", help=text)
@@ -106,7 +106,7 @@ def plugin_choices(args: argparse.Namespace) -> dict[str, Any]:
     for text in args.selector:
         reason, _, name = text.partition("=")
         if not name or not set(reason).isdisjoint(":{"):
-            raise UsageError(f"{text!r} is not REASON=NAME", where="--selector", hint="for example offline=noop")
+            raise UsageError(f"{text!r} is not REASON=NAME", where="--selector", hint="for example all=least-loaded")
         if reason in texts:
             problem = f"reason {reason} has two selectors, {texts[reason]} and {name}"
             raise UsageError(problem, where="--selector", hint="give one selector for each reason")

@@ -19,7 +19,7 @@ Offer = tuple[str, str]
 _SELECTOR = "selector"
 _STRATEGY = "strategy"
 _HOW_TO_USE = {
-    _SELECTOR: "pass --selector REASON={}",
+    _SELECTOR: "pass --selector all={}",
     _STRATEGY: "pass --assignment {}",
     "mutant": "pass --mutant {}",
     "fault": 'add [[faults]] with kind = "{}"',
@@ -61,6 +61,7 @@ def _chosen(plugins: Plugins, selectors: Mapping[str, Any], strategy: Any) -> It
     from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
     from pytest_kcontroller.plugin.manager import selector_name, split_choice
 
+    selectors = plugins.expand_selectors(selectors)
     yield from ((_SELECTOR, selector_name(selectors, reason)) for reason in plugins.chosen_reasons(selectors))
     yield _STRATEGY, split_choice(strategy or DEFAULT_STRATEGY)[0]
 

@@ -269,7 +269,7 @@ class BaseCluster(Cluster):
             choice = self.settings.strategy
         else:
             module = self._plugins.selectors.plugin_of(chosen.plugin)
-            choice = self.settings.selectors.get(chosen.reason, chosen.plugin)
+            choice = self._plugins.expand_selectors(self.settings.selectors).get(chosen.reason, chosen.plugin)
         text = json.dumps(encode_choice(choice))
         module = module if module in self.settings.plugins else ""
         return replace(chosen, module=module, choice=text, strict_policies=self.settings.strict_policies)

@@ -28,6 +28,9 @@ __all__ = [
     "with_log_ends",
 ]
 
+ALL_REASONS = "all"
+"""The key of `selectors` that stands for every election reason that its selector supports."""
+
 
 class Recommended(tuple[str, ...]):
     """`reasons` that are not enforced. Kafka's own selectors use it, since a campaign may misuse one on purpose."""

@@ -37,7 +37,7 @@ from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginChosen, SelectorDefinesPreferred
 from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICIES, declared_waivers
-from pytest_kcontroller.model.selection import check_reason, defines_preferred_leader
+from pytest_kcontroller.model.selection import ALL_REASONS, check_reason, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin import copies, declarations, importing
@@ -192,23 +192,44 @@ class Plugins:
         self._collect("kcontroller_assignment_strategies", self.assignments)
         self._collect("kcontroller_mutants", self.mutants)
 
+    def expand_selectors(self, choices: Mapping[str, Choice], *, where: str = "") -> dict[str, Choice]:
+        """Replaces the key `all` with the reasons that its selector supports, except those that `choices` names."""
+        named = dict(choices)
+        if ALL_REASONS not in named:
+            return named
+        choice = named.pop(ALL_REASONS)
+        key = f"{where or 'selectors'}.{ALL_REASONS}"
+        selector = self.selectors.get(split_choice(choice, where=key)[0], where=key)
+        supported = declared_reasons(selector) or tuple(ElectionReason)
+        return {reason.value: choice for reason in supported} | named
+
+    def override_selectors(
+        self, base: Mapping[str, Choice], overrides: Mapping[str, Choice], *, where: str = ""
+    ) -> dict[str, Choice]:
+        """Merges two layers of settings. An overriding `all` also replaces the named reasons that it stands for."""
+        covered = self.expand_selectors(overrides, where=where)
+        kept = {key: choice for key, choice in base.items() if key in overrides or key not in covered}
+        return {**kept, **overrides}
+
     def selectors_for(self, choices: Mapping[str, Choice], *, where: str = "") -> dict[ElectionReason, LeaderSelector]:
         """Returns a selector for every election reason. Reasons that `choices` omits get their built-in selector."""
-        known = tuple(reason.value for reason in ElectionReason)
+        known = (ALL_REASONS, *(reason.value for reason in ElectionReason))
         for name in choices:
             if name not in known:
                 raise UsageError(f"unknown election reason {name!r}", where=where, hint=nearest(name, known))
+        expanded = self.expand_selectors(choices, where=where)
         selectors: dict[ElectionReason, LeaderSelector] = {}
         for reason in ElectionReason:
-            choice = choices.get(reason.value, _default_selector(reason.value))
-            key = f"{where or 'selectors'}.{reason.value}"
+            choice = expanded.get(reason.value, default_selector(reason.value))
+            is_implied = reason in expanded and reason not in choices
+            key = f"{where or 'selectors'}.{ALL_REASONS if is_implied else reason.value}"
             selectors[reason] = self.selectors.make(choice, where=key)
             check_reason(selectors[reason], reason, where=key)
         return selectors
 
     def builtin_selector(self, reason: ElectionReason) -> LeaderSelector:
         """Returns Kafka's rule for an election reason, even if a plugin has taken its name."""
-        return self.selectors.make_builtin(_default_selector(reason))
+        return self.selectors.make_builtin(default_selector(reason))
 
     def assigner(self, choice: Choice, draw: Callable[[int], int], *, limit_s: float, where: str = "") -> Assigner:
         """Returns an Assigner for the strategy that `choice` names. `limit_s` is wall-clock time. Raises UsageError."""
@@ -219,10 +240,11 @@ class Plugins:
 
     def chosen_reasons(self, selectors: Mapping[str, Choice]) -> list[ElectionReason]:
         """Returns the election reasons whose selector is not the built-in default."""
+        selectors = self.expand_selectors(selectors)
         reasons = []
         for reason in sorted(ElectionReason):
             name = selector_name(selectors, reason)
-            if name != _default_selector(reason) or name in self.selectors.replaced:
+            if name != default_selector(reason) or name in self.selectors.replaced:
                 reasons.append(reason)
         return reasons
 
@@ -236,6 +258,7 @@ class Plugins:
 
     def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[HistoryEvent]:
         """Returns the events for each selector, and for the strategy, that is not the built-in default."""
+        selectors = self.expand_selectors(selectors)
         events: list[HistoryEvent] = []
         for reason in self.chosen_reasons(selectors):
             name = selector_name(selectors, reason)
@@ -581,12 +604,12 @@ def new_manager() -> pluggy.PluginManager:
     return manager
 
 
-def _default_selector(reason: str) -> str:
+def default_selector(reason: str) -> str:
     return reason.replace("_", "-")
 
 
 def selector_name(selectors: Mapping[str, Choice], reason: ElectionReason) -> str:
-    return split_choice(selectors.get(reason.value, _default_selector(reason.value)))[0]
+    return split_choice(selectors.get(reason.value, default_selector(reason.value)))[0]
 
 
 def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:

@@ -17,6 +17,7 @@ from pytest_kcontroller.cluster.program.definition import KILL_MODES
 from pytest_kcontroller.infra.limits import MAX_NODES, MAX_PLUGIN_LIMIT_S, MAX_SESSION_MS, MIN_PLUGIN_LIMIT_S
 from pytest_kcontroller.infra.zookeeper import ENSEMBLE_SIZES
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
+from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.model.text_files import MIB
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 
@@ -138,9 +139,9 @@ CLUSTER = Section(
         Key(
             "selectors",
             "object",
-            "per election reason: a leader selector, or {name = ..., options}",
+            "for all election reasons or for one: a leader selector, or {name = ..., options}",
             {},
-            choices=REASONS,
+            choices=(ALL_REASONS, *REASONS),
         ),
         Key(
             "plugin_limit_s",

@@ -39,7 +39,7 @@ from pytest_kcontroller.cluster.capabilities import DATA_LINKS
 from pytest_kcontroller.cluster.controllers import check_controllers
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scale_timeout
-from pytest_kcontroller.plugin.manager import Plugins, load_plugins, versions
+from pytest_kcontroller.plugin.manager import Plugins, default_selector, load_plugins, versions
 from pytest_kcontroller.plugin.options import encode_choice, encode_selectors
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
@@ -107,6 +107,8 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
     Errors name `source` as the file that the options came from, or the command-line flags if it is empty.
     """
     backend = backends.backend(options.backend)
+    selectors_source = f"{source}: selectors" if source else "--selector"
+    campaign.catalogue.plugins.expand_selectors(options.selectors, where=selectors_source)  # rejects an unknown name
     settings = cluster_settings(campaign, options)
     for variant in (campaign, *campaign.alternatives):
         check_controllers(cluster_settings(variant, options), on_kafka=backend.releases, where=str(campaign.file))
@@ -123,7 +125,7 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
 
     plugins = load_plugins(options.plugins if options.mutant is None else (*options.plugins, MUTANTS))
     _check_mutant(plugins, options.mutant, f"{source}: `mutant`" if source else "--mutant")
-    plugins.selectors_for(options.selectors, where=f"{source}: selectors" if source else "--selector")
+    plugins.selectors_for(options.selectors, where=selectors_source)
     if options.assignment is not None:
         plugins.assignments.make(options.assignment, where=f"{source}: `assignment`" if source else "--assignment")
     if (noop := options.noop_in(campaign)) is not None:
@@ -149,7 +151,7 @@ def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
     """Returns the settings of a campaign with its options, which `check` validates."""
     return replace(
         campaign.cluster,
-        selectors={**campaign.cluster.selectors, **options.selectors},
+        selectors=_selectors(campaign, options),
         assignment=options.assignment or campaign.cluster.assignment,
         plugins=options.plugins,
         mutant=options.mutant,
@@ -159,6 +161,14 @@ def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
         controllers=campaign.cluster.controllers if options.controllers is None else options.controllers,
         peer_proxies=campaign.cluster.zookeeper > 1 and any(map(needs_peer_proxies, campaign.fault_classes)),
     )
+
+
+def _selectors(campaign: Campaign, options: Options) -> dict[str, Any]:
+    """Returns the selectors by reason. A replay applies them to the campaign again, so they cover all of its reasons."""
+    plugins = campaign.catalogue.plugins
+    own = campaign.cluster.selectors
+    defaults = {reason: default_selector(reason) for reason in plugins.expand_selectors(own)}
+    return defaults | plugins.expand_selectors(plugins.override_selectors(own, options.selectors))
 
 
 def _check_program_options(options: Options, source: str) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.campaign.file import Campaign
 from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.plugin.options import Choice, split_choice
 
@@ -17,8 +18,11 @@ NONE_CHOSEN = "has no effect, because no"
 def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend) -> Iterator[str]:
     """Yields the notes. `settings` are the campaign's, with the run's options applied."""
     own = campaign.cluster
-    for reason, choice in own.selectors.items():
-        yield from dropped_options(f"selectors.{reason}", choice, settings.selectors.get(reason, choice), campaign.file)
+    notes: list[str] = []
+    for reason, choice in campaign.catalogue.plugins.expand_selectors(own.selectors).items():
+        key = reason if reason in own.selectors else ALL_REASONS
+        notes += dropped_options(f"selectors.{key}", choice, settings.selectors.get(reason, choice), campaign.file)
+    yield from dict.fromkeys(notes)
     if own.assignment is not None:
         yield from dropped_options("assignment", own.assignment, settings.strategy, campaign.file)
     if own.kafka_release is not None and campaign.program is None and not backend.releases:

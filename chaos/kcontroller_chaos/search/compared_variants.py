@@ -24,7 +24,7 @@ from pytest_kcontroller.infra.kafka.sources import selected_source
 
 RELEASE_KEY = "kafka_release"
 KEYS_HINT = (
-    "use selectors.REASON, assignment, config.NAME, plan, layout or kafka_release, as in selectors.offline=least-loaded"
+    "use selectors.REASON, assignment, config.NAME, plan, layout or kafka_release, as in selectors.all=least-loaded"
 )
 SYSTEM_KEYS_HINT = "use env.NAME or system.KEY, as in env.SYNCHRONOUS=on"
 
@@ -35,6 +35,7 @@ def variant_spec(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any],
         return _system_variant(spec, campaign, settings, where)
     config: dict[str, Any] = {}
     files: dict[str, str] = {}
+    selectors: dict[str, Any] = {}
     for key, value in settings.items():
         group, _, name = key.partition(".")
         if group == "config" and name:
@@ -51,9 +52,11 @@ def variant_spec(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any],
             hint = 'give its name, or a JSON object with "name" and its options'
             raise UsageError(f"{key} = {value!r} does not name a plugin", where=where, hint=hint)
         elif name:
-            spec = replace(spec, selectors={**spec.selectors, name: value})
+            selectors[name] = value
         else:
             spec = replace(spec, assignment=settings[key])
+    selectors = campaign.catalogue.plugins.override_selectors(spec.selectors, selectors, where=f"{where}: selectors")
+    spec = replace(spec, selectors=selectors)
     if (invalid := backends.backend(spec.backend).find_invalid_config(config, spec.kafka_release)) is not None:
         raise UsageError(invalid.what, where=where, hint=invalid.hint)
     if config or files:

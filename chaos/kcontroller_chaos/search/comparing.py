@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -16,10 +15,11 @@ from kcontroller_chaos.comparison.result import NOTHING_TESTED, Comparison, Excl
 from kcontroller_chaos.comparison.wording import assignments
 from kcontroller_chaos.comparison.work import Done, shortfalls
 from kcontroller_chaos.evaluation.coverage import untested_reason
-from kcontroller_chaos.evaluation.documents import FinalBroker
+from kcontroller_chaos.evaluation.documents import FinalBroker, PluginCalls
 from kcontroller_chaos.evaluation.figures import FIGURES, UNCOMPARED
 from kcontroller_chaos.evaluation.final_balance import FinalImbalance
 from kcontroller_chaos.evaluation.measuring import UNMEASURED_NOTE
+from kcontroller_chaos.evaluation.plugin_calls import total_by_plugin, total_calls
 from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_chaos.figures import Figure
 from kcontroller_chaos.runner.run import setting_notes
@@ -53,9 +53,7 @@ class _Variant:
     plugin_figures: dict[str, Figure] = field(default_factory=dict)
     unmeasured: dict[int, list[str]] = field(default_factory=dict)
     """The notes on the figures of plugins that failed."""
-    calls: Counter[str] = field(default_factory=Counter)
-    differed: Counter[str] = field(default_factory=Counter)
-    """For each selector: the choices that differed from the built-in rule's."""
+    calls: list[PluginCalls] = field(default_factory=list)
     known_failures: int = 0
     unfinished: dict[str, set[int]] = field(default_factory=lambda: {_RECOVERY: set(), _FAILOVER: set()})
     """The seeds of the held runs in which a recovery or a failover did not finish."""
@@ -66,11 +64,7 @@ class _Variant:
         self.targets[run.spec.seed] = frozenset(
             (fault["id"], fault["node"]) for fault in faults if fault["status"] != SKIPPED
         )
-        for plugin in details.get("plugin_calls", ()):
-            reason = f" for {plugin['reason']} elections" if plugin["reason"] else ""
-            self.calls[f"{plugin['name']}{reason}"] += plugin["calls"]
-            if "differed" in plugin:
-                self.differed[f"{plugin['name']}{reason}"] += plugin["differed"]
+        self.calls = total_calls((*self.calls, *details.get("plugin_calls", ())))
         if run.unexpected == Outcome.HELD:
             self.figures[run.spec.seed] = details.get("figures", {})
             self.brokers[run.spec.seed] = details.get("brokers", ())
@@ -270,10 +264,13 @@ def _without_location(note: str) -> str:
 
 
 def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequence[Figure]) -> Iterator[str]:
-    for plugin in sorted(name for name, calls in variant.calls.items() if not calls):
-        yield f"{variant.name} never called {plugin}, so the figures do not show its effect."
-    for plugin in sorted(name for name, count in variant.differed.items() if variant.calls[name] and not count):
-        yield f"In {variant.name}, {plugin} never differed from the built-in rule, so the figures do not show its effect."
+    consequence = "so the figures do not show its effect"
+    for entry in total_by_plugin(variant.calls):
+        plugin = f"{entry['name']} for {entry['reason']} elections" if entry["reason"] else entry["name"]
+        if not entry["calls"]:
+            yield f"{variant.name} never called {plugin}, {consequence}."
+        elif entry.get("differed") == 0:
+            yield f"In {variant.name}, {plugin} never differed from the built-in rule, {consequence}."
     if variant.known_failures:
         yield f"The runs of {variant.name} with an [[expected]] violation ({variant.known_failures}) count as held."
     if count := len(variant.unfinished[_FAILOVER]):

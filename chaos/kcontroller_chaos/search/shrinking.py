@@ -180,6 +180,7 @@ class Shrink:
         campaign = replace(campaign, concurrent_topics=schedule_of(self.spec, campaign).concurrent_topics)
         program = campaign.program
         settings = cluster_settings(campaign, self.spec)
+        own = campaign.catalogue.plugins.expand_selectors(campaign.cluster.selectors)
         if any(invariant.timed and invariant.name == self.invariant for invariant in campaign.invariants):
             settings = replace(settings, timed_invariants=True)  # otherwise each backend keeps its own default
         return replace(
@@ -187,7 +188,7 @@ class Shrink:
             campaign=with_defaults(campaign, settings, apache=bool(backends.backend(self.spec.backend).releases)),
             program_directory="" if program is None else program.template_directory or str(program.cwd),
             assignment=None if self.spec.assignment == campaign.cluster.strategy else self.spec.assignment,
-            selectors={k: v for k, v in self.spec.selectors.items() if v != campaign.cluster.selectors.get(k)},
+            selectors={reason: choice for reason, choice in settings.selectors.items() if choice != own.get(reason)},
         )
 
     def _reproduces(self, run: RunSummary) -> bool:

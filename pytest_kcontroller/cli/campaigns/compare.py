@@ -48,7 +48,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller compare builtin:smoke --a selectors.offline=offline --b selectors.offline=least-loaded",
+            "kcontroller compare builtin:smoke --b selectors.all=least-loaded",
             "kcontroller compare builtin:smoke --b config.controlled.shutdown.enable=false --seeds 1..20 --out compared",
         ],
         statuses="0 compared, whichever variant is better; 1 a run violated an invariant, 2 invalid file or option,\n"
@@ -64,7 +64,7 @@ def run(args: argparse.Namespace) -> int:
 
     a, b = _settings(args.a, "--a"), _settings(args.b, "--b")
     if not a and not b:
-        raise UsageError("there is nothing to compare", hint="set a variant, as in --b selectors.offline=least-loaded")
+        raise UsageError("there is nothing to compare", hint="set a variant, as in --b selectors.all=least-loaded")
     try:
         seeds = parse_seeds(args.seeds)
     except ValueError as error:
@@ -161,7 +161,7 @@ def _save(comparison: Comparison, directory: Path, screen: Screen) -> None:
 def _settings(pairs: list[str], option: str) -> dict[str, Any]:
     settings: dict[str, Any] = {}
     for pair in pairs:
-        key, value = arguments.key_value(pair, option, hint="for example selectors.offline=least-loaded")
+        key, value = arguments.key_value(pair, option, hint="for example selectors.all=least-loaded")
         if key in settings:
             raise UsageError(f"{key} is set twice", where=option, hint="give each key once for each variant")
         settings[key] = arguments.setting_value(key, value, option)

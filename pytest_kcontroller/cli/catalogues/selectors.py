@@ -12,6 +12,7 @@ HELP = "list the leader selectors, with options and examples"
 
 FOOTER = """\
 Each election reason has one selector: {reasons}.
+The key `all` chooses a selector for every reason that it supports.
 To try a selector on an example partition: kcontroller run-selector NAME VIEW.json"""
 
 
@@ -30,7 +31,7 @@ def run(args: argparse.Namespace) -> int:
     served = {name: [r.value for r in declared_reasons(selectors.get(name)) or ()] for name in selectors.names}
     entries = listing.plugin_entries(
         selectors,
-        lambda name, choice: f"[cluster]\nselectors = {{ {next(iter(served[name]), 'offline')} = {choice} }}\n",
+        lambda _, choice: f"[cluster]\nselectors = {{ all = {choice} }}\n",
     )
     entries = [_with_reasons(entry, served[entry.name], defaults.get(entry.name)) for entry in entries]
     return listing.show("selectors", entries, args, footer=FOOTER.format(reasons=", ".join(defaults.values())))

@@ -7,6 +7,7 @@ import dataclasses
 import os
 import socket
 import sys
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -52,7 +53,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         default=[],
         dest="settings",
         metavar="KEY=VALUE",
-        help="a node setting (rack, session_timeout_ms, selectors.offline, ...) or a Kafka setting "
+        help="a node setting (rack, session_timeout_ms, selectors.all, ...) or a Kafka setting "
         "(docs/nodes.md); VALUE is JSON or a plain string; may be repeated",
     )
     arguments.add_plugin_choices(parser)
@@ -80,10 +81,9 @@ def run(args: argparse.Namespace) -> int:
     settings = NodeSettings(**values)
     args.plugin = [*settings.plugins, *args.plugin]
     choices = arguments.checked_plugin_choices(args)
-    for reason, choice in choices.get("selectors", {}).items():
-        if settings.selectors.get(reason, choice) != choice:
-            note_override("--selector", settings.selectors[reason], choice, f"selectors.{reason} is also set")
-    settings = replace(settings, **choices | {"selectors": {**settings.selectors, **choices.get("selectors", {})}})
+    if "selectors" in choices:
+        choices["selectors"] = _override_selectors(settings.selectors, choices["selectors"], args.plugin)
+    settings = replace(settings, **choices)
     arguments.note_unused_choices(args.plugin, settings.selectors, settings.assignment)
     from pytest_kcontroller.infra.supervision.directories import session_directory
     from pytest_kcontroller.node.process import run_node  # imports kazoo and the codec
@@ -97,6 +97,17 @@ def run(args: argparse.Namespace) -> int:
         return run_node(settings)
     with session_directory() as directory:
         return run_node(replace(settings, directory=str(directory)))
+
+
+def _override_selectors(base: Mapping[str, Any], flags: Mapping[str, Any], modules: list[str]) -> dict[str, Any]:
+    """Applies `--selector` to the selectors of `--set`, with a note for each one that it replaces."""
+    from pytest_kcontroller.plugin.manager import load_plugins
+
+    plugins = load_plugins(modules)
+    for key, choice in {**flags, **plugins.expand_selectors(flags)}.items():
+        if base.get(key, choice) != choice:
+            note_override("--selector", base[key], choice, f"selectors.{key} is also set")
+    return plugins.override_selectors(base, flags)
 
 
 def _from_options(args: argparse.Namespace) -> dict[str, Any]:

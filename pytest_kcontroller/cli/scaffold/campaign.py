@@ -15,7 +15,7 @@ from pytest_kcontroller.errors import ExitCode, UsageError
 HELP = "write a commented campaign file to edit"
 MAX_NAME = 40
 PLUGIN_EXAMPLES = """\
-# selectors = { offline = "NAME" }  # `kcontroller selectors` lists the names
+# selectors = { all = "NAME" }  # `kcontroller selectors` lists the names
 # assignment = "NAME"               # `kcontroller assignments` lists the names"""
 
 

@@ -22,8 +22,8 @@ KINDS = {
     "selector": {
         "noun": "leader selector",
         "contract": "LeaderSelectorContract",
-        "setting": 'selectors = {{ offline = "{name}" }}',
-        "variants": "--a selectors.offline=offline --b selectors.offline={name}",
+        "setting": 'selectors = {{ all = "{name}" }}',
+        "variants": "--a selectors.all=offline --b selectors.all={name}",
     },
     "strategy": {
         "noun": "assignment strategy",

@@ -34,6 +34,11 @@ class PluginCalls:
     noted: dict[str, int] | None = None
 
     @property
+    def choice(self) -> tuple[str, str, str | None, bool]:
+        """Identifies the setup's choice of a plugin with its options, for whichever election reasons."""
+        return self.setup, self.name, self.options, self.reason is None
+
+    @property
     def label(self) -> str:
         return f"selector {self.name} ({self.reason})" if self.reason else f"assignment strategy {self.name}"
 

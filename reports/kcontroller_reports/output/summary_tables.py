@@ -50,7 +50,6 @@ _WARNS: dict[type, Callable[[Any], object]] = {
     model.Invariant: lambda row: row.violated or row.unknown,
     model.Recovery: attrgetter("not_ended"),
     model.FaultKind: attrgetter("failed"),
-    PluginCalls: lambda row: not row.calls or row.differed == 0 or row.noted,
     Records: lambda row: row.lost or row.uncounted,
     Writes: lambda row: row.lost or row.uncounted or any(getattr(row, name) for name in ANOMALIES),
     Failovers: attrgetter("not_ended"),
@@ -235,15 +234,23 @@ class Tables:
         return self._table("Figures", model.FigureRange, rows, columns, note=note, headline=headline)
 
     def plugin_calls(self) -> Table:
-        def calls(total: int) -> Cell:
-            return Cell(f"{total:,}") if total else Cell("0: NEVER CALLED", "unknown")
+        """A selector that acted for one election reason gets no warning for the others."""
+        rows = self._summary.plugin_calls
+        called = {row.choice for row in rows if row.calls}
+        acted = {row.choice for row in rows if row.calls and row.differed != 0}
+
+        def warns(plugin: PluginCalls) -> bool:
+            return plugin.choice not in acted or bool(plugin.noted)
+
+        def calls(plugin: PluginCalls) -> Cell:
+            return Cell(f"{plugin.calls:,}") if plugin.choice in called else Cell("0: NEVER CALLED", "unknown")
 
         def differed(plugin: PluginCalls) -> Cell:
             if plugin.reason is None or not plugin.calls:
                 return Cell("")
             if plugin.differed is None:
                 return Cell("unknown", "soft")
-            return Cell(count(plugin.differed)) if plugin.differed else Cell(f"0: {NEVER_DIFFERED}", "unknown")
+            return Cell(count(plugin.differed)) if plugin.choice in acted else Cell(f"0: {NEVER_DIFFERED}", "unknown")
 
         def options(text: str | None) -> str:
             return "unknown" if text is None else text
@@ -255,7 +262,8 @@ class Tables:
             _PLUGIN,
             *stored("name", "reason"),
             replace(optional("options", "a JSON object, or empty"), title="options", show=options, style="soft wide"),
-            number("calls", "calls", calls),
+            *stored("calls"),
+            shown("calls", calls, "number"),
             shown("differed from built-in", differed, "number"),
             number("runs", "runs"),
             number("runs without a call", "runs_without_calls"),
@@ -263,7 +271,7 @@ class Tables:
             optional("situations", "the calls in each situation that can occur, zeros included"),
             optional("noted", "by rule, the breaches that only got a note"),
         ]
-        return self._table("Plugin calls", PluginCalls, self._summary.plugin_calls, columns, key="plugin_calls")
+        return self._table("Plugin calls", PluginCalls, rows, columns, key="plugin_calls", warns=warns)
 
     def plugin_situations(self) -> Table:
         """Displays more of the rows of `plugin_calls`. One table would be wider than the page."""
@@ -284,7 +292,7 @@ class Tables:
             column("noted breaches", "noted", noted),
         ]
         called = [plugin for plugin in self._summary.plugin_calls if plugin.calls]
-        return self._table("Plugin situations", PluginCalls, called, columns, key="")
+        return self._table("Plugin situations", PluginCalls, called, columns, key="", warns=attrgetter("noted"))
 
     def records(self) -> Table:
         def causes(lost: Mapping[str, int]) -> str:

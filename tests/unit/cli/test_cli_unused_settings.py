@@ -49,7 +49,7 @@ duration_s = 1.5
 CHOSEN = 'selectors.offline = { name = "avoid", brokers = [0] }'
 RUN = "campaign run --backend sim"
 COMPARE = "compare --seeds 1 --jobs 1"
-UNCHOSEN = "provides the selector avoid, the selector typo, which nothing chooses; pass --selector REASON=avoid"
+UNCHOSEN = "provides the selector avoid, the selector typo, which nothing chooses; pass --selector all=avoid"
 DROPPED = "to keep them, write 'avoid:brokers=[0]'"
 TYPO = "did you mean `needs_log_ends`?"
 

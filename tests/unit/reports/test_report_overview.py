@@ -327,6 +327,16 @@ def test_the_exception_of_a_broken_rule_follows_its_long_title():
     assert "raised KeyError(3)" in overview_text(build_overview(content))
 
 
+@pytest.mark.parametrize(("options", "warnings"), [("", 0), ('{"other": 1}', 1)])
+def test_a_selector_that_acted_gets_no_warning_for_its_other_reasons(options, warnings):
+    acting = PluginCalls(RUN.setup, "mine", "offline", 3, 1, 0, options=options, differed=2)
+    agreeing = replace(acting, reason="preferred", options="", differed=0)
+    idle = replace(agreeing, reason="reassigned", calls=0)
+    for row, warning in ((agreeing, "never differed"), (idle, "never called")):
+        content = summary((RUN,), plugin_calls=(acting, row))
+        assert [text.count(warning) for text in formats(content)] == [warnings] * 3
+
+
 def test_a_cut_table_keeps_its_warnings():
     runs = tuple(replace(RUN, setup=f"s{number:02}", mutant=str(number)) for number in range(30))
     calls = [PluginCalls(run.setup, "mine", "offline", int(number < 15), 1, 0) for number, run in enumerate(runs)]

@@ -1,4 +1,4 @@
-"""The campaign of Getting started fails if its selector demotes no broker."""
+"""The selector of Getting started applies to all elections, and its campaign fails if it demotes no broker."""
 
 import json
 import sys
@@ -17,6 +17,24 @@ CODE = (EXAMPLE / "demote.py").read_text()
 CAMPAIGN = (EXAMPLE / "demote.toml").read_text()
 OPTION = ", brokers = [0]"
 IGNORING = CODE.replace("return broker in self.demoted", "return False")
+LEADER_LEAVES = """
+import pytest
+
+pytestmark = pytest.mark.kcontroller(selectors={"offline": "noop"})
+
+@pytest.mark.kcontroller(selectors={"all": {"name": "demote", "brokers": [0]}})
+@pytest.mark.parametrize("action", ["kill", "stop", "reassign"])
+def test_broker_0_does_not_lead(kcluster, action):
+    kcluster.create_topic("orders", assignment={0: [0, 1, 2]})
+    assert kcluster.leader("orders") == 1
+    if action == "reassign":
+        kcluster.reassign("orders", 0, [0, 2])
+    else:
+        getattr(kcluster, action)(1)
+    kcluster.wait_until_converged()
+    assert kcluster.leader("orders") == 2
+    kcluster.check()
+"""
 
 
 @pytest.fixture
@@ -25,10 +43,10 @@ def run(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
 
-    def run_campaign(campaign=CAMPAIGN, code=CODE):
+    def run_campaign(campaign=CAMPAIGN, code=CODE, flags=()):
         Path("demote.py").write_text(code)
         Path("demote.toml").write_text(campaign)
-        status = main(["campaign", "run", "demote.toml", "--backend=sim", "--plugin=demote", "--seeds=1"])
+        status = main(["campaign", "run", "demote.toml", "--backend=sim", "--plugin=demote", "--seeds=1", *flags])
         return status, json.loads((last_run() / "verdicts.json").read_text())
 
     yield run_campaign
@@ -41,6 +59,31 @@ def last_run():
 
 def requiring(count):
     return CAMPAIGN.replace("choices_differed = 1", f"choices_differed = {count}")
+
+
+def test_the_demoted_broker_does_not_lead_however_the_leader_leaves(tmp_path):
+    (tmp_path / "conftest.py").write_text(CODE)
+    (tmp_path / "test_it.py").write_text(LEADER_LEAVES)
+    strict = ("-o", "kc_strict_plugins=true", "-o", "kc_strict_policies=true")
+    ran = run_pytest("-q", "--kc-backend=sim", *strict, cwd=tmp_path)
+    assert ran.returncode == 0, ran.stdout
+    assert ran.stdout.splitlines()[1:-1] == [
+        "kcontroller: selector demote (controlled_shutdown, offline, preferred, reassigned): 6 calls, "
+        '6 differed from the built-in rule; options {"brokers": [0]}'
+    ]
+
+
+def test_reasons_that_did_not_occur_cause_no_warning(run, capsys):
+    status, verdicts = run()
+    assert status == ExitCode.OK
+    assert sorted(entry["calls"] > 0 for entry in verdicts["plugin_calls"]) == [False, False, True, True]
+    (line,) = (line for line in capsys.readouterr().out.splitlines() if line.startswith(" "))
+    assert "selector demote (offline, preferred): " in line
+
+
+def test_a_replay_does_not_restore_the_selector_that_a_flag_replaced(run):
+    run(code=IGNORING, flags=["--selector", "all=offline"])
+    assert main(["replay", str(last_run())]) == ExitCode.OK
 
 
 def test_code_that_ignores_the_option_breaks_its_own_rule(run):
