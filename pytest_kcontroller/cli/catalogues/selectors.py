@@ -31,7 +31,7 @@ def run(args: argparse.Namespace) -> int:
     served = {name: [r.value for r in declared_reasons(selectors.get(name)) or ()] for name in selectors.names}
     entries = listing.plugin_entries(
         selectors,
-        lambda _, choice: f"[cluster]\nselectors = {{ all = {choice} }}\n",
+        lambda name, choice: f"[cluster]\nselectors = {{ {next(iter(served[name]), 'offline')} = {choice} }}\n",
     )
     entries = [_with_reasons(entry, served[entry.name], defaults.get(entry.name)) for entry in entries]
     return listing.show("selectors", entries, args, footer=FOOTER.format(reasons=", ".join(defaults.values())))
