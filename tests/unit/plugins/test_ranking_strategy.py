@@ -4,9 +4,9 @@ import json
 from dataclasses import replace
 
 import pytest
-from pytest_kcontroller.cli import main
 
 from kcontroller_plugins import RankingStrategy, builtin_strategy
+from pytest_kcontroller.cli import main
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.plugin.assigning import Assigner
