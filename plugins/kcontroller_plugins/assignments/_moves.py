@@ -107,7 +107,6 @@ class Cluster:
                 size = (share_bytes - self._bytes[target]) / (share - counts[target])
                 partition = self._choose(candidates, size)
                 hosted[source].extend(other for other in candidates if other is not partition)
-                hosted[target].append(partition)
                 self._move(partition, source, target)
                 moved = True
             else:

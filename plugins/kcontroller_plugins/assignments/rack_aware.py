@@ -38,7 +38,7 @@ class RackAwareStrategy:
             candidates = _candidates(ring, brokers, first, shift * racks)
             while len(chosen) < request.replication_factor:
                 candidate = next(candidates)
-                if _fits(candidate, chosen, racks, len(brokers)):
+                if _fits(candidate, chosen, racks):
                     chosen.append(candidate)
             assigned[partition] = tuple(broker.id for broker in chosen)
         return assigned
@@ -48,13 +48,12 @@ def _candidates(ring: Ring, brokers: list[AssignableBroker], first: int, shift: 
     return (brokers[ring.follower(first, shift, number)] for number in count())
 
 
-def _fits(candidate: AssignableBroker, chosen: list[AssignableBroker], racks: int, brokers: int) -> bool:
+def _fits(candidate: AssignableBroker, chosen: list[AssignableBroker], racks: int) -> bool:
     """Whether the candidate is an unused broker in an unused rack. A rack may repeat once all racks are used."""
     used_racks = {broker.rack for broker in chosen}
     if candidate.rack in used_racks and len(used_racks) < racks:
         return False
-    used = {broker.id for broker in chosen}
-    return candidate.id not in used or len(used) == brokers
+    return candidate.id not in {broker.id for broker in chosen}
 
 
 def _alternating(brokers: tuple[AssignableBroker, ...]) -> list[AssignableBroker]:
