@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from kcontroller_plugins import builtin_strategy
 from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
 from kcontroller_plugins.assignments.striped import StripedStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest
@@ -32,3 +33,16 @@ def test_default_ignores_racks_while_a_broker_without_one_is_registered() -> Non
     request = AssignmentRequest(brokers=brokers, partitions=4, replication_factor=2)
     assigned = assigner_for(load_plugins(), None, lambda n: 0, racks=True, limit_s=1).assign(request)
     assert (assigned.replicas, assigned.bad_answer) == (StripedStrategy().assign(request, lambda n: 0), None)
+
+
+@pytest.mark.parametrize("name", ["striped", "rack-aware", "capacity-weighted", "fewest-moves"])
+@pytest.mark.parametrize(
+    ("partitions", "factor", "code"),
+    [(0, 1, "InvalidPartitions"), (1, 0, "InvalidReplicationFactor"), (1, 3, "InvalidReplicationFactor")],
+)
+def test_an_invalid_request_raises_kafkas_error(name: str, partitions: int, factor: int, code: str) -> None:
+    brokers = (AssignableBroker(0, "a"), AssignableBroker(1, "b"))
+    request = AssignmentRequest(brokers=brokers, partitions=partitions, replication_factor=factor)
+    with pytest.raises(AssignmentError) as raised:
+        builtin_strategy(name).assign(request, lambda n: 0)
+    assert raised.value.code == code

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from math import inf, nan
 from typing import Any
 
 import pytest
@@ -72,6 +73,12 @@ def test_replicas_and_leaders_follow_capacity(capacities: dict[Any, float]) -> N
     assert Counter(each[0] for each in replicas) == pytest.approx({0: 10, 1: 10, 2: 10, 3: 20}, abs=1)
 
 
+def test_capacity_weighted_counts_the_leaders_that_it_assigns() -> None:
+    replicas = placed([AssignableBroker(broker) for broker in range(3)], 12, 3, capacities={1: 2, 2: 3})
+    assert all(sorted(each) == [0, 1, 2] for each in replicas)
+    assert Counter(each[0] for each in replicas) == {0: 2, 1: 4, 2: 6}
+
+
 def test_capacity_weighted_avoids_loaded_brokers() -> None:
     brokers = [AssignableBroker(0, replicas=9), AssignableBroker(1, leaders=5), AssignableBroker(2)]
     assert placed(brokers, 3, 2) == [(2, 1)] * 3
@@ -82,7 +89,7 @@ def test_rack_spread_comes_before_capacity() -> None:
     assert all(2 in replicas for replicas in placed(brokers, 4, 2))
 
 
-@pytest.mark.parametrize("capacities", [[1], 0, {"one": 1}, {"1": 0}, {"1": "2"}, {"1": True}, {"1": float("nan")}])
+@pytest.mark.parametrize("capacities", [[1], 0, {"one": 1}, {"1": 0}, {"1": "2"}, {"1": True}, {"1": nan}, {"1": inf}])
 def test_invalid_capacities_are_rejected(capacities: object) -> None:
     with pytest.raises(UsageError, match="capacities must map broker ids to"):
         PLUGINS.assignments.make({"name": "capacity-weighted", "capacities": capacities})

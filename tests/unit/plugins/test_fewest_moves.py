@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import combinations, permutations
 from typing import Any
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from kcontroller_plugins.assignments._leaders import balance_leaders
+from kcontroller_plugins.assignments._moves import Partition
 from kcontroller_plugins.assignments.fewest_moves import FewestMovesStrategy
 from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
 from pytest_kcontroller.plugin.rebalancing import Sizes, StrategyFailedError, Topics, rebalance
@@ -121,10 +124,56 @@ def test_sizes_decide_where_a_drained_replica_goes() -> None:
     assert place(before, [1, 2], sizes={"t": {0: 5, 1: 100, 2: 1, 3: 1}})["t"][0] == (2,)
 
 
+def test_the_largest_drained_replica_is_placed_first() -> None:
+    for sizes in set(permutations([1, 1, 2, 2, 6, 6])):
+        after = place({"t": ((0,),) * 6 + ((1,), (2,))}, [1, 2], sizes={"t": dict(enumerate(sizes))})["t"]
+        assert sum(size for number, size in enumerate(sizes) if after[number] == (1,)) == 9, sizes
+
+
 def test_a_filled_broker_gets_its_share_of_the_bytes() -> None:
-    sizes = {0: 1, 1: 1, 2: 50, 3: 50, 4: 99, 5: 99}
-    after = place({"t": ((0,),) * 6}, [0, 1, 2], sizes={"t": sizes})["t"]
-    assert abs(sum(size for number, size in sizes.items() if after[number] == (1,)) - 100) <= 50
+    sizes = {number: number + 1 for number in range(60)}
+    after = place({"t": ((0,), (1,)) * 30}, [0, 1, 2], sizes={"t": sizes})["t"]
+    filled = sum(size for number, size in sizes.items() if after[number] == (2,))
+    assert filled == pytest.approx(sum(sizes.values()) / 3, rel=0.02)
+
+
+@pytest.mark.parametrize(
+    ("hosts", "sizes", "expected"),
+    [
+        pytest.param([0, 0, 1, 2, 2, 2], [99, 1, 1, 9, 9, 9], {1: 1, 2: 3, 3: 2}, id="before-a-lighter-broker"),
+        pytest.param([0, 0, 0, 0, 1, 1, 1, 1], [99, 1, 1, 1, 9, 9, 9, 9], {1: 4, 2: 2, 3: 2}, id="two-empty-brokers"),
+        pytest.param([0, 0, 0, 1], [99, 1, 1, 1], {1: 2, 2: 2}, id="only-up-to-the-share"),
+    ],
+)
+def test_drained_replicas_fill_empty_brokers(hosts: list[int], sizes: list[int], expected: dict[int, int]) -> None:
+    """The share is two replicas, and those of the drained broker 0 suffice."""
+    before = {"t": tuple((host,) for host in hosts)}
+    after = place(before, expected, sizes={"t": dict(enumerate(sizes))})
+    assert held(after) == expected
+    assert moves(before, after) == hosts.count(0)
+
+
+def test_a_broker_is_filled_from_the_fullest() -> None:
+    assert held(place({"t": ((0,),) * 8 + ((1,),) * 4}, range(3))) == {0: 4, 1: 4, 2: 4}
+
+
+@pytest.mark.parametrize("leaders", [[1] * 7 + [2] * 5, [1] * 5 + [2] * 7, [1] * 8 + [2] * 4, [1] * 4 + [2] * 8])
+def test_a_filled_broker_takes_partitions_of_the_busiest_leaders(leaders: list[int]) -> None:
+    """Broker 3 gets six replicas, and can lead only those partitions."""
+    after = place({"t": tuple((leader, 0) for leader in leaders)}, range(4))
+    assert max(held(after, first=1).values()) <= len(leaders) / 3
+
+
+def test_a_filled_broker_gets_partitions_of_every_topic() -> None:
+    after = place(dict.fromkeys("abcd", ((0,),) * 50), [0, 1])
+    assert all(set(partitions) == {(0,), (1,)} for partitions in after.values())
+
+
+@pytest.mark.parametrize("load", [{"replicas": {1: 1}}, {"broker_bytes": {1: 1}}])
+def test_a_broker_that_holds_other_topics_is_not_empty(load: dict[str, Any]) -> None:
+    existing = dict.fromkeys(range(6), (0,))
+    request = assignment_request([0, 1], partitions=6, existing=existing, **load)
+    assert FewestMovesStrategy().assign(request, seeded_draw()) == existing
 
 
 def test_a_broker_with_replicas_is_filled_only_on_request() -> None:
@@ -133,8 +182,12 @@ def test_a_broker_with_replicas_is_filled_only_on_request() -> None:
     assert held(place(before, [0, 1], fill=[1])) == {0: 5, 1: 5}
     with pytest.raises(StrategyFailedError, match="`fill` lists broker 9"):
         place(before, [0, 1], fill=[9])
+
+
+@pytest.mark.parametrize("fill", [["1"], [True], 0, 4])
+def test_fill_must_be_a_list_of_ids(fill: Any) -> None:
     with pytest.raises(TypeError, match="fill must be a list of broker ids"):
-        FewestMovesStrategy(fill=["1"])  # type: ignore[list-item]
+        FewestMovesStrategy(fill=fill)
 
 
 def test_new_partitions_go_to_the_least_loaded_brokers() -> None:
@@ -142,3 +195,32 @@ def test_new_partitions_go_to_the_least_loaded_brokers() -> None:
         range(3), first_partition=1, replication_factor=2, existing={0: (0, 1)}, replicas={0: 5, 1: 1}, leaders={2: 1}
     )
     assert FewestMovesStrategy().assign(request, seeded_draw()) == {1: (1, 2)}
+
+
+def test_new_partitions_use_every_pair_of_brokers() -> None:
+    """Otherwise a few brokers would take over all partitions of a failed one."""
+    request = assignment_request(range(6), partitions=120, replication_factor=2)
+    placed = FewestMovesStrategy().assign(request, seeded_draw())
+    assert {tuple(sorted(replicas)) for replicas in placed.values()} == set(combinations(range(6), 2))
+
+
+def test_the_least_used_rack_comes_before_the_load() -> None:
+    before = {"t": ((0, 1, 3, 9),), "other": ((2,), (4,), (4,))}
+    assert place(before, range(5), "aaabb")["t"] == ((0, 1, 3, 4),)
+
+
+def test_a_second_plan_is_empty_although_one_move_enables_another() -> None:
+    brokers = list(range(5))
+    after = place({"t": ((2,),) * 4 + ((3, 1, 0),) * 7}, brokers, "caabb", fill=brokers)
+    assert place(after, brokers, "caabb", fill=brokers) == after
+
+
+def test_leaders_become_even_if_a_partition_must_be_handed_over_twice() -> None:
+    before = {"t": ((0,), (0,), (1, 0), (1, 0), (1, 0), (1, 2, 0))}
+    assert sorted(held(place(before, range(4), "aabb"), first=1).values()) == [1, 1, 2, 2]
+
+
+def test_a_leader_whose_replica_moved_away_and_back_still_leads() -> None:
+    partition = Partition(before=(0, 1), factor=2, size=0, replicas=[2, 0])
+    balance_leaders([partition], {0: 0, 1: 0, 2: 0}, filled=[0, 2])
+    assert partition.replicas == [0, 2]
