@@ -5,18 +5,22 @@ from types import SimpleNamespace
 
 import pytest
 
-from kcontroller_chaos.faults import _links, _zookeeper
+from kcontroller_chaos.faults import _links, _processes, _zookeeper
 from kcontroller_chaos.faults.depose import Depose
 from kcontroller_chaos.faults.expiry_storm import ExpiryStorm
 from kcontroller_chaos.faults.hold import Hold
 from kcontroller_chaos.faults.latency import LatencyControl
 from kcontroller_chaos.faults.log_dir_failure import LogDirFailure
-from kcontroller_chaos.faults.partition import Control
+from kcontroller_chaos.faults.partition import Bridge, Control
+from kcontroller_chaos.faults.session_flap import SessionFlap
+from kcontroller_chaos.faults.stall import Sender
+from kcontroller_chaos.faults.zombie_session import ZombieSession
 from kcontroller_chaos.faults.zookeeper_restart import RestartServer
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.broker.log_dir import log_dir_names
-from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.cluster.capabilities import REPORTS
+from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 
 def injection(events=(), fields=None, **cluster):
@@ -122,6 +126,15 @@ def test_log_dir_failure_picks_the_directory_of_its_partition(target, directory,
     assert failed == [(1, names[expected])]
 
 
+def test_log_dir_failure_needs_a_notification_from_its_node():
+    notification = [{"type": "create", "path": "/log_dir_event_notification/log_dir_event_0000000000"}]
+    without_ops = {"kind": "zk.txn", "session": "0xa", "type": "create-session"}
+    events = [without_ops, txn("0xb", "create", ops=notification), txn("0xa", "create", ops=notification)]
+    on = injection(events, log_dirs=2, sessions=lambda _: [SimpleNamespace(session_id=0xA)])
+    on.cluster.has = lambda capability: capability is not REPORTS
+    assert asyncio.run(LogDirFailure().observe(on))["zxid"] == 2
+
+
 def test_storm_needs_the_close_of_a_later_session_of_its_node():
     closes = [("0x9", 1), ("0xa", 1), ("0xf", 1), ("0xb", 0), ("0xc", 1)]
     sessions = [SimpleNamespace(session_id=number) for number in (0x9, 0xA, 0xB, 0xC)]
@@ -152,3 +165,61 @@ def test_hold_needs_its_own_point_on_any_process_of_its_node():
 @pytest.mark.parametrize(("duration_s", "expected"), [(1.5, False), (1.501, True), (None, True)])
 def test_fault_outlives_a_session_beyond_one_and_a_half_timeouts(duration_s, expected):
     assert injection(fields={"duration_s": duration_s}, session_timeout_ms=1000).outlives_session is expected
+
+
+def test_zombie_session_must_stay_alive():
+    links = Links()
+    on = injection(impair=links.impair, link_state=links.link_state)
+    asyncio.run(ZombieSession().inject(on))
+    asyncio.run(ZombieSession().verify_active(on))
+    on.feed.ended_sessions["0xa"] = None
+    with pytest.raises(EnvironmentFailure, match="0xa should have stayed alive"):
+        asyncio.run(ZombieSession().verify_active(on))
+
+
+def test_partition_that_would_cut_no_link_is_an_error():
+    on = injection()
+    on.others = (0,)
+    with pytest.raises(EnvironmentFailure, match="2 nodes are too few for a bridge"):
+        asyncio.run(Bridge().inject(on))
+
+
+def test_link_to_an_exited_program_is_probed_because_its_relay_responds():
+    on = injection(process_state=lambda _: None)
+    on.cluster.has = lambda *_: False
+    assert asyncio.run(_links.responsive_links(on, [("1", "0")])) == [("1", "0")]
+
+
+@pytest.mark.parametrize(
+    ("status", "reason"), [(None, "does not respond"), (SimpleNamespace(raw={"armed": []}), "no longer armed")]
+)
+def test_stall_must_stay_armed(status, reason):
+    on = injection(all_running=[1], capability=lambda *_: SimpleNamespace(status=returning(status)))
+    with pytest.raises(EnvironmentFailure, match=reason):
+        asyncio.run(Sender().verify_active(on))
+
+
+def test_broker_that_fails_to_start_is_an_error_but_a_program_is_not(tmp_path):
+    async def fail(node):
+        raise StartError(f"node {node}", phase="registering", seconds=1, log=tmp_path / "log", command=())
+
+    on = injection(wait_ready=fail)
+    with pytest.raises(StartError):
+        asyncio.run(_processes.wait_ready(on))
+    on.cluster.has = lambda *_: False
+    asyncio.run(_processes.wait_ready(on))
+
+
+def test_session_flap_resets_the_connections_before_it_restores_the_link():
+    async def first_cycle():
+        steps = asyncio.Queue()
+
+        def step(name):
+            return lambda *_: steps.put(name)
+
+        on = injection(impair=step("cut"), reset=step("reset"), restore=step("restore"), session_timeout_ms=1000)
+        on.clock = SimpleNamespace(sleep_us=lambda _: asyncio.sleep(0))
+        await SessionFlap().inject(on)
+        return [await steps.get() for _ in range(5)]
+
+    assert asyncio.run(first_cycle()) == ["cut", "cut", "reset", "restore", "restore"]  # in both directions

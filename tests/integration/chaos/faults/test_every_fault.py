@@ -137,6 +137,13 @@ def test_a_flap_keeps_its_links_up_for_up_ms(tmp_path: Path) -> None:
     assert up_us == pytest.approx(5_000_000, abs=1_000_000)
 
 
+def test_a_zombie_session_is_observed_for_longer_than_its_timeout(tmp_path: Path) -> None:
+    assert run_with("zombie_session", "", "", 3000, tmp_path) == 0
+    (file,) = tmp_path.glob("runs/*/*/verdicts.json")
+    (fault,) = json.loads(file.read_text())["faults"]
+    assert fault["evidence"]["unanswered_us"] > 3_000_000
+
+
 def run_with(kind: str, mode: str, more: str, session_ms: int, directory: Path) -> int:
     mode = mode and f'mode = "{mode}"'
     text = CAMPAIGN.format(kind=kind, mode=mode, target="controller", servers=1, more=more)

@@ -119,6 +119,12 @@ def test_broker_halts_when_its_last_directory_fails(tmp_path: Path, capsys: pyte
     assert observed["last"]["file"].startswith("log-dir-0/")
 
 
+def test_healing_the_only_directory_restarts_the_broker(tmp_path: Path) -> None:
+    assert run_campaign(tmp_path, FAULT, campaign=CAMPAIGN.replace("log_dirs = 2", "log_dirs = 1")) == 0
+    (last,) = [event for event in history_of(tmp_path).events if event["kind"] == "zk.tree"]
+    assert {len(partition["isr"]) for partition in last["partitions"]} == {3}
+
+
 def halts_with_one_left(monkeypatch: pytest.MonkeyPatch) -> None:
     """Injects a bug: the broker halts after reporting a failed directory, although another one is healthy."""
     notify_failures = LogDirs.notify_failures
