@@ -75,8 +75,8 @@ def test_replicas_and_leaders_follow_capacity(capacities: dict[Any, float]) -> N
 
 def test_capacity_weighted_counts_the_leaders_that_it_assigns() -> None:
     replicas = placed([AssignableBroker(broker) for broker in range(3)], 12, 3, capacities={1: 2, 2: 3})
-    assert all(sorted(each) == [0, 1, 2] for each in replicas)
-    assert Counter(each[0] for each in replicas) == {0: 2, 1: 4, 2: 6}
+    assert all(sorted(hosts) == [0, 1, 2] for hosts in replicas)
+    assert Counter(hosts[0] for hosts in replicas) == {0: 2, 1: 4, 2: 6}
 
 
 def test_capacity_weighted_avoids_loaded_brokers() -> None:

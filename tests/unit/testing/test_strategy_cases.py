@@ -1,6 +1,7 @@
 """The strategy contract generates the clusters and requests that it promises."""
 
 import random  # noqa: TID251 - seeded below
+from bisect import bisect_left
 from collections import Counter
 from itertools import chain, product
 
@@ -93,7 +94,21 @@ def test_random_requests_are_consistent():
     for case in random_cases():
         assert 1 <= case["replication_factor"] <= len(case["brokers"]), case
         assert all(count <= case["replicas"][broker] for broker, count in case.get("leaders", {}).items()), case
+        assert "existing" in case or "broker_bytes" not in case, case
         assert ("partial_racks" in case) == (0 < len(case.get("racks", ())) < len(case["brokers"])), case
+
+
+def test_added_partitions_follow_partition_0_as_in_kafka():
+    """Source: AdminZkClient.createNewPartitionsAssignment."""
+    for case in random_cases():
+        if task(case) == "add":
+            replicas = case["existing"][0]
+            assert case["replication_factor"] == len(replicas), case
+            assert case["start_index"] == bisect_left(case["brokers"], replicas[0]) % len(case["brokers"]), case
+
+
+def test_random_requests_have_many_seeds():
+    assert len({case.get("seed") for case in random_cases()}) > 100
 
 
 def test_a_rebalanced_topic_has_no_sizes_some_or_all():
