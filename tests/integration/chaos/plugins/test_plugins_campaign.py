@@ -73,6 +73,20 @@ class SkipsZero(First):
         return LeaderChoice(live[0], (live[0],)) if live[0] else None
 
 
+class IgnoresEpochs(First):
+    name = "ignores-epochs"
+    needs_log_ends = "unclean"
+
+    def unclean(self, partition, live):
+        leader = max(live, key=lambda broker: partition.log_ends.get(broker, (-1, -1))[1])
+        return LeaderChoice(leader, (leader,))
+
+    def kcontroller_check(self, partition, reason, choice):
+        ends = partition.log_ends
+        if ends and choice.leader not in partition.isr:
+            assert ends[choice.leader] == max(ends.values()), "an older log"
+
+
 class NeedsRacks(First):
     """A new controller may not know the rack of a dead broker."""
 
@@ -118,7 +132,7 @@ class SortsRacks(Cordon):
 
 @hookimpl
 def kcontroller_leader_selectors():
-    return [First, Highest, Declining, Restless, SkipsZero, NeedsRacks, ComparesText]
+    return [First, Highest, Declining, Restless, SkipsZero, IgnoresEpochs, NeedsRacks, ComparesText]
 
 
 @hookimpl
@@ -176,6 +190,7 @@ def test_it_holds_with_a_selector_that_waives_the_elections_that_it_declines(run
     [
         ("--selector=preferred=restless", HEALTHY, "settled-preference"),
         ("--selector=offline=skips-zero", OUTAGE, "unclean-election"),
+        ("--selector=offline=ignores-epochs", OUTAGE, "an older log"),
         ("--selector=offline=needs-racks", HEALTHY, "TypeError"),
         ("--assignment=lopsided", PLACEMENT, "spread"),
         ("--selector=offline=compares-text", OUTAGE, "TypeError"),
