@@ -66,7 +66,7 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
     found = first.names.by_kind()
     used = {kind: [name for name in found[kind] if (kind, name) in first.exercised] for kind in found}
     unused = {kind: [name for name in found[kind] if (kind, name) not in first.exercised] for kind in found}
-    return Report(rules, violations, len(first.results), unchecked, evaluated, used, unused, waived, noted)
+    return Report(rules, violations, len(first.results), unchecked, evaluated, used, unused, waived, noted, first.notes)
 
 
 def _run(job: Job, limit_s: float) -> Findings:

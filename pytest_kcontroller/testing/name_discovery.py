@@ -24,6 +24,7 @@ from pytest_kcontroller.testing.names import MAX_ID, Names, Pool
 MAX_DEPTH = 6
 MAX_ITEMS = 500
 MAX_GROUPS = 1000
+SEPARATORS = re.compile(r"[\s,;:=|]+")
 _PROTOCOL = {"name", "reasons", "needs_config", "needs_log_ends", WAIVE}
 _BROKER_WORDS = {"broker", "id", "node", "leader"}
 _RACK_WORDS = {"rack", "zone", "az", "dc", "datacenter", "region", "site"}
@@ -135,7 +136,7 @@ def _classify(key: str, values: Iterable[object], *, quantities: bool = False, n
             ids += [] if is_quantity else [int(value)]
         elif isinstance(value, str):
             text = str.__str__(value)
-            tokens = re.split(r"[\s,;:=|]+", text)[:MAX_ITEMS]
+            tokens = SEPARATORS.split(text)[:MAX_ITEMS]
             ranges = [match for token in tokens if (match := _RANGE.fullmatch(token))]
             if not (is_quantity and text.isdecimal()):
                 ids += [broker for match in ranges for broker in _expand(int(match[1]), int(match[2] or match[1]))]

@@ -39,6 +39,8 @@ class Report:
     waived: Collection[str]
     noted: Mapping[str, Violation]
     """The broken policy rules that fail only with `strict_policies`."""
+    notes: Sequence[str] = ()
+    """Signs that the policy has no effect in the user's cluster."""
 
     @property
     def checked_nothing(self) -> bool:

@@ -27,6 +27,7 @@ from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
 from pytest_kcontroller.runtime.tracebacks import at_failed_line
 from pytest_kcontroller.testing.name_discovery import discover_names
 from pytest_kcontroller.testing.names import BROKERS, RACKS, TOPICS, Names
+from pytest_kcontroller.testing.policy_effect import PolicyEffect
 from pytest_kcontroller.testing.progress import Progress
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.rules import (
@@ -77,10 +78,14 @@ class Findings:
     """The (kind, name) of each broker, rack and topic in an input for which the plugin returned a result."""
     waived: frozenset[str] = frozenset()
     """The policy rules that the plugin or the contract waives."""
+    notes: tuple[str, ...] = ()
 
 
 class _Checker:
-    def __init__(self, rules: Rules, plugins: tuple[Any, Any], progress: Progress) -> None:
+    def __init__(
+        self, rules: Rules, plugins: tuple[Any, Any], progress: Progress, effect: PolicyEffect | None = None
+    ) -> None:
+        self._effect = effect
         self._rules = rules
         self._progress = progress
         self._plugin, self._other = plugins
@@ -145,6 +150,8 @@ class _Checker:
         if self._inputs != inputs:
             return self._violations(plain)
         self.findings.results.append((case, outcome.text))
+        if self._effect is not None:
+            self._effect.compare(case, _names_in(case), outcome)
         self.findings.evaluated.update(problems.keys())
         if not problems.keys().isdisjoint(self._rules.result_rules):
             self.findings.exercised.update(_names_in(case))
@@ -198,11 +205,13 @@ def _run(job: Job, progress: Progress) -> Findings:
         create: Callable[[], Any] = job.recipe.load()
         plugins = create(), create()
         names = job.names + discover_names(plugins[0], job.recipe.options)
-        checker = _Checker(job.rules, plugins, progress)
+        effect = PolicyEffect(plugins[0], job.recipe.options, job.rules, job.names)
+        checker = _Checker(job.rules, plugins, progress, effect)
     except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
         return Findings(error=str(error) if isinstance(error, UsageError) else format_exception(error))
     if job.results is None:
         checker.check(names)
+        checker.findings.notes = tuple(effect.notes())
     else:
         checker.repeat(job.results)
     return checker.findings

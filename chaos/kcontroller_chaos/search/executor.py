@@ -86,8 +86,14 @@ class LocalExecutor:
         idle, self._idle = self._idle, []
         _stop(idle)
 
-    def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
-        """See `Executor.run`. An abandoned run heals its cluster and keeps its directory, with the verdict *unknown*."""
+    def run(
+        self, specs: Iterable[RunSpec], *, timeout_s: float | None = None, stop: threading.Event | None = None
+    ) -> Generator[RunSummary]:
+        """See `Executor.run`. Another thread can set `stop`, which acts like the timeout.
+
+        An abandoned run heals its cluster and keeps its directory, with the verdict *unknown*.
+        """
+        stop = stop or threading.Event()
         pending = iter(specs)
         context = _context()
         elapsed_s = stopwatch()
@@ -99,7 +105,7 @@ class LocalExecutor:
         alone = False  # whether the last run that started is on a real cluster
         errors: list[KControllerError] = []
         try:
-            while timeout_s is None or elapsed_s() < timeout_s:
+            while not stop.is_set() and (timeout_s is None or elapsed_s() < timeout_s):
                 while not errors and len(busy) < (1 if alone else self.jobs) and (spec := spec or next(pending, None)):
                     alone = self.jobs > 1 and not spec.simulated
                     if alone and busy:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
@@ -115,20 +116,22 @@ def run(args: argparse.Namespace) -> int:
     names = _names(args)
     if args.scenarios:
         names += matching_topics(choice)
-    report = check(Recipe.registered(args.plugin, kind == _SELECTOR, choice), rules, args.limit_s or LIMIT_S, names)
-    document = {"name": args.name, "kind": kind, **_document(report)}
+    recipe = Recipe.registered(args.plugin, kind == _SELECTOR, choice)
+    contract = partial(check, recipe, rules, args.limit_s or LIMIT_S, names)
+    heading = {"name": args.name, "kind": kind}
     if args.scenarios:
         from kcontroller_chaos.evaluation.outcome import exit_code
         from pytest_kcontroller.cli.catalogues.plugin_verdict import PluginVerdict
 
-        verdict = PluginVerdict.reach(args, plugins, choice, report, names)
+        verdict = PluginVerdict.reach(args, plugins, choice, rules, contract, names)
         if args.json:
-            print_json(document | verdict.document())
+            print_json(heading | _document(verdict.report) | verdict.document())
         else:
             print("\n".join(map(printable, verdict.lines(subject))))
         return exit_code(verdict.outcome)
+    report = contract()
     if args.json:
-        print_json(document)
+        print_json(heading | _document(report))
     else:
         print("\n".join(map(printable, _lines(subject, report))))
     return ExitCode.VIOLATED if report.violations else ExitCode.UNKNOWN if report.checked_nothing else ExitCode.OK
@@ -177,6 +180,7 @@ def _lines(subject: str, report: Report) -> list[str]:
     broken = report.rules_with(Verdict.FAILED)
     for rule in (*broken, *report.noted):
         lines += ["", *report.explain(rule, "--strict-policies").splitlines()]
+    lines += [f"note: {note}" for note in report.notes]
     if report.checked_nothing:
         return [*lines, "", *report.explain_nothing("--brokers, --rack-names or --layout").splitlines()]
     return [*lines, "", report.total()]
@@ -207,4 +211,5 @@ def _document(report: Report) -> dict[str, Any]:
         "waived": report.rules_with(Verdict.WAIVED),
         "names": report.used,
         "unused_names": report.unused,
+        "notes": list(report.notes),
     }

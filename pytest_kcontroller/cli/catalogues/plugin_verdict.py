@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterator
+import sys
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -12,13 +13,14 @@ from kcontroller_chaos.campaign.layout import read_layout
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.outcome import exit_code, worst_exit_code
 from kcontroller_chaos.search import RunSpec, describe
+from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import ExitCode
-from pytest_kcontroller.infra.limits import MAX_PLUGIN_LIMIT_S, MIN_PLUGIN_LIMIT_S
 from pytest_kcontroller.model.choice_rules import AVAILABILITY
 from pytest_kcontroller.model.plugin_wording import describe_choices, describe_effect
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.plugin.manager import Choice, Plugins, split_choice
+from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.runtime.scale import scale_timeout
 from pytest_kcontroller.testing import broker_failure
@@ -28,7 +30,7 @@ from pytest_kcontroller.testing.name_discovery import discover_names
 from pytest_kcontroller.testing.names import Names
 from pytest_kcontroller.testing.recorded_calls import INVALID_RESULT
 from pytest_kcontroller.testing.report import Report
-from pytest_kcontroller.testing.rules import EXCEPTIONS, TIME, Violation
+from pytest_kcontroller.testing.rules import EXCEPTIONS, TIME, Rules, Violation
 from pytest_kcontroller.testing.scenarios import CAMPAIGN, Scenarios
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 
@@ -47,10 +49,16 @@ class PluginVerdict:
 
     @classmethod
     def reach(
-        cls, args: argparse.Namespace, plugins: Plugins, choice: Choice, report: Report, given: Names
+        cls,
+        args: argparse.Namespace,
+        plugins: Plugins,
+        choice: Choice,
+        rules: Rules,
+        contract: Callable[[], Report],
+        given: Names,
     ) -> PluginVerdict:
-        """Runs what follows the contract, unless the plugin stopped the contract's process for another cause than time."""
-        reasons = report.rules.reasons if isinstance(report.rules, SelectorRules) else ()
+        """Runs all checks. Only the contract counts if the plugin stops its process for another cause than time."""
+        reasons = rules.reasons if isinstance(rules, SelectorRules) else ()
         plugin = plugins.selectors.make(choice) if reasons else plugins.assignments.make(choice)
         configured = discover_names(plugin, split_choice(choice)[1])
         spec = RunSpec.from_file(
@@ -62,13 +70,12 @@ class PluginVerdict:
             out=args.out,
         )
         limit_s = args.limit_s or LIMIT_S
-        scenario_limit_s = limit_s * PATIENCE if TIME in report.violations else limit_s
-        scenario_limit_s = min(max(scenario_limit_s, MIN_PLUGIN_LIMIT_S), MAX_PLUGIN_LIMIT_S)
-        scenarios = Scenarios(spec, report.rules.waived, scenario_limit_s)
+        scenarios = Scenarios(spec, rules.waived)
+        scenarios.plan(configured, given)
+        report = _run_together(contract, scenarios, limit_s)
         verdict = cls(choice, report, scenarios, configured + given, scale_timeout(limit_s))
         if TIME in report.unchecked:
             return verdict
-        scenarios.run(configured, given)
         if args.layout is not None:
             layout = read_layout(args.layout)
             racks = (given.racks or configured.racks).all
@@ -88,6 +95,10 @@ class PluginVerdict:
         if self.report.checked_nothing or any(failure.undecided for failure in self.failures):
             statuses.append(ExitCode.UNKNOWN)
         return next(outcome for outcome in _OUTCOMES if exit_code(outcome) == worst_exit_code(statuses))
+
+    @property
+    def notes(self) -> list[str]:
+        return [*self.scenarios.notes, *self.report.notes]
 
     def _violations(self) -> list[tuple[str, Violation]]:
         """Returns the first breach of each rule, with its origin. A layout's timeout is shown beside the contract's."""
@@ -122,6 +133,7 @@ class PluginVerdict:
                 f"layout     {failure.reason} for broker {failure.broker}: {failure.calls:,} of {failure.partitions:,} "
                 f"partitions; slowest batch {failure.slowest_batch_s:.2f} s, plugin_limit_s {self.limit_s:g} s"
             )
+        yield from (f"note: {note}" for note in self.notes)
         yield f"{self.outcome}: {subject}"
 
     def _problem_lines(self) -> Iterator[str]:
@@ -174,5 +186,24 @@ class PluginVerdict:
             ],
             "scenarios": {"runs": runs, "plugin_calls": self.scenarios.calls, "names": used},
             "broker_failures": [{key: getattr(failure, key) for key in timing_keys} for failure in self.failures],
+            "notes": self.notes,
             "regression_test": "\n".join(self._test()) or None,
         }
+
+
+def _run_together(contract: Callable[[], Report], scenarios: Scenarios, limit_s: float) -> Report:
+    """The contract has one CPU, and the scenarios have the others. They get that CPU too once it is free."""
+    report: Report | None = None
+
+    def progress() -> str:
+        return f"contract {'finished' if report else 'running'}, {scenarios.progress()}"
+
+    with Screen(sys.stderr).progress(progress, in_logs=True):
+        with scenarios.started(limit_s, workers=usable_cpus() - 1) as finish:
+            report = contract()
+            if TIME not in (*report.violations, *report.unchecked):
+                finish()
+        if TIME in report.violations:  # a longer limit shows the other breaches of a slow plugin
+            with scenarios.started(limit_s * PATIENCE, workers=0) as finish:
+                finish()
+    return report

@@ -2,6 +2,7 @@
 
 import json
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -88,6 +89,9 @@ def test_a_bug_about_a_named_broker_is_found_beside_waived_rules(capsys):
     document = json.loads(capsys.readouterr().out)
     assert [breach["rule"] for breach in document["breaches"]] == ["own-rule"]
     assert {run["verdict"] for run in document["scenarios"]["runs"]} == {"violated"}
+    assert document["notes"] == []
+    for run in document["scenarios"]["runs"]:
+        assert Path(run["directory"], "verdicts.json") in Path("runs").glob("plugins/*/*")
     assert document["scenarios"]["names"]["racks"] == ["x", "y"]
     (calls,) = document["scenarios"]["plugin_calls"]
     assert 0 < calls["with_choice"] < calls["calls"]
