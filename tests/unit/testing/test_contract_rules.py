@@ -490,6 +490,6 @@ def test_assign_all_places_only_existing_partitions(results: list[Any], extra: d
 
 def test_a_broker_that_gets_nothing_counts_in_the_balance() -> None:
     request = testing.assignment_request([0, 1], partitions=2, replication_factor=1)
-    problems = dict(strategy_rules._balance_problems({0: (0,), 1: (0,)}, request))
+    problems = dict(strategy_rules._balance_problems({0: (0,), 1: (0,)}, request, {}))
     assert problems["leader-balance"] == "the preferred leaders per broker are {0: 2, 1: 0}"
     assert problems["replica-balance"] == "the replicas per broker are {0: 2, 1: 0}"
