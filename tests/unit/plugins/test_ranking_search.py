@@ -1,0 +1,55 @@
+"""How a RankingStrategy searches for the replicas of a partition, and what it blames if it finds none."""
+
+from dataclasses import replace
+
+import pytest
+
+from kcontroller_plugins import RankingStrategy
+from pytest_kcontroller.model.assignment import AssignmentError, InvalidReplicationFactorError
+from pytest_kcontroller.model.exclusions import TooFewAllowedError
+from pytest_kcontroller.testing import assignment_request, seeded_draw
+
+
+class LowestId(RankingStrategy):
+    def __init__(self, reserved=()):
+        self.reserved = reserved
+        """The positions that only broker 0 may take."""
+
+    def allows(self, slot, broker):
+        return broker.id == 0 or len(slot.chosen) not in self.reserved
+
+    def rank(self, slot, broker):
+        return broker.id
+
+
+def place(strategy, brokers, **request):
+    return strategy.assign(assignment_request(range(brokers), **request), seeded_draw())
+
+
+def test_an_invalid_request_raises_kafkas_error():
+    with pytest.raises(InvalidReplicationFactorError):
+        LowestId().assign(replace(assignment_request([0]), replication_factor=2), seeded_draw())
+
+
+def test_an_existing_partition_may_have_no_replicas():
+    assert place(LowestId(), 2, first_partition=1, existing={0: []}) == {1: (0,)}
+
+
+def test_brokers_without_a_rack_share_none():
+    assert place(LowestId(), 3, replication_factor=2, racks={2: "a"}, partial_racks=True) == {0: (0, 1)}
+
+
+def test_a_broker_that_a_later_slot_needs_counts_as_excluded():
+    placement = place(LowestId(reserved=[1]), 3, replication_factor=2)
+    assert placement == {0: (1, 0)}
+    assert placement.excluded[0] == {0: {0}, 1: {1, 2}}
+
+
+def test_a_finished_search_blames_the_exclusions():
+    with pytest.raises(TooFewAllowedError):
+        place(LowestId(reserved=[1, 2]), 3, replication_factor=3)
+
+
+def test_an_unfinished_search_does_not_blame_exclusions_that_leave_just_enough_brokers():
+    with pytest.raises(AssignmentError, match="in 250 attempts"):
+        place(LowestId(reserved=[7]), 8, replication_factor=8)
