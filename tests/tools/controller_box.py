@@ -127,7 +127,7 @@ class ControllerBox:
             config or {},
             selectors,
             _DEFAULT_SELECTORS,
-            lambda _: None,
+            _link,
             channels=self.make_channels,
             plugin_limit_s=plugin_limit_s,
             controllers=controllers,
@@ -157,6 +157,7 @@ class ControllerBox:
         if raised is None:
             bugs = self.take_bugs()
             assert not bugs, f"the controller survived exceptions that the test did not take: {bugs}"
+            assert not self._loop.errors, f"callbacks of the controller raised: {self._loop.errors}"
 
     # --- controller lifecycle
 
@@ -362,9 +363,9 @@ class ControllerBox:
         self.settle()
 
     def serve(self, broker: int, handlers: Mapping[int, Handler]) -> None:
-        """Listens at the broker's address, for requests that bypass the channels."""
+        """Listens on the controller's link to the broker, for requests that bypass the channels."""
         accept = partial(serve, service=Service(handlers=handlers))
-        self.run(self._runtime.transport.listen(Address("127.0.0.1", 9000 + broker), accept))
+        self.run(self._runtime.transport.listen(_link(broker), accept))
 
     def delete_topic(self, *names: str) -> None:
         """Marks topics for deletion."""
@@ -530,6 +531,10 @@ def _paths_read(request: Request) -> list[str]:
     if not isinstance(request, Create | SetData | Delete) and hasattr(request, "path"):
         return [request.path]
     return []
+
+
+def _link(broker: int) -> Address:
+    return Address("link", 9000 + broker)
 
 
 def _registration(broker: int, rack: str | None, port: int | None = None) -> bytes:

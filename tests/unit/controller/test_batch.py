@@ -57,3 +57,11 @@ def test_delete_flag_is_sticky(batch: Batch) -> None:
     batch.stop_replicas(1, [TP], delete=True)
     batch.stop_replicas(1, [TP], delete=False)
     assert [Sent(*built).entries["t-0"].delete_partition for built in batch.build()] == [True]
+
+
+def test_broker_without_listeners_gets_a_plaintext_endpoint(batch: Batch) -> None:
+    batch.update_metadata([1])
+    ((_, request),) = batch.build()
+    assert [(endpoint.listener, endpoint.port) for endpoint in request.live_brokers[1].endpoints] == [
+        ("PLAINTEXT", 9001)
+    ]

@@ -148,6 +148,7 @@ def test_an_input_that_was_not_recorded_is_not_taken_for_an_empty_one():
     cluster.add("large", MAX_RECORDED_PARTITIONS, (1,), isr=(1,))
     cluster.elect(Unavailable("corrupt"))
     assert len(cluster.recorded()) < 500
+    assert not json.loads(cluster.recorded()).keys() & {"config", "topics"}
     view = parse_view(cluster.recorded(), Path("view"), cluster.reason)
     for mapping in (view.config, view.cluster.topics):
         with pytest.raises(UnavailableInputError, match="the run could not record"):

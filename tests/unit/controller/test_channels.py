@@ -28,12 +28,15 @@ class Listener:
         self.received: asyncio.Queue[int] = asyncio.Queue()
         """The controller epoch of each request."""
         self.awake = asyncio.Event()
+        self.connections = 0
 
     async def listen(self, runtime: SimRuntime, address: Address) -> None:
         await runtime.transport.listen(address, self._serve)
 
     async def _serve(self, stream: Stream) -> None:
+        self.connections += 1
         await serve(stream, Service(handlers={ApiKey.UPDATE_METADATA: self._update_metadata}))
+        self.connections -= 1
 
     async def _update_metadata(self, request: UpdateMetadataRequest) -> UpdateMetadataResponse:
         self.received.put_nowait(request.controller_epoch)
@@ -117,7 +120,8 @@ async def deliver(runtime: SimRuntime, disturb) -> list[int]:
         await listener.listen(runtime, OLD.address)
         await runtime.clock.sleep_us(1_000_000)
         channels.close()
-        assert channels.unanswered == 0
+        await runtime.clock.sleep_us(1_000_000)
+        assert channels.unanswered == listener.connections == 0
     return times_us
 
 

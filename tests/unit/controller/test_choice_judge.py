@@ -79,6 +79,44 @@ def test_a_breach_is_recorded_and_obeyed(choice, broken):
         assert '"isr":[0,1,2]' in breach.input
 
 
+def test_the_chosen_recipients_replace_the_default_ones():
+    cluster = Cluster(returning(LeaderChoice(2, (1, 2), (2,))))
+    ((_, elected),) = cluster.elections.elect(cluster.context, cluster.states, cluster.reason)
+    assert elected.recipients == (2,)
+
+
+@pytest.mark.parametrize(("reason", "isr"), [("offline", (1, 3)), ("preferred", (1,))])
+def test_an_offline_election_keeps_a_live_isr_member_that_is_no_longer_assigned(reason, isr):
+    """Kafka's offline election removes only the dead members."""
+    cluster = Cluster(returning(LeaderChoice(1, (1,))), reason, isr=(0, 1, 3))
+    cluster.elect()
+    assert [state.isr for state in cluster.states.values()] == [isr]
+
+
+def test_an_interrupt_in_a_builtin_selector_is_no_bad_answer(monkeypatch):
+    interrupts = [KeyboardInterrupt]
+
+    def select(*arguments):
+        if interrupts:
+            raise interrupts.pop()
+
+    cluster = Cluster(OfflineSelector)
+    monkeypatch.setattr(OfflineSelector, "select", select)
+    with pytest.raises(KeyboardInterrupt):
+        cluster.elect()
+
+
+def test_an_empty_batch_is_not_judged():
+    cluster = Cluster(returning(None), partitions=0)
+    assert cluster.elect() == cluster.events == []
+
+
+def test_a_declined_partition_with_a_live_leader_is_not_leaderless():
+    cluster = Cluster(returning(None), dead=())
+    cluster.elections.record_leaderless(cluster.context, cluster.states)
+    assert cluster.events == []
+
+
 def test_the_fallbacks_choice_is_not_judged_as_the_selectors():
     cluster = Cluster(returning(LeaderChoice(0, (0,)), kcontroller_check=lambda *arguments: False))
     assert cluster.elect() == [1]
@@ -109,7 +147,9 @@ def test_only_another_leader_differs(leader, differed):
     assert [event.topics for event in cluster.of("selector.differed")] == differed
 
 
-@pytest.mark.parametrize(("choice", "differs"), [(None, False), (LeaderChoice(2, (2,)), True)])
+@pytest.mark.parametrize(
+    ("choice", "differs"), [(None, False), (LeaderChoice(1, (1, 2)), False), (LeaderChoice(2, (2,)), True)]
+)
 def test_of_a_new_partition_only_the_leader_counts(choice, differs):
     cluster = Cluster(returning(choice, defines_preferred_leader=True), "preferred", isr=(1, 2), new=True)
     cluster.elect()
@@ -177,6 +217,19 @@ def test_the_own_rule_sees_each_input_and_the_selector_is_called_once():
     assert "assert choice.leader == 1" in breach.traceback
 
 
+@pytest.mark.parametrize("leader", [2, None])
+def test_the_own_rule_gets_a_copy_of_the_choice_or_none(leader):
+    def check(self, partition, reason, choice):
+        if choice is not None:
+            object.__setattr__(choice, "leader", 1)
+
+    cluster = Cluster(
+        returning(leader and LeaderChoice(leader, (1, 2)), kcontroller_check=check), "preferred", isr=(1, 2)
+    )
+    assert cluster.elect() == [leader]
+    assert not cluster.of("plugin.rule-failed")
+
+
 def raising(*arguments):
     raise KeyError("rack")
 
@@ -229,4 +282,10 @@ def test_moves_between_other_elections_are_no_swing():
         for tp, state in cluster.states.items():
             cluster.states[tp] = replace(state, leader=1, leader_epoch=state.leader_epoch + 1)
         cluster.context.set_leadership(cluster.states)
+    assert not cluster.broken
+
+
+def test_only_preferred_elections_can_swing():
+    cluster = Cluster(Fewest, "reassigned", isr=(1, 2))
+    assert [cluster.elect() for _ in range(6)] == [[2], [1]] * 3
     assert not cluster.broken

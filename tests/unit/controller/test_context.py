@@ -169,10 +169,41 @@ class AnyContext(RuleBasedStateMachine):
 TestAnyContext = pytest.mark.slow(AnyContext.TestCase)
 
 
-def test_dropped_topic_leaves_nothing_for_a_topic_of_the_same_name() -> None:
+# --- sequences that the random operations reach too rarely
+
+
+@pytest.fixture
+def context() -> Context:
     context = Context(1, 1)
     context.add_topic("t", "id")
-    (tp,) = context.assign("t", {0: Assignment((1,))})
+    context.assign("t", {0: Assignment((1,))})
+    return context
+
+
+def test_offline_replicas_follow_the_registrations(context: Context) -> None:
+    (tp,) = context.partitions()
+    assert context.offline_of(tp) == (1,)
+    context.register(Broker(id=1, address=Address("127.0.0.1", 9001)))
+    assert context.offline_of(tp) == ()
+    context.unregister(1)
+    assert context.offline_of(tp) == (1,)
+
+
+def test_partition_that_fills_a_gap_is_sorted_in(context: Context) -> None:
+    for number in (2, 1):
+        context.assign("t", {number: Assignment((1,))})
+    assert [tp.partition for tp in context.partitions()] == [0, 1, 2]
+
+
+def test_an_id_names_only_the_topic_that_got_it_last(context: Context) -> None:
+    context.add_topic("t", "new")
+    context.add_topic("copy", "new")
+    context.drop_topic("t")
+    assert (context.topic_of_id("id"), context.topic_of_id("new")) == (None, "copy")
+
+
+def test_dropped_topic_leaves_nothing_for_a_topic_of_the_same_name(context: Context) -> None:
+    (tp,) = context.partitions()
     for leader in (1, NO_LEADER):
         context.set_leadership({tp: LeaderAndIsr(leader=leader, leader_epoch=0, isr=(1, 2), controller_epoch=1)})
     context.strays[tp] = (2,)
@@ -180,4 +211,4 @@ def test_dropped_topic_leaves_nothing_for_a_topic_of_the_same_name() -> None:
     context.set_replica_state(1, [tp], ReplicaState.ONLINE)
     context.drop_topic("t")
     assert context.strays == context.previous_leaders == context.replica_states(1) == context.leader_counts() == {}
-    assert (context.reassigning(), context.topic_of_id("id")) == ([], None)
+    assert (context.reassigning(), context.hosts(), context.topic_of_id("id")) == ([], [], None)

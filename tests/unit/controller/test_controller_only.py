@@ -72,11 +72,11 @@ def test_an_unusable_listener_does_not_hide_its_broker():
 
 @pytest.mark.parametrize("rack", [None, "a"])
 def test_controllers_have_a_rack_exactly_if_the_brokers_do(rack):
-    with ControllerBox(brokers=(), controllers=CONTROLLERS) as box:
-        box.move_broker(102, 9102, rack="x")
+    with ControllerBox(brokers=(), controllers=(0, 101)) as box:
+        box.move_broker(0, 9000, rack="x")
         box.register_broker(2, rack=rack)
         box.start()
-        assert {number: broker.rack for number, broker in live_brokers(box).items()} == {2: rack, 101: rack, 102: rack}
+        assert {number: broker.rack for number, broker in live_brokers(box).items()} == {0: rack, 2: rack, 101: rack}
 
 
 def test_selectors_and_metrics_see_only_brokers():
@@ -211,6 +211,8 @@ def test_a_partition_with_a_state_is_not_rewritten_and_no_controller_leads_it(bo
     assert replicas(box) == [[101, 2]]
     assert box.state("t-0").leader == 2
     assert list(box.recipients("LeaderAndIsr")) == [2]
+    box.bounce_broker(101)
+    assert box.sent("LeaderAndIsr", to=101) == []
     box.create_topic("u", [[1, 2, 3, 102]])
     assert sorted(replicas(box, "u")[0]) == [0, 1, 2, 3]
 

@@ -44,6 +44,8 @@ def test_every_log_of_six_epochs(leader_epoch):
 def test_a_log_that_grows_or_is_truncated_meanwhile():
     assert find({1: 0, 4: 7}, listed_end=5, current_end=9) == (1, 5)
     assert find({1: 0, 3: 2}, listed_end=9, current_end=4) == (3, 4)
+    assert find({1: 0, 3: 4}, listed_end=9, current_end=4) == (1, 4)
+    assert find({3: 0}, listed_end=9, current_end=0) == (-1, 0)
 
 
 @pytest.mark.parametrize("log_start", [6, 7])

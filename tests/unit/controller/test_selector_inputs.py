@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from pytest_kcontroller.broker.log.epochs import UNDEFINED, LeaderEpochCache
@@ -130,6 +132,15 @@ def test_log_ends_are_not_requested_for_a_single_candidate():
         box.start()
         box.remove_broker(1)
         assert (box.state("t-0").leader, box.events("selector.waiting")) == (2, [])
+
+
+def test_log_ends_are_requested_for_an_unclean_election():
+    with box_with(Spy()) as box:
+        box.create_topic("t", [[1, 2, 3]], states={0: replace(STATE, isr=(1,))})
+        box.write(Create("/config/topics/t", encode_config({"unclean.leader.election.enable": "true"})))
+        box.start()
+        box.remove_broker(1)
+        assert box.events("selector.waiting") == [{"epoch": 1, "brokers": [2, 3]}]
 
 
 def test_each_partition_gets_the_config_and_replicas_of_its_topic():

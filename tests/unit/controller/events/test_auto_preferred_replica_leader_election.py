@@ -81,8 +81,7 @@ def test_disabled_by_default() -> None:
 def test_skips_out_of_sync_preferred_replica() -> None:
     with moved_away(2, 2, isr=(2,)) as box:
         box.pass_time(6)
-        assert (elected(box), box.events("controller.state-change-failed")) == ([], [])
-        assert box.events("selector.called") == []
+        assert box.events("selector.called") == box.states_written() == []
 
 
 def test_skips_offline_preferred_replica() -> None:

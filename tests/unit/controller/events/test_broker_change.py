@@ -27,6 +27,7 @@ def test_a_dead_leader_is_replaced_in_one_write(box: ControllerBox) -> None:
     assert sorted(box.recipients("LeaderAndIsr")) == [2, 3]
     assert box.entry("LeaderAndIsr", "t-0", to=2).leader == 2
     assert box.events("leader.elected")[0]["reason"] == "offline"
+    assert not [path for path in box.reads() if path.startswith("/config")]
 
 
 def test_dead_follower_leaves_isr_and_other_replicas_are_notified(box: ControllerBox) -> None:
@@ -161,6 +162,8 @@ def test_unclean_election_picks_first_live_replica_and_marks_recovering() -> Non
         state = box.state("t-0")
         assert (state.leader, state.isr, state.recovering) == (2, (2,), True)
         assert box.entry("LeaderAndIsr", "t-0", to=2).leader_recovery_state == 1
+        box.bounce_broker(2)
+        assert (box.state("t-0").leader, box.state("t-0").recovering) == (2, True), "only the leader ends its recovery"
 
 
 def test_corrupt_registration_is_skipped(box: ControllerBox) -> None:

@@ -31,6 +31,7 @@ def epoch_in(box: ControllerBox) -> tuple[bytes | None, bytes | None]:
 
 def test_first_controller_creates_and_increments_epoch(box: ControllerBox) -> None:
     """2.1+: created as 0, then 1 in the transaction that creates /controller."""
+    assert box.controller.phase == "starting"
     box.start()
     controller, epoch = epoch_in(box)
     assert (decode_controller(controller or b""), epoch, box.controller.epoch) == (NODE, b"1", 1)
@@ -245,7 +246,7 @@ def test_session_expiry_preempts_queued_requests(box: ControllerBox) -> None:
     box.start()
     box.hold(BEFORE_STATE_WRITE)
     running = box.alter_partition("t-0", [1])
-    waiting = [box.alter_partition("t-0", [1]), box.shut_down(2)]
+    waiting = [box.alter_partition("t-0", [1]), box.shut_down(3)]
     assert not any(task.done() for task in (running, *waiting))
     box.expire_session()
     assert [task.result().error_code for task in waiting] == [ErrorCode.NOT_CONTROLLER] * 2
@@ -253,6 +254,7 @@ def test_session_expiry_preempts_queued_requests(box: ControllerBox) -> None:
     box.release(BEFORE_STATE_WRITE)
     assert running.result().error_code == ErrorCode.NOT_CONTROLLER
     assert box.controller.epoch == 2
+    assert box.events("controller.controlled-shutdown") == [], "a preempted event never runs"
 
 
 def test_session_expiry_drops_queued_watch_events(box: ControllerBox) -> None:
@@ -356,6 +358,20 @@ def test_failed_failover_deletes_controller_znode() -> None:
         assert not box.controller.active
         assert [event["exception"] for event in box.events("controller.event-failed")] == ["Bug"]
         assert box.controller.phase == "follower"
+
+
+def test_failed_failover_does_not_count_against_a_later_term(
+    box: ControllerBox, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    box.create_topic("t", [[1, 2]])
+    with monkeypatch.context() as patch:
+        patch.setattr(RecordingChannels, "add", BrokenChannels.add)
+        box.start()
+    box.hold(BEFORE_STATE_WRITE)
+    box.expire_session()
+    box.write(Delete(CONTROLLER))  # before the watch is renewed
+    box.release(BEFORE_STATE_WRITE)
+    assert (box.controller.phase, box.controller.epoch) == ("active", 3)
 
 
 def test_failed_failover_keeps_successors_controller_znode() -> None:

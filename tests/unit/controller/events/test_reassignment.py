@@ -628,6 +628,14 @@ def test_failed_step_does_not_fail_the_failover() -> None:
         assert leadership(box, "t-0")[0] == 4
 
 
+def test_failover_falls_back_to_the_topic_znode_if_an_entry_fails_to_start() -> None:
+    with ControllerBox() as box:
+        box.create_topic("t", [[4, 5]], adding={0: [4]}, removing={0: [5]})
+        write(box, {"t-0": (4,)})
+        box.start()
+        assert [event["why"] for event in box.events("reassignment.failed")] == ["t-0 has no leader yet"] * 2
+
+
 def test_reordering_fails_for_a_partition_that_never_had_a_leader(box: ControllerBox) -> None:
     box.create_topic("u", [[8, 9]])
     write(box, {"u-0": (9, 8)})

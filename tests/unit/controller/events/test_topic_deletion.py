@@ -326,7 +326,7 @@ def test_topic_marked_right_after_creation_is_deleted(started: ControllerBox) ->
         box.delete_topic("t")  # so the markers are read before the topics
         box.create_topic("v", ALL)
         box.delete_topic("v")
-    assert states(box, "v") == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
+    assert states(box, "v") == states(box, "t") == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
     box.respond(*stops(box))
     assert is_deleted(box, "v")
 
