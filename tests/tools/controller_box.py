@@ -19,7 +19,6 @@ import base64
 import hashlib
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import partial
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
@@ -33,6 +32,7 @@ from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
+from pytest_kcontroller.runtime.ports import Stream
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.sim.zookeeper.session import SimSession
@@ -137,6 +137,8 @@ class ControllerBox:
         """The channels of each term, the newest last."""
         self.sessions: list[SimSession] = []
         """The controller's sessions, the newest last."""
+        self.connections = 0
+        """The number of open connections to the listeners of `serve`."""
         self._sent: list[Sent] = []
         self._requests: list[Request] = []
         self._events_from = self._txns_from = self._bugs_from = 0
@@ -364,7 +366,12 @@ class ControllerBox:
 
     def serve(self, broker: int, handlers: Mapping[int, Handler]) -> None:
         """Listens on the controller's link to the broker, for requests that bypass the channels."""
-        accept = partial(serve, service=Service(handlers=handlers))
+
+        async def accept(stream: Stream) -> None:
+            self.connections += 1
+            await serve(stream, Service(handlers=handlers))
+            self.connections -= 1
+
         self.run(self._runtime.transport.listen(_link(broker), accept))
 
     def delete_topic(self, *names: str) -> None:

@@ -192,6 +192,8 @@ def test_known_partition_without_a_leader_stays_when_an_added_one_moves(box):
     box.create_topic("t", [[9]])
     box.change_topic("t", [[9], [101]])
     assert replicas(box)[0] == [9]
+    box.change_topic("t", [[101], replicas(box)[1]])
+    assert replicas(box)[0] in ([1], [2], [3]), "unless a tool moves it to a controller"
 
 
 def test_a_concurrent_change_of_the_topic_is_not_overwritten(box):

@@ -99,6 +99,7 @@ def read_log_end(replica, controllers):
         box.pass_time(6)
         assert box.events("selector.waiting") == [{"epoch": 1, "brokers": [2, 3]}]
         assert box.events("selector.waited") == [{"epoch": 1}]
+        assert box.connections == 0
     ends = spy.views["t-0"].log_ends
     assert ends[2] == (1, 4)
     return ends.get(3)

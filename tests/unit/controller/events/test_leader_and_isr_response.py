@@ -106,7 +106,7 @@ def test_ignores_response_from_earlier_term(box: ControllerBox) -> None:
 
 def test_ignores_partition_errors_of_a_rejected_request(box: ControllerBox) -> None:
     started(box)
-    box.respond(*box.sent("LeaderAndIsr", to=1), failed={"t-0": FAILED}, error=ErrorCode.STALE_BROKER_EPOCH)
+    box.respond(*box.sent("LeaderAndIsr"), failed={"t-0": FAILED}, error=ErrorCode.STALE_BROKER_EPOCH)
     assert box.state("t-0").leader == 1
     assert box.events("leader.answered") == []
 
