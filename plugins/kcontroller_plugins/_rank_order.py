@@ -11,7 +11,13 @@ _SEQUENCE_ORDERS = (tuple.__lt__, list.__lt__)
 
 
 def lowest_ranked(ranks: Mapping[int, Any]) -> list[int]:
-    """Returns the brokers that share the lowest rank, in the given order. Raises TypeError if a comparison raises."""
+    """Returns the brokers that share the lowest rank, in the given order.
+
+    If a comparison raises, its exception keeps its type and traceback, and its message names both brokers.
+    """
+    if set(map(type, ranks.values())) <= {int, bool}:  # for speed
+        least = min(ranks.values())
+        return [broker for broker, rank in ranks.items() if rank == least]
     first, *others = ranks
     lowest = [first]
     for broker in others:
@@ -23,10 +29,12 @@ def lowest_ranked(ranks: Mapping[int, Any]) -> list[int]:
             elif rank is best or not _precedes(best, rank):
                 lowest.append(broker)
         except Exception as error:
-            raise TypeError(
+            message = (
                 f"rank() returned {safe_repr(best)} for broker {lowest[0]} and {safe_repr(rank)} for broker {broker}, "
                 f"which cannot be compared: {safe_repr(error, str)}"
-            ) from error
+            )
+            error.args = (message, *error.args[1:])
+            raise
     return lowest
 
 

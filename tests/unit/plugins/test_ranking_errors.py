@@ -43,9 +43,19 @@ def test_an_error_names_the_innermost_line_of_the_user(rank_of):
 def test_a_failed_comparison_names_its_brokers_and_ranks(first, second):
     ranks = {1: first, 2: second}
     expected = f"rank() returned {first!r} for broker 1 and {second!r} for broker 2"
-    with pytest.raises(TypeError) as raised:
+    with pytest.raises((TypeError, ValueError)) as original:
+        min(first, second)
+    with pytest.raises(original.type) as raised:
         Ranked(ranks.get).select(partition_view([0, 1, 2], dead=[0]), ElectionReason.OFFLINE)
     assert expected in str(raised.value)
     message = failure_of(ranks.get)
     assert expected in message
     assert ".py:" not in message
+
+
+def test_a_failed_comparison_in_the_users_class_names_its_line():
+    class Cost:
+        def __lt__(self, other):
+            return 1 / 0
+
+    assert failure_of(lambda broker: Cost()).endswith(f" at {__file__}:{Cost.__lt__.__code__.co_firstlineno + 1}")
