@@ -20,7 +20,7 @@ class RankedPlacement(dict[int, tuple[int, ...]]):
 
 
 class TooFewAllowedError(AssignmentError):
-    """The exclusions leave no placement for a partition of `request`."""
+    """The base class found no allowed placement for `request`. One may exist, because its search is limited."""
 
     request: AssignmentRequest
 

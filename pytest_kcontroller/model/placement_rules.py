@@ -28,12 +28,12 @@ def is_first_topic(request: AssignmentRequest) -> bool:
 
 
 def rejection_problem(request: AssignmentRequest, rejection: BaseException | None) -> str | None:
-    if has_partial_racks(request) or _is_unavoidable(rejection, request):
+    if has_partial_racks(request) or _is_due_to_exclusions(rejection, request):
         return None
     return "the strategy rejected a request that passes Kafka's checks" if rejection is not None else ""
 
 
-def _is_unavoidable(rejection: BaseException | None, request: AssignmentRequest) -> bool:
+def _is_due_to_exclusions(rejection: BaseException | None, request: AssignmentRequest) -> bool:
     """A subclass may have passed another request to the base class, such as one with fewer brokers."""
     return isinstance(rejection, TooFewAllowedError) and rejection.request == request
 

@@ -46,10 +46,25 @@ class OnePerRack(Cordon):
 
 
 class ZeroLast(Lopsided):
-    """The search gives up before it has reverted its first choice, broker 0."""
+    """Broker 0 has the best rank, and is the only choice for the last replica."""
 
     def allows(self, slot, broker):
         return broker.id == 0 or len(slot.chosen) < slot.request.replication_factor - 1
+
+
+class NeedsWorstLeader(Lopsided):
+    def allows(self, slot, broker):
+        return len(slot.chosen) < 5 or slot.chosen[0].id == 11 or broker == slot.chosen[-1]
+
+
+class ZeroLeads(Cordon):
+    def allows(self, slot, broker):
+        return bool(slot.chosen) or broker.id == 0
+
+
+class Capped(Cordon):
+    def allows(self, slot, broker):
+        return broker.replicas < 3
 
 
 class Unrelated:
@@ -91,6 +106,9 @@ def problems_in_the_contract(strategy, case, **options):
         (Cordon, LARGE_TOPIC | {"replication_factor": 3}),
         (Cordon, TWELVE | {"replication_factor": 12}),
         (OnePerRack, TWELVE | {"replication_factor": 5}),
+        (ZeroLast, TWELVE | {"replication_factor": 6}),
+        (NeedsWorstLeader, TWELVE | {"replication_factor": 6}),
+        (ZeroLeads, LARGE_TOPIC | {"racks": dict(enumerate("aab")), "replication_factor": 2}),
     ],
 )
 def test_an_exclusion_needs_no_waiver(strategy, case):
@@ -105,7 +123,6 @@ def test_an_exclusion_needs_no_waiver(strategy, case):
         (HidesBroker, LARGE_TOPIC, "spread"),
         (HidesBroker, LARGE_TOPIC | {"replication_factor": 2}, "rejections"),
         (Rejects, LARGE_TOPIC, "rejections"),
-        (ZeroLast, TWELVE | {"replication_factor": 6}, "rejections"),
         (Unrelated, LARGE_TOPIC, "spread"),
         (Unrelated, LARGE_TOPIC | {"replication_factor": 3}, "rejections"),
     ],
@@ -114,6 +131,29 @@ def test_a_breach_with_another_cause_remains(strategy, case, rule):
     assert breaches_in_a_run(strategy(), case) == [rule]
     with pytest.raises(AssertionError, match=f"^{rule}:"):
         check_strategy_call(strategy, **case)
+
+
+def test_a_large_cluster_keeps_a_broker_for_the_slot_that_needs_it():
+    request = assignment_request(brokers=list(range(50)), partitions=2, replication_factor=4)
+    assert ZeroLast().assign(request, lambda count: 0) == {0: (1, 2, 3, 0), 1: (1, 2, 3, 0)}
+
+
+@pytest.mark.parametrize(
+    ("strategy", "case", "message"),
+    [
+        (Cordon, LARGE_TOPIC | {"replication_factor": 3}, "too few brokers for 3 replicas of partition 0$"),
+        (NeedsWorstLeader, TWELVE | {"replication_factor": 6}, "the search stopped at its limit"),
+        (OnePerRack, TWELVE | {"replication_factor": 5}, "the search stopped at its limit"),
+        (
+            Capped,  # a placement exists: broker 3 in every partition
+            {"brokers": [0, 1, 2, 3], "replicas": {0: 2, 1: 2, 2: 2}, "partitions": 3, "replication_factor": 2},
+            "after placing 2 earlier partitions$",
+        ),
+    ],
+)
+def test_a_rejection_claims_only_what_the_search_proved(strategy, case, message):
+    with pytest.raises(AssignmentError, match=message):
+        strategy().assign(assignment_request(**case), lambda count: 0)
 
 
 @pytest.mark.parametrize("existing", [{}, {0: [0, 1, 3]}])
