@@ -5,7 +5,7 @@ The controller, `kcontroller run-selector` and the selector contract all use the
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Collection, Container, Mapping
 from dataclasses import replace
 from enum import Enum, auto
 from types import MappingProxyType
@@ -30,6 +30,16 @@ __all__ = [
 
 ALL_REASONS = "all"
 """The key of `selectors` that stands for every election reason that its selector supports."""
+
+
+def implied_reasons(*layers: Collection[str]) -> set[str]:
+    """Returns the reasons that are left to the key `all`. Each layer has keys of `selectors`, and overrides the earlier."""
+    implied: set[str] = set()
+    for keys in layers:
+        if ALL_REASONS in keys:
+            implied.update(ElectionReason)
+        implied.difference_update(keys)
+    return implied
 
 
 class Recommended(tuple[str, ...]):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from kcontroller_chaos.analysis.breaches import (
     JUDGED_SCHEMA,
@@ -132,11 +132,16 @@ def total_calls(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
     return list(totals.values())
 
 
-def total_by_plugin(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
-    """Like `total_calls`, but also adds up a selector's election reasons. `reason` then has the `called_reasons`."""
-    groups: dict[tuple[str, str, str | None], list[PluginCalls]] = {}
-    for entry in entries:
-        groups.setdefault((entry["kind"], entry["name"], entry.get("options")), []).append(entry)
+def total_by_plugin(entries: Iterable[PluginCalls], implied: Collection[str]) -> list[PluginCalls]:
+    """Like `total_calls`, but also adds up a selector's election reasons. `reason` then has the `called_reasons`.
+
+    A reason without an effect stays apart, so that it gets its warning, unless the key `all` only `implied` it.
+    """
+    groups: dict[tuple[str | None, ...], list[PluginCalls]] = {}
+    for entry in total_calls(entries):
+        acted = entry["calls"] and entry.get("differed") != 0
+        apart = None if acted or entry["reason"] in implied else entry["reason"]
+        groups.setdefault((entry["kind"], entry["name"], entry.get("options"), apart), []).append(entry)
     totals = []
     for group in groups.values():
         reasons = called_reasons([(entry["reason"], entry["calls"]) for entry in group])

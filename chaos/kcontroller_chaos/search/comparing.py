@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -27,7 +28,7 @@ from kcontroller_chaos.runner.unused import NONE_CHOSEN, dropped_options
 from kcontroller_chaos.search import describe
 from kcontroller_chaos.search.compared_variants import variant_spec
 from kcontroller_chaos.search.executor import Executor, or_default
-from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, implied_reasons_of
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.plugin.options import split_choice
@@ -264,13 +265,18 @@ def _without_location(note: str) -> str:
 
 
 def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequence[Figure]) -> Iterator[str]:
-    consequence = "so the figures do not show its effect"
-    for entry in total_by_plugin(variant.calls):
+    calls = Counter[str]()
+    differed = Counter[str]()
+    without_options: list[PluginCalls] = [{**entry, "options": ""} for entry in variant.calls]
+    for entry in total_by_plugin(without_options, implied_reasons_of(variant.spec)):
         plugin = f"{entry['name']} for {entry['reason']} elections" if entry["reason"] else entry["name"]
-        if not entry["calls"]:
-            yield f"{variant.name} never called {plugin}, {consequence}."
-        elif entry.get("differed") == 0:
-            yield f"In {variant.name}, {plugin} never differed from the built-in rule, {consequence}."
+        calls[plugin] = entry["calls"]
+        if "differed" in entry:
+            differed[plugin] = entry["differed"]
+    for plugin in sorted(name for name, count in calls.items() if not count):
+        yield f"{variant.name} never called {plugin}, so the figures do not show its effect."
+    for plugin in sorted(name for name, count in differed.items() if calls[name] and not count):
+        yield f"In {variant.name}, {plugin} never differed from the built-in rule, so the figures do not show its effect."
     if variant.known_failures:
         yield f"The runs of {variant.name} with an [[expected]] violation ({variant.known_failures}) count as held."
     if count := len(variant.unfinished[_FAILOVER]):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos import backends
@@ -21,7 +21,7 @@ from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.plugin_calls import total_by_plugin, total_calls
 from kcontroller_chaos.evaluation.server_lines import server_line
 from kcontroller_chaos.invariants import kcontroller_invariants
-from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, implied_reasons_of
 from pytest_kcontroller.model.plugin_wording import describe_choices, describe_effect, never_occurred, occurred
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
@@ -129,7 +129,7 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
         if verbose:
             lines += _coverage_lines(run, details)
     if verbose or only_run:
-        lines += plugin_lines(details.get("plugin_calls", ()) if details else (), verbose=verbose)
+        lines += _plugin_lines_of([run], "", verbose=verbose)
         lines += [f"{MISSING_FAILURE}: {text}" for text in run.missing_failures]
     lines = [plain_text(line) for line in lines]
     if run.verdict != Outcome.HELD and details:
@@ -152,13 +152,28 @@ def failure_lines(run: RunSummary, reason: str) -> list[str]:
     return [printable_lines(line) for line in lines]
 
 
-def plugin_lines(entries: Iterable[PluginCalls], scope: str = "", *, verbose: bool = False) -> Iterator[str]:
+def _plugin_lines_of(runs: Sequence[RunSummary], scope: str, *, verbose: bool) -> Iterator[str]:
+    """A reason counts as implied only if it is in every campaign that chose a plugin."""
+    entries: list[PluginCalls] = []
+    specs: dict[str, RunSpec] = {}
+    for run in runs:
+        if run.details and (calls := run.details.get("plugin_calls")):
+            entries += calls
+            specs[run.spec.file] = run.spec
+    if specs:
+        implied = set.intersection(*map(implied_reasons_of, specs.values()))
+        yield from plugin_lines(entries, scope, implied=implied, verbose=verbose)
+
+
+def plugin_lines(
+    entries: Iterable[PluginCalls], scope: str = "", *, implied: Collection[str] = (), verbose: bool = False
+) -> Iterator[str]:
     """Yields a line such as `selector mine (offline): 12 calls` for each plugin.
 
     With `verbose`, each election reason has a line, and its situations below it.
     `scope` follows the count of several runs. These also get their noted breaches, which one run has among its notes.
     """
-    for entry in total_calls(entries) if verbose else total_by_plugin(entries):
+    for entry in total_calls(entries) if verbose else total_by_plugin(entries, implied):
         calls = entry["calls"]
         count = f"{calls:,} {inflect(calls, 'call')}" if calls else f"{Outcome.NEVER_EXERCISED}, 0 calls"
         effect = describe_effect(calls, entry.get("differed"), entry.get("options"))
@@ -329,8 +344,7 @@ def _counted(names: Sequence[str]) -> str:
 
 def batch_lines(runs: Sequence[RunSummary], *, verbose: bool = False) -> Iterator[str]:
     """Summarises several runs: plugin calls, invariants never exercised, missing expected failures, and causes."""
-    calls = (entry for run in runs if run.details for entry in run.details.get("plugin_calls", ()))
-    yield from plugin_lines(calls, ALL_RUNS, verbose=verbose)
+    yield from _plugin_lines_of(runs, ALL_RUNS, verbose=verbose)
     if names := never_exercised(runs):
         yield f"never exercised in any run: {_listed(names) if verbose else _counted(names)}"
     for text, count in Counter(text for run in runs for text in run.missing_failures).items():

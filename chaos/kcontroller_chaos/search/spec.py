@@ -26,6 +26,7 @@ from kcontroller_chaos.search.coverage import RunCoverage
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.errors import ExitCode, UsageError
+from pytest_kcontroller.model.selection import implied_reasons
 from pytest_kcontroller.model.text_files import decode, parse_toml
 from pytest_kcontroller.plugin.options import decode_choice, encode_choice, encode_selectors
 from pytest_kcontroller.runtime.rng import MAX_SEED
@@ -172,6 +173,12 @@ class RunSpec(Options):
             check(self.load_campaign(), self, source)
 
 
+def implied_reasons_of(spec: RunSpec) -> set[str]:
+    """Returns the election reasons that the spec and its campaign's `[cluster]` leave to the key `all`."""
+    document = _document(spec.campaign, Path(spec.file))
+    return implied_reasons(document.get("cluster", {}).get("selectors", {}), spec.selectors)
+
+
 def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
     """Returns the spec's stored schedule, or generates one from its seed."""
     if (stored := spec.schedule) is None:
@@ -290,10 +297,14 @@ def _values(value: RunSpec | RunSummary) -> dict[str, Any]:
     return {declared.name: getattr(value, declared.name) for declared in fields(value)}
 
 
+def _document(text: str, path: Path) -> dict[str, Any]:
+    return parse_toml(decode(text.encode(errors="surrogateescape"), path), path)
+
+
 @lru_cache(maxsize=32)
 def _campaign_name(text: str, file: str) -> str:
     path = Path(file)
     try:
-        return str(parse_toml(decode(text.encode(errors="surrogateescape"), path), path)["campaign"]["name"])
+        return str(_document(text, path)["campaign"]["name"])
     except (UsageError, KeyError, TypeError):  # load_campaign() reports the problem
         return path.stem

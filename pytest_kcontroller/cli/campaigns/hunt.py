@@ -149,6 +149,7 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
     from kcontroller_chaos.invariants.no_internal_errors import NoInternalErrors
     from kcontroller_chaos.search.describe import ALL_RUNS, plugin_lines
     from kcontroller_chaos.search.hunting import MAX_FAILURES, MutantResult
+    from kcontroller_chaos.search.spec import implied_reasons_of
     from pytest_kcontroller.plugin.manager import load_plugins
 
     if len(hunt.failures) == MAX_FAILURES:
@@ -160,7 +161,7 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
     if not hunt.counts["violated"]:
         for line in coverage_lines(hunt.coverage):
             screen.print(line)
-    for line in plugin_lines(hunt.plugin_calls, ALL_RUNS, verbose=args.verbose):
+    for line in plugin_lines(hunt.plugin_calls, ALL_RUNS, implied=implied_reasons_of(hunt.spec), verbose=args.verbose):
         screen.print(line)
     if (mutant := load_plugins((*hunt.spec.plugins, MUTANTS)).mutant(hunt.spec.mutant)) is not None:
         calls = ", ".join(f"{seam} {hunt.mutant_calls[seam]}" for seam, _ in mutant.replacements)

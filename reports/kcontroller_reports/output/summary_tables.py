@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from operator import attrgetter
@@ -22,6 +23,7 @@ from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
 from kcontroller_reports.formatting import milliseconds, seconds
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
+from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.plugin_wording import NEVER_DIFFERED, never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
 
@@ -234,23 +236,29 @@ class Tables:
         return self._table("Figures", model.FigureRange, rows, columns, note=note, headline=headline)
 
     def plugin_calls(self) -> Table:
-        """A selector that acted for one election reason gets no warning for the others."""
+        """A selector of every election reason that acted for one gets no warning for the others."""
         rows = self._summary.plugin_calls
-        called = {row.choice for row in rows if row.calls}
-        acted = {row.choice for row in rows if row.calls and row.differed != 0}
+        reasons = Counter(row.choice for row in rows)
+        general = [row for row in rows if reasons[row.choice] == len(ElectionReason)]
+        acted = {row.choice for row in general if row.calls and row.differed != 0}
+
+        def is_idle(plugin: PluginCalls) -> bool:
+            return plugin.choice not in acted and (not plugin.calls or plugin.differed == 0)
 
         def warns(plugin: PluginCalls) -> bool:
-            return plugin.choice not in acted or bool(plugin.noted)
+            return is_idle(plugin) or bool(plugin.noted)
 
         def calls(plugin: PluginCalls) -> Cell:
-            return Cell(f"{plugin.calls:,}") if plugin.choice in called else Cell("0: NEVER CALLED", "unknown")
+            if is_idle(plugin) and not plugin.calls:
+                return Cell("0: NEVER CALLED", "unknown")
+            return Cell(f"{plugin.calls:,}")
 
         def differed(plugin: PluginCalls) -> Cell:
             if plugin.reason is None or not plugin.calls:
                 return Cell("")
             if plugin.differed is None:
                 return Cell("unknown", "soft")
-            return Cell(count(plugin.differed)) if plugin.choice in acted else Cell(f"0: {NEVER_DIFFERED}", "unknown")
+            return Cell(f"0: {NEVER_DIFFERED}", "unknown") if is_idle(plugin) else Cell(count(plugin.differed))
 
         def options(text: str | None) -> str:
             return "unknown" if text is None else text

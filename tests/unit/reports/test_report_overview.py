@@ -328,12 +328,13 @@ def test_the_exception_of_a_broken_rule_follows_its_long_title():
 
 
 @pytest.mark.parametrize(("options", "warnings"), [("", 0), ('{"other": 1}', 1)])
-def test_a_selector_that_acted_gets_no_warning_for_its_other_reasons(options, warnings):
-    acting = PluginCalls(RUN.setup, "mine", "offline", 3, 1, 0, options=options, differed=2)
-    agreeing = replace(acting, reason="preferred", options="", differed=0)
+def test_only_a_selector_of_every_reason_gets_no_warning_for_an_idle_one(options, warnings):
+    acting = PluginCalls(RUN.setup, "mine", "offline", 3, 1, 0, options="", differed=2)
+    agreeing = replace(acting, reason="preferred", differed=0)
     idle = replace(agreeing, reason="reassigned", calls=0)
-    for row, warning in ((agreeing, "never differed"), (idle, "never called")):
-        content = summary((RUN,), plugin_calls=(acting, row))
+    fourth = replace(acting, reason="controlled_shutdown", options=options)
+    content = summary((RUN,), plugin_calls=(acting, agreeing, idle, fourth))
+    for warning in ("never differed", "never called"):
         assert [text.count(warning) for text in formats(content)] == [warnings] * 3
 
 

@@ -28,7 +28,7 @@ def test_a_run_that_recorded_only_calls_claims_nothing_else():
 def test_a_plugin_has_one_line_and_its_warnings():
     agreeing = JUDGED | {"reason": "preferred", "differed": 0, "noted": {}}
     idle = agreeing | {"reason": "reassigned", "calls": 0}
-    assert list(plugin_lines([JUDGED, agreeing, idle], ALL_RUNS)) == [
+    assert list(plugin_lines([JUDGED, agreeing, idle], ALL_RUNS, implied=["preferred", "reassigned"])) == [
         "selector mine (offline, preferred): 10 calls in all runs, 2 differed from the built-in rule; "
         'options {"brokers": [0]}',
         f"  note: broke the policy rule `unclean-election` in 1 call; {waiver_hint('unclean-election')}",
@@ -38,7 +38,7 @@ def test_a_plugin_has_one_line_and_its_warnings():
 def test_other_options_or_a_strategy_of_the_same_name_hide_no_idle_selector():
     idle = [OLD | {"reason": reason, "calls": 0} for reason in ("preferred", "reassigned")]
     strategy = OLD | {"kind": "assignment", "reason": None}
-    assert list(plugin_lines([JUDGED, *idle, strategy]))[1:] == [
+    assert list(plugin_lines([JUDGED, *idle, strategy], implied=["preferred", "reassigned"]))[1:] == [
         "selector mine (preferred, reassigned): never exercised, 0 calls",
         "assignment strategy mine: 5 calls",
     ]

@@ -81,6 +81,29 @@ def test_reasons_that_did_not_occur_cause_no_warning(run, capsys):
     assert "selector demote (offline, preferred): " in line
 
 
+def test_a_named_reason_that_did_not_occur_keeps_its_warning(run, capsys):
+    named = "reassigned=demote:brokers=[0]"
+    run(flags=["--selector", named])
+    output = capsys.readouterr().out
+    assert "selector demote (reassigned): never exercised, 0 calls" in output
+    assert "controlled_shutdown" not in output
+
+    variants = ["--a", "selectors.all=offline", "--b", f"selectors.{named}"]
+    main(["compare", "demote.toml", "--plugin=demote", "--seeds=1", "--jobs=1", *variants])
+    output = capsys.readouterr().out
+    assert "B never called demote for reassigned elections" in output
+    assert output.count("never called") == 1
+
+
+def test_pytest_shows_a_named_reason_that_did_not_occur(tmp_path):
+    (tmp_path / "conftest.py").write_text(CODE)
+    named = '"reassigned": {"name": "demote", "brokers": [0]}, "all"'
+    (tmp_path / "test_it.py").write_text(LEADER_LEAVES.replace('"all"', named))
+    output = run_pytest("-q", "--kc-backend=sim", "-k", "kill", cwd=tmp_path).stdout
+    assert "selector demote (reassigned): 0 calls" in output
+    assert "controlled_shutdown" not in output
+
+
 def test_a_replay_does_not_restore_the_selector_that_a_flag_replaced(run):
     run(code=IGNORING, flags=["--selector", "all=offline"])
     assert main(["replay", str(last_run())]) == ExitCode.OK
