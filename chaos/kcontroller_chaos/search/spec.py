@@ -174,9 +174,11 @@ class RunSpec(Options):
 
 
 def implied_reasons_of(spec: RunSpec) -> set[str]:
-    """Returns the election reasons that the spec and its campaign's `[cluster]` leave to the key `all`."""
+    """Returns the election reasons that the spec and its campaign, with any `vary` option, leave to the key `all`."""
     document = _document(spec.campaign, Path(spec.file))
-    return implied_reasons(document.get("cluster", {}).get("selectors", {}), spec.selectors)
+    options = [option for group in document.get("vary", {}).values() for option in group.values()]
+    in_file = [key for table in (document, *options) for key in table.get("cluster", {}).get("selectors", {})]
+    return implied_reasons(in_file, spec.selectors)
 
 
 def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:

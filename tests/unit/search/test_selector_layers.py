@@ -7,6 +7,7 @@ import pytest
 from kcontroller_chaos.runner.run import cluster_settings
 from kcontroller_chaos.search import RunSpec
 from kcontroller_chaos.search.compared_variants import variant_spec
+from kcontroller_chaos.search.spec import implied_reasons_of
 from pytest_kcontroller.errors import UsageError
 
 CAMPAIGN = '[campaign]\nname = "c"\nduration_s = 1\n[cluster]\n'
@@ -48,3 +49,10 @@ def test_flags_override_the_file_as_a_variant_overrides_both(tmp_path, lower, up
 def test_an_error_names_the_key_as_it_was_given(tmp_path, choice):
     with pytest.raises(UsageError, match=r"^--selector\.all: "):
         spec_with(tmp_path, {}, {"all": choice}).check()
+
+
+def test_a_reason_named_in_the_file_outranks_all_in_a_vary_option():
+    text = CAMPAIGN + 'selectors.offline = "noop"\n[vary.policy.load]\ncluster.selectors.all = "least-loaded"\n'
+    spec = RunSpec(campaign=text, backend="sim")
+    assert chosen(spec) == LOADED | {"offline": "noop"}
+    assert implied_reasons_of(spec) == {"preferred", "reassigned", "controlled_shutdown"}
