@@ -19,7 +19,7 @@ from typing import Any
 from pytest_kcontroller.compat.signatures import signature
 from pytest_kcontroller.model.policies import WAIVE
 from pytest_kcontroller.model.topic_names import topic_name_error
-from pytest_kcontroller.testing.names import MAX_ID, Names, Pool
+from pytest_kcontroller.testing.names import BROKERS, MAX_ID, RACKS, Names, Pool
 
 MAX_DEPTH = 6
 MAX_ITEMS = 500
@@ -58,6 +58,20 @@ def matching_topics(options: Mapping[str, Any]) -> Names:
     patterns = re.findall(r"[\w.-]*\*[\w.*-]*", repr(options).replace("\\", ""))
     topics = [pattern.replace("*", "x") for pattern in patterns]
     return Names(topics=Pool.of(topic for topic in topics if topic_name_error(topic) is None))
+
+
+def kind_named_by(key: str) -> str | None:
+    """Returns the kind of names that an option such as `home_zone` or `broker` has, if its key shows that."""
+    stems = [word.removesuffix("s") for word in _words(key)]
+    if "per" in stems or not _QUANTITY_WORDS.isdisjoint(stems):
+        return None
+    if not _RACK_WORDS.isdisjoint(stems):
+        return RACKS
+    return None if _BROKER_WORDS.isdisjoint(stems[-1:]) else BROKERS
+
+
+def _words(key: str) -> list[str]:
+    return [word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+", key)]
 
 
 def _defaults(kind: type, options: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
@@ -121,7 +135,7 @@ def _is_word(key: object) -> bool:
 
 def _classify(key: str, values: Iterable[object], *, quantities: bool = False, numeric_racks: bool = True) -> Names:
     """Sorts strings and integers into kinds. With `quantities`, the key may show that the numbers are not ids."""
-    words = [word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+", key)]
+    words = _words(key)
     stems = {*words, *(word.removesuffix("s") for word in words)}
     is_rack = bool(stems & _RACK_WORDS)
     is_topic = "topic" in stems

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from difflib import get_close_matches
 from typing import Any
 
 from kcontroller_plugins import RankingSelector, RankingStrategy, builtin_selector, builtin_strategy
 from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.wording import abridge
-from pytest_kcontroller.testing.name_discovery import SEPARATORS, discover_names
+from pytest_kcontroller.testing.name_discovery import SEPARATORS, discover_names, kind_named_by
 from pytest_kcontroller.testing.names import BROKERS, RACKS, Names
 from pytest_kcontroller.testing.report import MAX_LISTED
 from pytest_kcontroller.testing.rules import Case, Outcome, Rules
@@ -40,7 +41,7 @@ class PolicyEffect:
         self._is_selector = isinstance(rules, SelectorRules)
         self._baselines = _baselines(plugin, is_selector=self._is_selector)
         self._absent = _unmatched(discover_names(plugin, options), given)
-        self._unmatched_options = _unmatched(discover_names(object(), options), given)
+        self._unmatched_options = {name for key, value in options.items() for name in _misspelt(key, value, given)}
         self._inputs = 0
 
     def compare(self, case: Case, names: Iterable[Name], outcome: Outcome) -> None:
@@ -107,6 +108,20 @@ def _unmatched(found: Names, given: Names) -> set[Name]:
             names = [name for name in found.by_kind()[kind] if not SEPARATORS.search(str(name))]
             unmatched.update((kind, name) for name in names if str(name) not in known)
     return unmatched
+
+
+def _misspelt(key: str, value: object, given: Names) -> Iterator[Name]:
+    """Yields the unmatched names of one option. Discovery also takes `cap=40` for a broker, and `mode=strict` for a rack."""
+    found = discover_names(object(), {key: value})
+    racks = [rack.lower() for rack in given.racks.all]
+    has_given_rack = not set(found.racks.all).isdisjoint(given.racks.all)
+    lists_racks = (kind_named_by(key) == RACKS or has_given_rack) and not isinstance(value, Mapping)
+    lists_brokers = kind_named_by(key) == BROKERS or not isinstance(value, int)
+    for kind, name in sorted(_unmatched(found, given)):
+        if kind == BROKERS and lists_brokers:
+            yield kind, name
+        if kind == RACKS and (lists_racks or get_close_matches(str(name).lower(), racks)):
+            yield kind, name
 
 
 def _listed(names: set[Name]) -> Iterator[tuple[str, str]]:

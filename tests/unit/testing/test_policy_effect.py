@@ -86,6 +86,10 @@ def test_only_a_policy_for_a_missing_rack_never_acts(policy, baseline):
         ({"homes": "101:fra1,104:fra-1"}, ["brokers: 104", "racks: fra-1"]),
         ({"weights": {"101": 5, "110": 7}}, ["brokers: 110"]),
         ({"rack": "us east", "max_bytes": 7, "topic": "carts", "only": "orders"}, []),
+        ({"cap": 40, "max_leaders": 50, "leaders_per_broker": 60, "mode": "strict", "tiers": {"101": "ssd"}}, []),
+        ({"topic_racks": {"carts": "fra1"}, "max_per_rack": 2}, []),
+        ({"broker": 7, "cordoned": [8], "home_zone": "paris"}, ["brokers: 7, 8", "racks: paris"]),
+        ({"avoid": ["fra1", "paris"]}, ["racks: paris"]),
     ],
 )
 def test_option_values_are_matched_with_the_given_names(options, unmatched):
