@@ -1,24 +1,25 @@
 """Everything that uses Spark: the report over many runs, and the executor that distributes seeds.
 
-Only `SparkExecutor` and the files of a report (docs/reports.md) are a stable interface.
+Only `SparkExecutor`, `spark_session` and the files of a report (docs/reports.md) are a stable interface.
 
 PYTEST_DONT_REWRITE
 """
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from kcontroller_reports.spark.executor import SparkExecutor
+    from kcontroller_reports.spark.session import spark_session
 
-__all__ = ["SparkExecutor"]
+__all__ = ["SparkExecutor", "spark_session"]
+_MODULES = {"SparkExecutor": "executor", "spark_session": "session"}
 
 
-def __getattr__(name: str) -> type:
-    """Imports the executor on first access, because a report does not need the chaos engine."""
-    if name != "SparkExecutor":
+def __getattr__(name: str) -> object:
+    """Imports a name on first access, because a report does not need the chaos engine."""
+    if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from kcontroller_reports.spark.executor import SparkExecutor
-
-    return SparkExecutor
+    return getattr(import_module(f"{__name__}.spark.{_MODULES[name]}"), name)
