@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from kcontroller_plugins import RankingStrategy
-from pytest_kcontroller.model.assignment import AssignmentError, InvalidReplicationFactorError
+from pytest_kcontroller.model.assignment import InvalidReplicationFactorError
 from pytest_kcontroller.model.exclusions import TooFewAllowedError
 from pytest_kcontroller.testing import assignment_request, seeded_draw
 
@@ -50,6 +50,5 @@ def test_a_finished_search_blames_the_exclusions():
         place(LowestId(reserved=[1, 2]), 3, replication_factor=3)
 
 
-def test_an_unfinished_search_does_not_blame_exclusions_that_leave_just_enough_brokers():
-    with pytest.raises(AssignmentError, match="in 250 attempts"):
-        place(LowestId(reserved=[7]), 8, replication_factor=8)
+def test_the_only_broker_for_the_last_of_many_slots_is_kept_for_it():
+    assert place(LowestId(reserved=[7]), 8, replication_factor=8) == {0: (1, 2, 3, 4, 5, 6, 7, 0)}
