@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import math
+from collections.abc import Callable
+from typing import Any
 
 from pytest_kcontroller.model.text import printable
 
@@ -48,3 +51,39 @@ def run_time(us: int | None) -> str:
 def capitalize_first(text: str) -> str:
     """Capitalises the first letter only, so that names keep their case."""
     return f"{text[:1].upper()}{text[1:]}"
+
+
+def without_options(setup: str) -> str:
+    """Replaces each plugin's table in the name of a setup with the plugin's name."""
+    return _replace_tables(setup, lambda table: str(table.get("name")))
+
+
+def with_plain_options(setup: str) -> str:
+    """Replaces each plugin's table in the name of a setup with words, such as `demote (brokers: 0 1, strict: true)`."""
+
+    def describe(table: dict[str, Any]) -> str:
+        name = table.pop("name", "")
+        options = {key: value for key, value in table.items() if not key.startswith("$")}
+        return f"{name} {shorten(_plain(options), 80)}" if options else str(name)
+
+    return _replace_tables(setup, describe)
+
+
+def _plain(value: object) -> str:
+    if isinstance(value, dict):
+        return "(" + ", ".join(f"{key}: {_plain(inner)}" for key, inner in value.items()) + ")"
+    if isinstance(value, list):
+        return " ".join(map(_plain, value)) or "none"
+    return value if isinstance(value, str) else json.dumps(value)
+
+
+def _replace_tables(text: str, describe: Callable[[dict[str, Any]], str]) -> str:
+    done = ""
+    while (start := text.find('{"')) >= 0:
+        try:
+            table, end = json.JSONDecoder().raw_decode(text, start)
+            done += text[:start] + describe(table)
+        except (ValueError, RecursionError):  # a program's command can contain anything
+            break
+        text = text[end:]
+    return done + text

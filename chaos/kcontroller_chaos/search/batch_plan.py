@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
 import math
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kcontroller_chaos.campaign.seeds import format_seeds
+from kcontroller_chaos.history.batch_id import BATCH_OPTIONS, batch_id
 from kcontroller_chaos.history.rundir import utc_timestamp
 from kcontroller_chaos.search.spec import RunSpec
 from pytest_kcontroller.runtime.real import RunStart
-
-_OPTIONS = ("backend", "mutant", "noop_fault", "selectors", "assignment", "plugins", "zookeeper_image", "kafka_release")
 
 
 def batch_plans(
@@ -26,11 +23,10 @@ def batch_plans(
 ) -> list[dict[str, Any]]:
     """Returns the plan for the runs of each campaign in `batch`, which has the campaigns and their seeds."""
     campaigns = [{"name": spec.campaign_name, "seeds": format_seeds(seeds)} for spec, seeds in batch]
-    options = [[getattr(spec, name) for name in _OPTIONS] for spec, _ in batch]
-    options += [[spec.controllers] for spec, _ in batch if spec.controllers is not None]
+    options = [{name: getattr(spec, name) for name in BATCH_OPTIONS} for spec, _ in batch]
     sizes = [len(seeds) for _, seeds in batch]
     common = {
-        "batch": hashlib.sha256(json.dumps([campaigns, options, shards], sort_keys=True).encode()).hexdigest()[:16],
+        "batch": batch_id(campaigns, options, shards),
         "started": utc_timestamp(RunStart.now().wall_ns),
         "campaigns": campaigns,
         "total": sum(sizes),

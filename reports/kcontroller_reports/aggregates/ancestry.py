@@ -107,9 +107,12 @@ class Ancestry:
         commits = [name for name in ordered if self._tested[name].is_commit]
         return self._advance(max(commits, key=self._recency), commits) if commits else ordered[-1]
 
-    def _tip(self, name: str) -> str:
-        """Returns the last tested descendant of a revision, or the revision itself."""
-        return self._advance(name, [name for name in self.names if self._tested[name].is_commit])
+    def _tip(self, name: str, branch: str | None = None) -> str:
+        """Returns the last tested descendant of a revision, or the revision itself. `branch` excludes other branches."""
+        commits = [commit for commit in self.names if self._tested[commit].is_commit]
+        if branch:
+            commits = [commit for commit in commits if branch in self._tested[commit].branches]
+        return self._advance(name, commits)
 
     def _recency(self, name: str) -> tuple[int, int]:
         return self._tested[name].tested_us, self.places[name]

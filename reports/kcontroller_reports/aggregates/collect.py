@@ -62,7 +62,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     records = threads.submit(sum_records, runs) if summary.runs_with_records else None
     plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
-    found = failure_rows(runs, _EXAMPLE).collect() if summary.failing else []
+    found = failure_rows(runs, _EXAMPLE, by_site=True).collect() if summary.failing else []
     summary = replace(summary, setups=_newest_first(summary.setups, history.result()))
     failures = _ordered([(_failure(row), row) for row in found], summary.setups)
     shown = failures[:SHOWN_FAILURES]
@@ -70,6 +70,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     summary = replace(
         summary,
         failures=tuple(failure for failure, _ in failures),
+        failures_by_cause=_failures_by_cause(runs, found, summary.setups),
         stored_failures=_stored_failures(runs if stored is None else stored, history.result(), found),
         failure_faults={failure.directory: _example_faults(row) for failure, row in shown},
         recovery=recovery,
@@ -98,19 +99,31 @@ def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> His
     return build_history(scope if stored is None else stored, scope, failed=failed, revisions=revisions, plans=plans)
 
 
+def _failures_by_cause(runs: DataFrame, by_site: Sequence[Row], setups: Sequence[Setup]) -> tuple[Failure, ...]:
+    causes = {(row["example"]["setup"], row["example"]["verdict"], row["cause_key"]) for row in by_site}
+    if len(causes) == len(by_site):
+        return ()
+    failures = [(_failure(row), row) for row in failure_rows(runs, _EXAMPLE).collect()]
+    return tuple(failure for failure, _ in _ordered(failures, setups))
+
+
 def _stored_failures(stored: DataFrame, history: History, reported: Sequence[Row]) -> tuple[Failure, ...]:
     """Describes the open failures that the `reported` rows of `failure_rows` lack. Most reports need no query."""
-    described = {(row["setup_key"], row["example"]["verdict"], row["cause_key"]) for row in reported}
-    lacking = [entry for entry in history.grouped.open if not (entry.reported and entry.origin.identity in described)]
+    described = {(row["setup_key"], row["example"]["verdict"], row["cause_key"], row["site"]) for row in reported}
+    lacking = [
+        entry
+        for entry in history.grouped.open
+        if not (entry.reported and (entry.origin.setup_key, *entry.origin.identity[1:]) in described)
+    ]
     if not lacking:
         return ()
-    origins = {(entry.origin.setup, entry.origin.verdict, entry.origin.cause_key): entry.origin for entry in lacking}
+    origins = {entry.origin.key: entry.origin for entry in lacking}
     failures = []
-    for failure in map(_failure, failure_rows(example_runs(stored, lacking), _EXAMPLE).collect()):
-        if origin := origins.get((failure.setup, failure.verdict, failure.cause_key)):
+    for failure in map(_failure, failure_rows(example_runs(stored, lacking), _EXAMPLE, by_site=True).collect()):
+        if origin := origins.get(failure.key):
             runs = sum(occurrence.runs for occurrence in origin.occurrences)
             failures.append(replace(failure, runs=runs, known=runs if failure.outcome == "known" else 0))
-    return tuple(sorted(failures, key=lambda failure: (failure.cause_key, failure.setup, failure.verdict)))
+    return tuple(sorted(failures, key=lambda failure: (failure.cause_key, failure.key)))
 
 
 def _newest_first(setups: Sequence[Setup], history: History) -> tuple[Setup, ...]:
@@ -171,7 +184,7 @@ def _failure(row: Row) -> Failure:
         for name, runs in sorted(row["later"], key=lambda consequence: (-consequence["runs"], consequence["name"]))
     )
     given = {
-        **{name: row[name] for name in ("cause", "cause_key", "setup_key", "runs", "known")},
+        **{name: row[name] for name in ("cause", "cause_key", "setup_key", "runs", "known", "site", "invocation")},
         "example": run_of(row["example"]),
         **{name: first.get(name) for name in (*_CONSEQUENCE, "expected")},
         "parts": row["example"]["parts"].asDict(),
@@ -209,7 +222,7 @@ def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> li
     for failure, _ in sorted(failures, key=lambda pair: age[pair[0].setup]):
         latest.setdefault((settings[failure.setup], failure.verdict, failure.cause_key), failure.setup)
 
-    def rank(failure: Failure) -> tuple[bool, bool, int, bool, bool, bool, int, str, str]:
+    def rank(failure: Failure) -> tuple[bool, bool, int, bool, bool, bool, int, str, str, str]:
         """Then by verdict, unexpected before known, unmodified code before mutants, and safety before liveness."""
         older = newest[settings[failure.setup]] != failure.setup
         repeat = latest[settings[failure.setup], failure.verdict, failure.cause_key] != failure.setup
@@ -226,6 +239,7 @@ def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> li
             -failure.runs,
             failure.cause,
             failure.setup,
+            failure.site,
         )
 
     return sorted(failures, key=lambda pair: rank(pair[0]))

@@ -44,6 +44,7 @@ class Episode:
 
     deterministic: bool
     before: Sequence[Evidence]  # the passing revisions since the previous episode's last bad one
+    edits_are_local: bool = False  # a pass after an edit of one campaign's file is no evidence for another campaign
     bad: list[Evidence] = field(default_factory=list)
     after: list[Evidence] = field(default_factory=list)  # the passing revisions since the last bad one
     fix: Absence | None = None  # ends the episode, but is not conclusive if the ancestry is unknown
@@ -72,9 +73,9 @@ class Episode:
         passed: set[Seed] = set()
         trials = 0
         fresh = 0
-        campaigns = _campaigns(last.failed)
-        reliable = self._reliable(last.failed)
-        untested = set(last.failed)
+        untested = self._seeds_to_pass()
+        campaigns = _campaigns(untested)
+        reliable = self._reliable(untested)
         waiting = set(campaigns)
         covered_at = None
         for evidence in self.after:
@@ -101,7 +102,7 @@ class Episode:
         """The absence of the failure after the last bad revision, even if that proves no fix."""
         if self.fix or not self.after:
             return self.fix
-        same_seeds = self.bad[-1].failed <= self._recovered and any(
+        same_seeds = self._seeds_to_pass() <= self._recovered and any(
             self.bad[-1].failed & evidence.passed for evidence in self.after
         )
         return replace(self._absence(self.after[0], self.bad[-1], same_seeds=same_seeds), conclusive=False)
@@ -130,6 +131,17 @@ class Episode:
             if good and not first.descends_from(nearest)
             else found
         )
+
+    def _seeds_to_pass(self) -> set[Seed]:
+        """The failing seeds of the last bad revision or, after an edit, of each campaign's last runs."""
+        last = self.bad[-1]
+        if not (self.edits_are_local and self.after and "campaign file" in _changed(last, self.after[0])):
+            return set(last.failed)
+        seeds: set[Seed] = set()
+        for evidence in self.bad:
+            failing = _campaigns(evidence.failed)
+            seeds = {seed for seed in seeds - evidence.passed if seed[0] not in failing} | evidence.failed
+        return seeds
 
     def _reliable(self, seeds: set[Seed]) -> set[Seed]:
         certain = self.deterministic or (not self._passed and self._failed.total() > 1)
@@ -163,7 +175,7 @@ class Episode:
         return Absence(at.commit, at.day, runs, at.url, same_seeds, changed=_changed(last_bad, since))
 
 
-def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool) -> list[Episode]:
+def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool, edits_are_local: bool) -> list[Episode]:
     """Splits the revisions, each an ancestor of the next, into episodes. Each revision has a run that passed or failed."""
     episodes: list[Episode] = []
     for number, evidence in enumerate(timeline):
@@ -174,7 +186,9 @@ def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool) -> list[Ep
         if episodes:
             episodes[-1].close()
         if not episodes or episodes[-1].fix:
-            episodes.append(Episode(deterministic, episodes[-1].after if episodes else timeline[:number]))
+            episodes.append(
+                Episode(deterministic, episodes[-1].after if episodes else timeline[:number], edits_are_local)
+            )
         episodes[-1].add_bad(evidence)
     if episodes:
         episodes[-1].close()

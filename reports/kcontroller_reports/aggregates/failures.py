@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from kcontroller_chaos.analysis.failed_calls import WITNESS_KEY, call_lines
+from kcontroller_chaos.analysis.failed_calls import call_lines
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
+from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.sites import line_sql, site_sql
 from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
 from pytest_kcontroller.model.text import json_or_none
 
@@ -75,6 +77,13 @@ class Failure:
     setup_key: str = ""
     example: Run | None = None
     plugin_bugs: tuple[PluginBug, ...] = ()  # of all its runs
+    site: str = ""  # see `sites.py`
+    invocation: str | None = None  # see `flags.py`
+
+    @property
+    def key(self) -> tuple[str, str, str, str]:
+        """Equals the `key` of its origin."""
+        return self.setup, self.verdict, self.cause_key, self.site
 
     @property
     def outcome(self) -> str:
@@ -90,10 +99,6 @@ _VIOLATIONS = """sort_array(transform(
         i.began_us AS began_us, i.name AS invariant, i.kind AS kind, i.expected AS expected, i.seen AS seen,
         i.`where` AS `where`, i.witness AS witness)))"""
 _WITNESS = "get(violations, 0).witness"
-_TRACEBACK = f"get_json_object({_WITNESS}, '$.{WITNESS_KEY}.traceback')"
-_LAST_FRAME = rf"substring_index(substring_index({_TRACEBACK}, '\n  File ', -1), '\n', 1)"
-_PLUGIN_BUG = f"""concat(
-    get_json_object({_WITNESS}, '$.plugin'), ' ', concat_ws(' ', get_json_object({_WITNESS}, '$.rule'), {_LAST_FRAME}))"""
 
 
 def _cause(verdict: str, detail: str, *, masked: bool) -> str:
@@ -131,22 +136,25 @@ def with_cause(runs: DataFrame) -> DataFrame:
     return runs.selectExpr("*", f"{text} AS cause", f"{key} AS cause_key")
 
 
-def failure_rows(runs: DataFrame, example: str) -> DataFrame:
-    """Returns one row per setup, verdict and cause, from the rows of `with_cause`.
+def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> DataFrame:
+    """Returns one row per setup, verdict, cause and optionally site, from the rows of `with_cause`.
 
     The first undamaged run is the example. The row has its `cause`, its `violations`, its `faults` as JSON, and the
     value of the SQL expression `example`. `later` counts the runs of each later violation.
     """
-    details = f"struct({example} AS example, setup_key, cause, violations, to_json(result.faults) AS faults)"
+    keys = ["setup", "verdict", "cause_key", *["site"] * by_site]
+    details = f"""struct({example} AS example, setup_key, cause, site, violations, to_json(result.faults) AS faults,
+        to_json({INVOCATION}) AS invocation)"""
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"
     previous = "lag(bug) OVER (PARTITION BY setup, verdict, cause_key ORDER BY bug, campaign, seed, run, directory)"
     bugs = f"sort_array(collect_list(if(first_of_bug, struct(campaign, seed, {_WITNESS} AS witness), NULL)))"
     return aggregate(
         runs.where("cause IS NOT NULL")
         .selectExpr("*", f"if(verdict = 'violated', {_VIOLATIONS}, NULL) AS violations")
-        .selectExpr("*", f"{_PLUGIN_BUG} AS bug")
+        .selectExpr("*", f"{site_sql(_WITNESS)} AS site")
+        .selectExpr("*", f"concat(nullif(site, ''), ' ', {line_sql(_WITNESS)}) AS bug")
         .selectExpr("*", f"NOT bug <=> {previous} AS first_of_bug")
-        .groupBy("setup", "verdict", "cause_key"),
+        .groupBy(*keys),
         runs="count(*)",
         known="count_if(known IS NOT NULL OR get(violations, 0).known)",
         names="flatten(collect_list(slice(violations.invariant, 2, 1000)))",

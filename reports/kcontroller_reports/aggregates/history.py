@@ -8,10 +8,13 @@ from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.groups import Group
 from kcontroller_reports.aggregates.history_facts import ancestor_rows, group_rows, run_facts
 from kcontroller_reports.aggregates.history_types import Flaky, History
 from kcontroller_reports.aggregates.missing import Part, missing_runs, part_rows
-from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, history_by_key, nights_of
+from kcontroller_reports.aggregates.nights import nights_of
+from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_key, released_history_by_setup
+from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.aggregates.trends import MAX_TRENDS, trend_of, trend_rows
 from kcontroller_reports.spark.cluster import is_local
 
@@ -51,7 +54,7 @@ def build_history(
     jobs = [Part(**row.asDict()) for row in rows.get("parts", ())]
     planned = {(name, job.planned_us) for job in jobs for name, _ in filter(None, job.campaigns)}
     tested = Revisions(groups, rows.get("ancestors", ()), planned)
-    origins, gone = failure_history(groups, tested)
+    origins, gone = released_history_by_setup(groups, tested)
     missing, skipped, nightly = missing_runs(jobs)
     flaky, trends = (sorted(rows.get(name, ()), key=lambda row: row["rank"]) for name in ("flaky", "trend"))
     lines = (trend_of(row, tested.ancestry, tested.tip(tested.last)) for row in trends if tested.last)
@@ -66,7 +69,9 @@ def build_history(
         missing=missing,
         skipped=skipped,
         commits=tested.commits,
-        by_setup_key=history_by_key(groups, tested),
+        by_setup_key=released_history_by_key(groups, tested),
+        by_site=history_by_site(groups, tested),
+        branch=tested.branch,
     )
 
 

@@ -7,7 +7,9 @@ from pyspark.sql import functions as F
 
 from kcontroller_chaos import backends
 from kcontroller_reports.aggregates.failures import CAUSE_KEY
-from kcontroller_reports.columns import LINEAGE, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
+from kcontroller_reports.aggregates.flags import INVOCATION
+from kcontroller_reports.aggregates.sites import site_sql
+from kcontroller_reports.columns import LINEAGE, PLATFORM, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
 from kcontroller_reports.schemas import PARTS
 
 _STARTED_US, _ENDED_US, _PLANNED_US = (
@@ -22,7 +24,7 @@ _FAULTS_WORKED = " AND ".join(
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
     "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
-    "setup_key",
+    "setup_key", "platform", "sites", "invocation",
 )  # fmt: skip
 
 
@@ -44,19 +46,20 @@ def run_facts(all_rows: DataFrame, scope_rows: DataFrame) -> DataFrame:
 
 
 def group_rows(facts: DataFrame) -> DataFrame:
-    """Returns the fields of `origins.Group`: a few rows for each campaign, setup and night.
+    """Returns the fields of `groups.Group`: a few rows for each campaign, setup and night.
 
-    Only a campaign with failures has `seeds` and `identities`, and `held` has only invariants that it ever violated.
+    Only a campaign with failures has `seeds`, `identities` and `invocation`. `held` has only invariants that it violated.
     """
     recorded = "seed IS NOT NULL AND campaign_sha256 IS NOT NULL AND schedule_sha256 IS NOT NULL"
     identity = f"if({recorded}, xxhash64(setup, campaign, version, seed, campaign_sha256, schedule_sha256), NULL)"
-    campaign = "OVER (PARTITION BY setup_key, campaign)"
+    campaign = "OVER (PARTITION BY platform, campaign)"
     return (
         facts.selectExpr(
             "* EXCEPT (held)",
             f"array_intersect(held, flatten(collect_set(violated) {campaign})) AS held",
             f"count(cause_key) {campaign} > 0 AS troubled",
         )
+        .withColumn("invocation", F.expr("if(troubled, to_json(invocation), NULL)"))
         .groupBy(*_KEYS)
         .agg(
             F.expr(
@@ -82,6 +85,12 @@ def _invariants(verdict: str) -> str:
     return f"coalesce(array_compact({names}), array())"
 
 
+def _sites() -> str:
+    """In the order of `_invariants`."""
+    sites = f"(w, v) -> if(v = 'violated', {site_sql('w')}, NULL)"
+    return f"coalesce(array_compact(zip_with(result.invariants.witness, result.invariants.verdict, {sites})), array())"
+
+
 def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
     derived = "cause_key" in rows.columns  # the report has already computed both for its own runs
     verdict, cause_key = ("verdict", "cause_key") if derived else (VERDICT, CAUSE_KEY)
@@ -94,9 +103,12 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         "setup",
         f"{LINEAGE} AS base_setup",
         f"{SETUP_KEY} AS setup_key",
+        f"{PLATFORM} AS platform",
+        f"{INVOCATION} AS invocation",
         f"{verdict} AS verdict",
         f"{cause_key} AS cause_key",
         f"if({verdict} = 'violated', {_invariants('violated')}, array()) AS violated",
+        f"if({verdict} = 'violated', {_sites()}, array()) AS sites",
         f"{_invariants('held')} AS held",
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",

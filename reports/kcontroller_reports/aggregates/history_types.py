@@ -92,15 +92,24 @@ class Origin:
     past: Literal["other history", "campaign retired"] | None = None  # why the state is `past`
     broke_in: CommitRange | None = None  # from `last_held` to `first_bad`
     setup_key: str = ""
+    # Only `by_site` has the following.
+    site: str = ""
+    configuration: str = ""
+    hidden: Revision | None = None  # from here on, a failing seed fails at another site, which may hide this one
 
     @property
     def has_ended(self) -> bool:
         return self.state == "past" or (self.gone is not None and self.gone.ends_failure and not self.returned)
 
     @property
-    def identity(self) -> tuple[str, str, str]:
+    def key(self) -> tuple[str, str, str, str]:
+        """Equals the `key` of its failure."""
+        return self.setup, self.verdict, self.cause_key, self.site
+
+    @property
+    def identity(self) -> tuple[str, str, str, str]:
         """Identifies the failure across commits and defaults."""
-        return self.setup_key, self.verdict, self.cause_key
+        return self.configuration or self.setup_key, self.verdict, self.cause_key, self.site
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +125,7 @@ class Gone:
     gone: Absence  # the first revision without it, and the runs since `last_bad`
     broke_in: CommitRange | None = None
     fixed_in: CommitRange | None = None
+    site: str = ""  # only in `by_site`, where `setup` is a configuration
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +141,7 @@ class OpenFailure:
 
 @dataclass(frozen=True, slots=True)
 class GroupedHistory:
-    """The history of failures by `setup_key`. `open` also covers the stored runs that the report was not given."""
+    """The history of failures by `setup_key` or by site. `open` also covers stored runs that the report was not given."""
 
     origins: tuple[Origin, ...]
     gone: tuple[Gone, ...]
@@ -202,11 +212,13 @@ class History:
     skipped: tuple[Missing, ...] = ()  # runs that a job was meant to skip, as with --fail-fast; not missing
     commits: tuple[str, ...] = ()  # of the report's runs, the last tested one last; may be empty if there is only one
     by_setup_key: GroupedHistory | None = None
+    by_site: GroupedHistory | None = None
+    branch: str | None = None  # that `by_site` follows
 
     @property
     def grouped(self) -> GroupedHistory:
         """The history that people read."""
-        return self.by_setup_key or GroupedHistory(self.origins, self.gone)
+        return self.by_site or GroupedHistory(self.origins, self.gone)
 
     @property
     def missing_runs(self) -> int:

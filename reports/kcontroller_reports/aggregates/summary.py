@@ -208,7 +208,8 @@ class Summary:
     runs: tuple[Run, ...] = ()  # only the worst SHOWN_RUNS
     plotted: tuple[Run, ...] = ()  # the failures' examples, other failed runs, then one passing run per campaign
     noted: tuple[Run, ...] = ()  # the first SHOWN_NOTES runs with notes
-    failures: tuple[Failure, ...] = ()
+    failures: tuple[Failure, ...] = ()  # by setup, cause and site
+    failures_by_cause: tuple[Failure, ...] = ()  # for summary.json; empty if no cause has several sites
     stored_failures: tuple[Failure, ...] = ()  # the open ones that only the store has
     recovery: tuple[Recovery, ...] = ()
     invariants: tuple[Invariant, ...] = ()
@@ -228,6 +229,7 @@ class Summary:
     runs_with_service: int = 0
     service: Service = field(default_factory=Service)
     figures: tuple[FigureRange, ...] = ()
+    branches: tuple[str, ...] = ()
     limits: tuple[LimitResult, ...] = ()
 
     def count(self, outcome: str) -> int:

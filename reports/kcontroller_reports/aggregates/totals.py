@@ -64,22 +64,37 @@ def count_runs(rows: DataFrame) -> Summary:
     }
     groups = rows.selectExpr("* EXCEPT (setup)", *(f"{value} AS {name}" for name, value in keys.items())).groupBy(*keys)
     (total,) = (
-        aggregate(groups, **sums, seeds="collect_set(seed)", remarks="sum(size(messages))", planned=PLANNED)
+        aggregate(
+            groups,
+            **sums,
+            seeds="collect_set(seed)",
+            remarks="sum(size(messages))",
+            planned=PLANNED,
+            branches="collect_set(branch)",
+        )
         .selectExpr(
             f"collect_list(if(outcome IS NULL, NULL, struct({', '.join([*keys, *sums])}))) AS tallies",
             "sort_array(array_distinct(flatten(collect_list(if(outcome IS NULL, NULL, seeds))))) AS seeds",
             "coalesce(sum(remarks), 0) AS remarks",
             "collect_list(planned) AS planned",
+            "sort_array(array_distinct(flatten(collect_list(branches)))) AS branches",
         )
         .selectExpr(
-            "tallies", "remarks", "planned", "size(seeds)", "array_min(seeds)", "array_max(seeds)", "slice(seeds, 1, 6)"
+            "tallies",
+            "remarks",
+            "planned",
+            "branches",
+            "size(seeds)",
+            "array_min(seeds)",
+            "array_max(seeds)",
+            "slice(seeds, 1, 6)",
         )
         .collect()
     )
-    tallies, remarks, planned, count, lowest, highest, first = total
+    tallies, remarks, planned, branches, count, lowest, highest, first = total
     seeds = Seeds(count, lowest, highest, tuple(first))
     summary = totals([Tally(**row.asDict(recursive=True)) for row in tallies], seeds, remarks)
-    return replace(summary, may_lack_runs=may_lack_runs(planned))
+    return replace(summary, may_lack_runs=may_lack_runs(planned), branches=tuple(branches))
 
 
 def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Summary:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.flags import ASSIGNMENT, Flags, passed_flags
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller import shell
@@ -49,7 +50,8 @@ def reproduce(run: Run) -> Reproduction:
 def repeat(failure: Failure) -> Reproduction:
     """Returns a command that needs only the checkout and the report, or else one that needs the run's directory."""
     run = failure.example
-    if run is None or (command := _from_seed(replace(run, campaign_file=failure.campaign_file))) is None:
+    flags = passed_flags(failure.invocation)
+    if run is None or (command := _from_seed(replace(run, campaign_file=failure.campaign_file), flags)) is None:
         return replay(failure.directory, failure.location, failure.seed)
     return Reproduction(command, f"to repeat it at commit {run.commit[:10]}" if run.commit else "to repeat it")
 
@@ -68,7 +70,8 @@ def replay(directory: str, location: str | None, seed: int | None) -> Reproducti
     return Reproduction(replay_command(directory if same else str(at), seed))
 
 
-def _from_seed(run: Run) -> str | None:
+def _from_seed(run: Run, flags: Flags | None = None) -> str | None:
+    """Without the job's `flags`, the command repeats every recorded choice."""
     if run.seed is None or not run.campaign_file:
         return None
     from kcontroller_chaos.search.describe import run_command  # slow, and a passing report seldom needs it
@@ -79,6 +82,11 @@ def _from_seed(run: Run) -> str | None:
     assert kafka is not None
     # The default with racks differs from the chosen strategy of its name. A run does not show if it chose `striped`.
     is_implied = run.default_assignment and run.assignment == DEFAULT_WITH_RACKS
+    selectors = {reason: choice for reason, _, choice in choices}
+    assignment = None if is_implied else run.assignment
+    if flags is not None:
+        selectors = dict(flags)
+        assignment = selectors.pop(ASSIGNMENT, None)
     try:
         spec = RunSpec(
             campaign="",
@@ -87,8 +95,8 @@ def _from_seed(run: Run) -> str | None:
             backend=run.backend or "",
             mutant=run.mutant,
             noop_fault=run.noop_fault,
-            assignment=None if is_implied else run.assignment,
-            selectors={reason: choice for reason, _, choice in choices},
+            assignment=assignment,
+            selectors=selectors,
             kafka_release=_DIGEST.sub("", kafka["source"]) or None,
             controllers=int(kafka["controllers"]) if kafka["controllers"] else None,
             zookeeper_image=None if _NO_IMAGE.fullmatch(run.zookeeper or "unknown") else run.zookeeper,

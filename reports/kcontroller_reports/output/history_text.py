@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import repeat
 from typing import Final
 
@@ -18,7 +19,7 @@ from kcontroller_reports.aggregates.history_types import (
     Revision,
 )
 from kcontroller_reports.aggregates.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
-from kcontroller_reports.formatting import milliseconds, shorten
+from kcontroller_reports.formatting import milliseconds, shorten, with_plain_options
 from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
 TITLES: Final = {"recovery_s": "recovery time", "leaderless_partition_s": "unavailability"}
@@ -57,6 +58,13 @@ def origin_label(origin: Origin | None) -> str:
 
 def origin_text(origin: Origin, *, stale: bool = False) -> str:
     """Returns one line on since when a failure occurs. It begins with the state, unless that is `stale`."""
+    if origin.hidden and not origin.past:
+        why = f"{_at(origin.hidden)}, another failure of this invariant took its place and may hide it"
+        return f"{_since(replace(origin, gone=None), stale=True)}; the runs cannot tell if it is fixed: {why}"
+    return _since(origin, stale=stale)
+
+
+def _since(origin: Origin, *, stale: bool) -> str:
     first = revision_text(origin.first_commit, origin.first_day)
     since = _at(origin.first_bad) if origin.first_bad else first
     if origin.past:
@@ -200,7 +208,7 @@ def history_lines(history: History) -> list[str]:
 def _rises(trend: Trend, history: History) -> Iterator[str]:
     name = shorten(trend.campaign, 40)
     if sum(other.campaign == trend.campaign for other in history.trends) > 1:
-        name += f" ({shorten(trend.setup, 60)})"
+        name += f" ({shorten(with_plain_options(trend.setup), 60)})"
     for figure in FIGURES:
         if (last := trend.last_change(figure)) and last[1].change == "higher":
             point, level = last

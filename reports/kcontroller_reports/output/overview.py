@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from kcontroller_chaos.analysis.failed_calls import call_lines
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.origins import grouped
+from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
-from kcontroller_reports.formatting import seconds
+from kcontroller_reports.formatting import seconds, shorten, with_plain_options
 from kcontroller_reports.output.causes import by_cause, message_of, other_bugs, title_of
 from kcontroller_reports.output.commands import Reproduction, repeat
 from kcontroller_reports.output.history_text import occurrence_text, origin_links
@@ -116,10 +116,14 @@ def build_overview(summary: Summary) -> Overview:
         plugin_calls=plugins.plugin_calls().cut(SHOWN_LIMITS),
         plugin_situations=plugins.plugin_situations().cut(SHOWN_LIMITS),
         setups=tables.setups(),
-        coverage=tuple((setup.label, ", ".join(setup.coverage)) for setup in current if setup.coverage),
+        coverage=tuple(
+            (with_plain_options(setup.label), ", ".join(setup.coverage)) for setup in current if setup.coverage
+        ),
         failures=tuple(_failure(number, same) for number, same in enumerate(found[:_MAX_FAILURES], 1)),
         failure_count=len(found),
-        recovery=tuple((label, replace(recovery, rows=rows)) for label, rows in by_setup.items() if rows),
+        recovery=tuple(
+            (with_plain_options(label), replace(recovery, rows=rows)) for label, rows in by_setup.items() if rows
+        ),
         remarks=summary.remarks,
     )
 
@@ -230,6 +234,7 @@ def _header(summary: Summary) -> tuple[str, ...]:
         for part in (
             dates(summary.started),
             _named("commit", (commit[:10] for commit in facts["commit"] if commit)),
+            _named("branch", (shorten(branch, 40) for branch in summary.branches), plural="branches"),
             _seeds(summary.seeds),
             _named("backend", facts["backend"]),
             _named("ZooKeeper", facts["zookeeper"], plural="ZooKeeper"),
@@ -327,7 +332,7 @@ def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
 def _frequency(first: Finding, others: Sequence[Finding]) -> str:
     texts = []
     for finding in (first, *others[:_MAX_OTHER_SETUPS]):
-        setup = f" with {finding.label}" if finding.label else ""
+        setup = f" with {with_plain_options(finding.label)}" if finding.label else ""
         state = finding.state if finding.state != first.state else ""
         remark = finding.last_run or state
         texts.append(finding.frequency + (f" ({remark})" if remark else "") + setup)

@@ -7,18 +7,23 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from kcontroller_chaos.analysis.breaches import rule_label
 from kcontroller_chaos.checking import Outcome, plain_text
 from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.flags import passed_flags
+from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.history_types import Night, Occurrence, Origin
-from kcontroller_reports.aggregates.origins import MAX_SEEDS, grouped
+from kcontroller_reports.aggregates.lineage import MAX_SEEDS
+from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Setup, Summary
-from kcontroller_reports.formatting import shorten
+from kcontroller_reports.formatting import shorten, with_plain_options
 from kcontroller_reports.output import history_text as words
 from kcontroller_reports.output.setup_labels import own_settings, shared_settings
 from pytest_kcontroller.model.wording import pluralize
 
 _PLUGINS = re.compile(r" · plugins .*")  # a failure stays the same when a plugin is edited
 _SHOWN_NEWS = 4
+_HIDDEN = "fixed or hidden"
 #: Worst first. Unfinished runs come last, because they are no evidence about the system.
 OUTCOME_WORDS = {
     "violated": "violated", "unknown": "unknown", "environment": "environment", "known": "violated as expected",
@@ -98,9 +103,13 @@ def findings(summary: Summary) -> list[Finding]:
 
     def with_last_run(finding: Finding) -> Finding:
         entry = unfixed.get(_identity(finding))
-        if entry is None or not finding.earlier:
+        if entry is None or not finding.earlier or entry.origin.hidden:
             return finding
         last_run = f"its campaign {shorten(entry.campaign, 40)} last ran with this setup on {entry.last_ran}"
+        example = finding.failure.example
+        has_plugins = example and (example.selectors or (example.assignment and not example.default_assignment))
+        if has_plugins and passed_flags(finding.failure.invocation) is None:
+            last_run += "; the runs cannot tell if an edit of its file replaced that setup"
         return replace(finding, last_run=last_run)
 
     current = [with_last_run(finding) for finding in found if not finding.past]
@@ -112,8 +121,10 @@ def _severity(outcome: str) -> int:
     return list(OUTCOME_WORDS).index(outcome)
 
 
-def _identity(finding: Finding) -> tuple[str, str, str]:
-    return finding.setup_key, finding.failure.verdict, finding.failure.cause_key or finding.failure.cause
+def _identity(finding: Finding) -> tuple[str, str, str, str]:
+    failure = finding.failure
+    configuration = finding.origin.configuration if finding.origin else ""
+    return configuration or finding.setup_key, failure.verdict, failure.cause_key or failure.cause, failure.site
 
 
 def setup_key(setup: Setup) -> str:
@@ -124,13 +135,23 @@ def _reported(summary: Summary) -> list[Finding]:
     setups = {setup.name: setup for setup in _newest_first(summary)}
     current = {setup.name for setup in current_setups(summary)}
     age = {name: -1 if name in current else place for place, name in enumerate(setups)}
-    origins = {(origin.setup, *origin.identity): origin for origin in summary.history.grouped.origins}
+    origins = grouped(summary.history.grouped.origins, lambda origin: origin.key)
     found = []
     for failure in sorted(summary.failures, key=lambda failure: age[failure.setup]):
-        origin = origins.get((failure.setup, failure.setup_key, failure.verdict, failure.cause_key))
+        origin = _origin_of(failure, origins.get(failure.key, []))
         superseded = failure.setup not in current
         found.append(_finding(failure, setups[failure.setup], origin, summary.history.nights, superseded=superseded))
     return [_merged(same, setups) for same in grouped(found, _identity).values()]
+
+
+def _origin_of(failure: Failure, origins: Sequence[Origin]) -> Origin | None:
+    """Configurations can share a setup. Prefers one that still has the failure, then that of the example's campaign."""
+
+    def rank(origin: Origin) -> tuple[bool, bool]:
+        return origin.has_ended, all(occurrence.campaign != failure.campaign for occurrence in origin.occurrences)
+
+    occurrences = tuple(occurrence for origin in origins for occurrence in origin.occurrences)
+    return replace(min(origins, key=rank), occurrences=occurrences) if origins else None
 
 
 def _merged(same: Sequence[Finding], setups: Mapping[str, Setup]) -> Finding:
@@ -163,17 +184,17 @@ def _added(parts: Sequence[Occurrence]) -> Occurrence:
 
 def _stored(summary: Summary) -> Iterator[Finding]:
     origins = [entry.origin for entry in summary.history.grouped.open]
-    by_failure = {(origin.setup, origin.verdict, origin.cause_key): origin for origin in origins}
+    by_failure = {origin.key: origin for origin in origins}
     keys = {*map(setup_key, summary.setups), *(origin.setup_key for origin in origins)}
     for failure in summary.stored_failures:
-        origin = by_failure[failure.setup, failure.verdict, failure.cause_key]
+        origin = by_failure[failure.key]
         yield Finding(
             failure=failure,
             setup_key=origin.setup_key,
             past=False,
             origin=origin,
             since=words.origin_text(origin, stale=True),
-            state="still open",
+            state=_HIDDEN if origin.hidden else "still open",
             earlier=True,
             frequency=f"in {pluralize(failure.runs, 'earlier run')}",
             label=own_settings(origin.setup_key, keys) if len(keys) > 1 else "",
@@ -194,12 +215,21 @@ def _finding(
         later = any(night.reported and night.commit == setup.commit and night.day > origin.last_day for night in nights)
         stale = origin.state in words.APPEARED and (superseded or later)
         state = "" if stale else words.origin_label(origin)
+        if origin.hidden and superseded and not past:
+            state = _HIDDEN
         return Finding(failure, key, past, origin, words.origin_text(origin, stale=stale), state, superseded)
     return Finding(failure, key, superseded, None, f"last seen at {_commit(setup)}" if superseded else "")
 
 
-def failure_title(verdict: str, cause: str) -> str:
-    return plain_text(cause if verdict == Outcome.VIOLATED else f"{verdict}: {cause}")
+def failure_title(verdict: str, cause: str, site: str = "") -> str:
+    title = plain_text(cause if verdict == Outcome.VIOLATED else f"{verdict}: {cause}")
+    plugin, rule, exception, function = parse_site(site)
+    if rule:
+        helper = f" in {function}" if function not in ("", "kcontroller_check") else ""
+        return f"{title}: the plugin {plugin} broke {rule_label(rule)}{helper}"
+    if exception and function:
+        return f"{title}: the plugin {plugin} raised {exception} in {function}"
+    return f"{title}: a call of the plugin {plugin} failed" if plugin else title
 
 
 def night_outcome(night: Night) -> str:
@@ -220,16 +250,22 @@ def banner_outcome(counts: Verdicts, *, missing: bool, unfixed: Iterable[str] = 
 def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
     """Returns the failures that are gone. One names its setup unless its cause is gone alike from all of them."""
     still_open = {_identity(finding) for finding in found if not finding.past}
-    gone = (old for old in summary.history.grouped.gone if (old.setup, old.verdict, old.cause_key) not in still_open)
+    still_open |= {entry.origin.identity for entry in summary.history.grouped.open}
+    branch = f"on branch {shorten(summary.history.branch, 40)}, " if summary.history.branch else ""
+    gone = (
+        old
+        for old in summary.history.grouped.gone
+        if (old.setup, old.verdict, old.cause_key, old.site) not in still_open
+    )
     news = []
-    for cause, same in grouped(gone, lambda old: (old.verdict, old.cause_key)).items():
+    for cause, same in grouped(gone, lambda old: (old.verdict, old.cause_key, old.site)).items():
         failing = [identity[0] for identity in still_open if identity[1:] == cause]
         setups = [*failing, *(old.setup for old in same)]
         alike = not failing and len({(old.state, old.gone.commit) for old in same}) == 1
         for old in same[:1] if alike else same:
-            where = "" if alike else f"with {own_settings(old.setup, setups)}, "
+            where = "" if alike else f"with {with_plain_options(own_settings(old.setup, setups))}, "
             detail = words.gone_text(old).removeprefix(f"{old.state} ")
-            news.append(News(old.state, shorten(failure_title(*cause), 100), where + detail))
+            news.append(News(old.state, shorten(failure_title(*cause), 160), branch + where + detail))
     return sorted(news, key=lambda entry: entry.state == "fixed")
 
 

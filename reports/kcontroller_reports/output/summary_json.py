@@ -144,7 +144,9 @@ def _failures(summary: Summary) -> Table:
         *(origin(name, kind) for name, kind in (("new", bool), ("first_commit", str), ("first_day", str))),
     ]
     note = "One entry per setup and cause, worst first."
-    return Table("Failures", columns, summary.failures, note, key="failures", row_type=Failure)
+    return Table(
+        "Failures", columns, summary.failures_by_cause or summary.failures, note, key="failures", row_type=Failure
+    )
 
 
 def _witness(text: str | None) -> Any:

@@ -16,9 +16,13 @@ from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, failure_r
 from kcontroller_reports.aggregates.history import MAX_FLAKY, build_history
 from kcontroller_reports.aggregates.history_types import Absence, History, Occurrence, Origin
 from kcontroller_reports.aggregates.records import Records, sum_records
+from kcontroller_reports.aggregates.sites import exception_text, line_sql, parse_site, site_sql
 from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
 from kcontroller_reports.columns import setup
 from kcontroller_reports.tables import with_run_columns
+from tests.tools.team_nights import Team
+from tests.tools.team_reports import Audit, history_of, row_of
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 
@@ -266,6 +270,42 @@ def test_a_failure_keeps_one_run_for_each_of_its_first_plugin_bugs(rows: Rows) -
     runs = with_cause(with_run_columns(rows(map(breach, range(20)))))
     (failure,) = failure_rows(runs, "seed").collect()
     assert [bug.seed for bug in failure.plugin_bugs] == [2 * number for number in range(SHOWN_PLUGIN_BUGS + 1)]
+
+
+@pytest.mark.parametrize("seed", [2, 8, exhaustive(11)])
+def test_spark_gives_a_generated_team_the_history_that_the_unit_tests_check(rows, seed):
+    team = Team(seed)
+    night = team.runs[-1].night
+    tonight = rows(row_of(run) for run in team.runs if run.night == night)
+
+    found = build_history(rows(map(row_of, team.runs)), tonight).by_site
+
+    expected = history_of(team.runs, night)
+    assert found.open
+    assert (found.origins, found.gone) == (expected.origins, expected.gone)
+    assert [entry.origin for entry in found.open] == [entry.origin for entry in expected.open]
+    assert Audit(team, night, found).false == []
+
+
+def test_spark_and_python_find_the_same_last_frame(spark):
+    start = 'Traceback (most recent call last):\n  File "p.py", line 3, in rank'
+    sites = {
+        f"{start}\n    code()\nKeyError: 3": ("KeyError", "rank"),
+        f"{start}\nAssertionError": ("AssertionError", "rank"),
+        f"{start}\n    code()\nValueError: a\n  b: c, in d": ("ValueError", "rank"),
+        f'{start}\n  File "p.py", line 4, in <listcomp>\nKeyError: 3': ("KeyError", "rank"),
+        f"{start}\nKeyError: 3\nThat exception led to this one:\n{start}_all\nTypeError: x": ("TypeError", "rank_all"),
+        start.replace("Traceback", "Stack") + "\n    while True:": ("", ""),
+    }
+    witnesses = [json.dumps({"plugin": "a|b", "failed_call": {"traceback": text}}) for text in sites]
+    frame = spark.sql("SELECT explode(:witnesses) AS w", {"witnesses": witnesses})
+
+    found = frame.selectExpr(site_sql("w"), line_sql("w")).collect()
+
+    for (traceback, expected), (site, line) in zip(sites.items(), found, strict=True):
+        assert parse_site(site) == ("a|b", "", *expected)
+        assert exception_text(traceback).startswith(expected[0])
+        assert exception_text(traceback).endswith(f"(File {line})")
 
 
 def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> None:

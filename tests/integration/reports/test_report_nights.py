@@ -102,6 +102,7 @@ def test_the_command_needs_only_a_clone_and_the_report(project, reports, night, 
     repeated = run_kcontroller(*shlex.split(command)[1:], cwd=tmp_path / "clone")
 
     assert str(project) not in command
+    assert "--selector" not in command
     assert repeated.returncode == 1
     assert MESSAGE in repeated.stdout
 

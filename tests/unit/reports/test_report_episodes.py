@@ -11,8 +11,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from kcontroller_reports.aggregates.groups import Group
 from kcontroller_reports.aggregates.history_types import Gone, Origin
-from kcontroller_reports.aggregates.origins import Group, Revisions, failure_history, history_by_key, nights_of
+from kcontroller_reports.aggregates.nights import nights_of
+from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_setup
+from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.output.history_text import gone_text, origin_text
 
 #: Seed by seed: the invariant `x` is violated (F), held (.), or was not exercised (n); the run is unknown (u) or absent.
@@ -42,7 +45,7 @@ def nights(*commits: str, **more: object) -> list[Group]:
 
 
 def evaluate(groups: list[Group], ancestors: Ancestors = ()) -> tuple[list[Origin], tuple[Gone, ...]]:
-    origins, gone = failure_history(groups, Revisions(groups, ancestors))
+    origins, gone = released_history_by_setup(groups, Revisions(groups, ancestors))
     return [one for one in origins if one.cause_key == "x"], tuple(one for one in gone if one.cause_key == "x")
 
 
@@ -137,12 +140,18 @@ def test_a_fix_is_news_in_the_report_that_shows_it() -> None:
 )
 def test_a_stored_failure_is_open_until_it_is_fixed_or_past(stored, tonight, is_open):
     groups = [replace(group(0, 0, "F", given=False), **stored), replace(group(1, 0, "."), **tonight)]
-    assert bool(history_by_key(groups, Revisions(groups, ())).open) == is_open
+    assert bool(history_by_site(groups, Revisions(groups, ())).open) == is_open
+
+
+@pytest.mark.parametrize(("file", "is_open"), [(None, False), ("edited", True)])
+def test_an_edit_of_one_campaign_fixes_no_other_campaign(file, is_open):
+    groups = [group(0, 0, "F", campaign="weekly"), *nights("F", "F"), group(2, 0, ".", campaign_sha256=file)]
+    assert bool(history_by_site(groups, Revisions(groups, ())).open) == is_open
 
 
 def test_a_failure_whose_fix_is_not_proven_stays_listed():
     groups = nights("F.", "..", "..", simulated=False)
-    assert [gone.state for gone in history_by_key(groups, Revisions(groups, ())).gone] == ["not seen"]
+    assert [gone.state for gone in history_by_site(groups, Revisions(groups, ())).gone] == ["not seen"]
 
 
 def test_nights_count_each_run_once_and_leave_out_mutants() -> None:
@@ -359,7 +368,9 @@ def test_a_campaign_retires_by_a_rename_or_a_long_pause(
     weekly = {"campaign": "weekly", "campaign_file": "weekly.toml"}
     groups = [group(0, 0, "F", day, first_us=day * DAY_US, **weekly) for day in ran]
     groups.append(group(1, 0, ".", today, first_us=today * DAY_US, campaign_file=file))
-    (origin,), gone = failure_history(groups, Revisions(groups, (), [("weekly", day * DAY_US) for day in planned]))
+    (origin,), gone = released_history_by_setup(
+        groups, Revisions(groups, (), [("weekly", day * DAY_US) for day in planned])
+    )
     assert (origin.state, origin.gone, gone) == (state, None, ())
 
 

@@ -286,7 +286,7 @@ def test_only_a_failure_of_the_last_tested_night_is_news(state: str, commit: int
 
 
 @pytest.mark.parametrize(
-    ("difference", "count"), [({}, 1), ({"mutant": "M"}, 2), ({"known": 1}, 2), ({"witness": '{"plugin": "p"}'}, 2)]
+    ("difference", "count"), [({}, 1), ({"mutant": "M"}, 2), ({"known": 1}, 2), ({"site": "p|||"}, 2)]
 )
 def test_one_cause_on_two_backends_is_one_failure(difference, count):
     real = replace(RUN, verdict="violated")

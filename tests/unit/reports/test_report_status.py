@@ -48,6 +48,7 @@ def failure(setup, key="loss", **changed):
         "known": 0,
         "setup_key": "",
         "plugin_bugs": (),
+        "site": "",
     }
     return Failure(**empty | given | changed)
 

@@ -1,0 +1,105 @@
+"""The aggregated runs from which the driver derives the history of failures."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, TypeVar
+
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.runner.provenance import web_url
+
+K = TypeVar("K", bound=Hashable)
+V = TypeVar("V")
+
+
+class FailureKey(NamedTuple):
+    """Identifies a failure within a lineage."""
+
+    verdict: str
+    cause: str
+    site: str
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """The runs of one campaign, setup and night that have the same result: a row of `history_facts.group_rows`.
+
+    If seeds 1 to 20 ran and seed 7 failed, the night has two groups. With a store, it has each of them twice: once
+    `counted` and once `given`.
+    """
+
+    base_setup: str  # `setup` without the versions of the code under test
+    setup: str
+    campaign: str
+    commit: str | None
+    day: str  # on which the job started, in UTC
+    verdict: str
+    cause_key: str | None  # the first violation, or why there is no verdict; None if the runs held or did not finish
+    violated: Sequence[str]  # invariants
+    held: Sequence[str]  # only invariants that the campaign ever violated
+    seeds: Sequence[int]  # empty if the campaign never failed
+    runs: int
+    first_us: int  # the start of the first run
+    counted: bool = True  # the runs are evidence: they come from the store, or there is no store
+    given: bool = True  # the report covers the runs
+    sound: bool = True  # the runs finished, all their faults worked, and they held or were violated
+    known: bool = False  # the campaign expects the violations
+    altered: bool = False  # by a mutant or a disabled fault
+    simulated: bool = True
+    identities: Sequence[int] = ()  # hashes, which are equal for identical runs
+    committed: str | None = None  # the commit's time
+    plugins: str | None = None  # with their versions
+    campaign_sha256: str | None = None
+    commit_url: str | None = None
+    job_url: str | None = None
+    last_job_us: int = 0  # the start of the last job
+    campaign_file: str | None = None
+    branch: str | None = None
+    pipeline: str | None = None  # CI's id, which a retry keeps
+    setup_key: str = ""  # `base_setup` without a default placement
+    platform: str = ""  # `base_setup` without selectors and assignment
+    sites: Sequence[str] = ()  # of each of `violated`; see `sites.py`
+    invocation: str | None = None  # see `flags.py`; None if the campaign never failed
+
+    @property
+    def revision(self) -> str:
+        return self.commit or self.day
+
+    @property
+    def placed_campaign(self) -> tuple[str, str]:
+        """Tells a campaign's default placements apart, because a bug may need one of them."""
+        return self.campaign, self.base_setup
+
+    @property
+    def failure(self) -> FailureKey:
+        cause = self.cause_key or ""
+        return FailureKey(self.verdict, cause, self._site_of(cause))
+
+    def _site_of(self, cause: str) -> str:
+        return self.sites[self.violated.index(cause)] if self.sites and cause in self.violated else ""
+
+    def fails(self, failure: FailureKey) -> bool:
+        has_cause = self.cause_key == failure.cause or failure.cause in self.violated
+        return has_cause and self.verdict == failure.verdict and self._site_of(failure.cause) == failure.site
+
+    def hides(self, failure: FailureKey) -> bool:
+        """Whether the runs violated the invariant at another site. A run records only one site of an invariant."""
+        return failure.cause in self.violated and self._site_of(failure.cause) != failure.site
+
+    def passes(self, failure: FailureKey, *, is_invariant: bool) -> bool:
+        if is_invariant:
+            return self.sound and failure.cause in self.held
+        return self.sound and (self.verdict == Outcome.HELD or failure.verdict != Outcome.VIOLATED)
+
+
+def grouped(items: Iterable[V], key: Callable[[V], K]) -> dict[K, list[V]]:
+    groups = defaultdict[K, list[V]](list)
+    for item in items:
+        groups[key(item)].append(item)
+    return dict(groups)
+
+
+def last_url(groups: Iterable[Group], url: Callable[[Group], str | None]) -> str | None:
+    return web_url(max(((group.first_us, url(group) or "") for group in groups if url(group)), default=(0, ""))[1])

@@ -1,0 +1,250 @@
+"""Follows each failure through the revisions of runs that are comparable with each other."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Literal
+
+from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, state_of
+from kcontroller_reports.aggregates.groups import FailureKey, Group, grouped, last_url
+from kcontroller_reports.aggregates.history_types import (
+    Gone,
+    Occurrence,
+    OpenFailure,
+    Origin,
+    Revision,
+)
+from kcontroller_reports.aggregates.revisions import Revisions
+
+MAX_SEEDS = 20
+
+
+class Lineage:
+    """The runs of one setup or configuration at all revisions.
+
+    With `by_site`, a failure is followed across edits of its campaign file, and only on the report's branch.
+    """
+
+    def __init__(self, name: str, groups: Sequence[Group], revisions: Revisions, *, by_site: bool) -> None:
+        self._by_site = by_site
+        self._name = name
+        self._tested = revisions
+        self._revisions = revisions.by_name
+        self._ancestry = revisions.ancestry
+        ordered = sorted(
+            groups,
+            key=lambda group: (self._ancestry.places[group.revision], group.first_us, group.campaign, group.setup),
+        )
+        self._given = [group for group in ordered if group.given]
+        # A run with a damaged copy in the report can have another result in the store.
+        stored = {(group.revision, group.failure) for group in ordered if group.counted}
+        self._counted = [group for group in ordered if group.counted or (group.revision, group.failure) not in stored]
+        self._commits_since_us = min((group.first_us for group in groups if group.commit), default=0)
+        self._evidence: dict[tuple[FailureKey, bool], dict[str, Evidence]] = {}
+        self._chains: dict[tuple[FailureKey, bool, str], tuple[dict[str, Evidence], list[Episode]]] = {}
+
+    def origins(self) -> Iterator[Origin]:
+        failed = (group for group in self._given if group.cause_key is not None)
+        return map(self._origin, grouped(failed, lambda group: (group.setup, group.failure)).values())
+
+    def open(self) -> Iterator[OpenFailure]:
+        """Yields the failures in the history of the last tested revision that have not ended, except those of mutants."""
+        line = [group for group in self._counted if not group.altered and self._tested.leads_to_last(group.revision)]
+        campaigns = grouped(line, lambda group: group.placed_campaign)
+        last_us = {campaign: max(group.first_us for group in its) for campaign, its in campaigns.items()}
+        reported = {(group.revision, group.failure, group.known) for group in self._given}
+        failed = (group for group in line if group.cause_key is not None)
+        for its in grouped(failed, lambda group: group.failure).values():
+            latest = [group for group in its if group.revision == its[-1].revision]
+            if all(self._tested.has_left_setup(campaigns[group.placed_campaign]) for group in latest):
+                continue
+            # The example comes last: an unexpected failure, in the campaign that has waited longest for a run.
+            latest.sort(key=lambda group: (not group.known, -last_us[group.placed_campaign]))
+            example = latest[-1]
+            origin = self._origin(latest)
+            if not origin.has_ended:
+                yield OpenFailure(
+                    origin=origin,
+                    reported=(example.revision, example.failure, example.known) in reported,
+                    campaign=example.campaign,
+                    last_ran=max(group.day for group in campaigns[example.placed_campaign]),
+                    example_started_us=example.first_us,
+                )
+
+    def _origin(self, its: Sequence[Group]) -> Origin:
+        """Returns the origin of the failure that these groups have, as seen from the last one."""
+        last = its[-1]
+        failure = last.failure
+        timeline, episodes = self._episodes(failure, last)
+        bad = [evidence for evidence in timeline.values() if evidence.failed]
+        at = timeline[last.revision]
+        number, episode = next(
+            (n, episode) for n, episode in enumerate(episodes) if any(at is evidence for evidence in episode.bad)
+        )
+        first = next(
+            group
+            for group in self._counted
+            if self._revisions[group.revision] is bad[0].revision and group.fails(failure)
+        )
+        latest = episodes[-1]
+        is_back = latest is not episode and not (latest.gone and latest.gone.ends_failure)
+        state = state_of(episode, returned=number > 0, at=at, night=max(group.day for group in its))
+        ended = episode.gone is not None and episode.gone.ends_failure
+        past = None if ended else self._why_past(last.revision, timeline.values())
+        last_good = episode.last_good
+        return Origin(
+            setup=last.setup,
+            verdict=failure.verdict,
+            cause_key=failure.cause,
+            new=at is bad[0],
+            first_commit=first.commit,
+            first_day=first.day,
+            first_campaign=first.campaign,
+            earlier_runs=sum(evidence.passed_runs for evidence in episodes[0].before),
+            last_held=last_good,
+            runs=sum(evidence.failed_runs for evidence in bad),
+            revisions=len(bad),
+            last_day=max(bad[-1].failed_nights),
+            later_runs=sum(evidence.passed_runs for evidence in latest.after),
+            state="past" if past else state,
+            first_bad=episode.bad[0].revision,
+            gone=episode.gone,
+            episodes=number + 1,
+            returned=latest.bad[0].revision if is_back else None,
+            occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda group: group.campaign).items()))),
+            commit_url=at.revision.url,
+            job_url=last_url(its, lambda group: group.job_url),
+            past=past,
+            broke_in=self._tested.between(last_good, episode.bad[0].revision),
+            setup_key=last.setup_key,
+            site=failure.site,
+            configuration=self._name if self._by_site else "",
+            hidden=None if ended else self._hidden_at(failure, episode.bad[-1]),
+        )
+
+    def _hidden_at(self, failure: FailureKey, last_bad: Evidence) -> Revision | None:
+        """Returns the first later revision at which a failing seed failed at another site."""
+        name = self._ancestry.names[last_bad.place]
+        for group in self._counted:
+            if not group.hides(failure) or not self._tested.leads_to_last(group.revision):
+                continue
+            is_later = group.revision != name and self._ancestry.follows(group.revision, name)
+            if is_later and any((group.campaign, seed) in last_bad.failed for seed in group.seeds):
+                return self._revisions[group.revision]
+        return None
+
+    def _why_past(self, name: str, timeline: Iterable[Evidence]) -> Literal["other history", "campaign retired"] | None:
+        if not self._tested.leads_to_last(name):
+            return "other history"
+        failing = {
+            campaign: seeds is evidence.failed
+            for evidence in timeline
+            for seeds in (evidence.passed, evidence.failed)
+            for campaign, _ in seeds
+        }  # by each campaign's last evidence
+        retired = [self._tested.is_retired(campaign) for campaign, failed in failing.items() if failed]
+        return "campaign retired" if retired and all(retired) and name != self._tested.last else None
+
+    def gone(self, *, until_fixed: bool) -> Iterator[Gone]:
+        """Yields the violations that the report's last revision shows to be fixed, or is the first to lack.
+
+        `until_fixed` adds those whose seeds passed earlier without proving a fix.
+        """
+        if not self._given:
+            return
+        last = max(reversed(self._given), key=lambda group: self._tested.leads_to_last(group.revision))
+        now = self._revisions[last.revision]
+        violated = (group for group in self._counted if group.verdict == Outcome.VIOLATED and not group.altered)
+        for failure in {group.failure for group in violated if group.cause_key}:
+            episodes = self._episodes(failure, last)[1]
+            if not episodes or (gone := (episode := episodes[-1]).gone) is None:
+                continue
+            is_news = now is (episode.proved_at or episode.after[0].revision)
+            if is_news or (until_fixed and gone.ends_failure and self._awaits_proof(episode)):
+                first = episode.bad[0].revision
+                final = episode.bad[-1].revision
+                state: Literal["fixed", "not seen"] = "fixed" if gone.conclusive else "not seen"
+                good = episode.last_good
+                broke_in = self._tested.between(good, first) if good and good.conclusive else None
+                fixed_in = self._tested.between(final, gone) if gone.conclusive else None
+                verdict, cause, site = failure
+                yield Gone(self._name, verdict, cause, state, first, final, gone, broke_in, fixed_in, site)
+
+    def _awaits_proof(self, episode: Episode) -> bool:
+        retired = (self._tested.is_retired(campaign) for campaign, _ in episode.bad[-1].failed)
+        return episode.fix is None and not all(retired)
+
+    def _episodes(self, failure: FailureKey, at: Group) -> tuple[dict[str, Evidence], list[Episode]]:
+        """Returns the evidence of a chain of revisions through `at`, by name, and its episodes."""
+        key = (failure, at.commit is not None)
+        tip = self._tested.tip(at.revision, same_branch=self._by_site)
+        if key not in self._evidence:
+            groups = [g for g in self._counted if g.commit or not at.commit or g.first_us < self._commits_since_us]
+            self._evidence[key] = dict(self._timeline(groups, failure))
+        evidence = self._evidence[key]
+        ancestry = self._ancestry
+        name = at.revision
+
+        def chain(end: str, names: Iterable[str]) -> list[str]:
+            failed = ancestry.mask(revision for revision, results in evidence.items() if results.failed)
+            return ancestry.chain(end, ancestry.mask(names), preferred=failed)
+
+        def evaluate(names: list[str]) -> tuple[dict[str, Evidence], list[Episode]]:
+            timeline = {revision: evidence[revision] for revision in names}
+            return timeline, episodes_of(
+                list(timeline.values()), deterministic=at.simulated, edits_are_local=self._by_site
+            )
+
+        if (*key, tip) not in self._chains:
+            self._chains[*key, tip] = evaluate(chain(tip, evidence))
+        if name in self._chains[*key, tip][0] or name not in evidence:
+            return self._chains[*key, tip]
+        # The revision is on another side of a merge.
+        before = chain(name, (revision for revision in evidence if ancestry.follows(name, revision)))
+        return evaluate(
+            before
+            + chain(tip, (revision for revision in evidence if revision != name and ancestry.follows(revision, name)))
+        )
+
+    def _comparable(self, groups: Sequence[Group], failing: Sequence[Group]) -> Iterator[Group]:
+        """Yields the runs of the campaigns and setups that had the failure, and of other versions of their files."""
+        placed = {group.placed_campaign for group in failing}
+        campaigns = {group.campaign for group in failing}
+        files = {(group.campaign, group.campaign_sha256) for group in groups if group.placed_campaign in placed}
+        for group in groups:
+            is_edited = group.campaign in campaigns and (group.campaign, group.campaign_sha256) not in files
+            if group.placed_campaign in placed or (self._by_site and is_edited):
+                yield group
+
+    def _timeline(self, groups: Sequence[Group], failure: FailureKey) -> Iterator[tuple[str, Evidence]]:
+        failing = [group for group in groups if group.fails(failure)]
+        is_invariant = any(failure.cause in group.violated for group in failing)
+        for name, its in grouped(self._comparable(groups, failing), lambda group: group.revision).items():
+            evidence = Evidence(self._revisions[name], self._ancestry.places[name], self._ancestry.proven(name))
+            failed: set[int] = set()
+            passed: set[int] = set()
+            for group in its:
+                seeds = ((group.campaign, seed) for seed in group.seeds)
+                if group.fails(failure):
+                    evidence.failed.update(seeds if group.seeds else [(group.campaign, -1)])  # run.json has no seed
+                    evidence.failed_runs += group.runs
+                    evidence.failed_nights.add(group.day)
+                    failed.update(group.identities)
+                elif group.passes(failure, is_invariant=is_invariant):
+                    evidence.passed.update(seeds)
+                    evidence.passed_runs += group.runs
+                    passed.update(group.identities)
+                else:
+                    continue
+                evidence.plugins.add(group.plugins or "")
+                evidence.files.add((group.campaign, group.campaign_sha256 or ""))
+            evidence.contradictory = not failed.isdisjoint(passed)
+            if evidence.failed or evidence.passed:
+                yield name, evidence
+
+
+def _occurrence(item: tuple[str, Sequence[Group]]) -> Occurrence:
+    campaign, groups = item
+    seeds = sorted({seed for group in groups for seed in group.seeds})
+    return Occurrence(campaign, sum(group.runs for group in groups), tuple(seeds[:MAX_SEEDS]), len(seeds[MAX_SEEDS:]))

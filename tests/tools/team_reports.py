@@ -1,0 +1,214 @@
+"""Gives the runs of a `Team` to the report, and checks the report's statements against the truth.
+
+python -m tests.tools.team_reports FIRST_SEED COUNT
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections import Counter
+from datetime import UTC, datetime
+from functools import cache
+
+from kcontroller_chaos.search.batch_plan import batch_plans
+from kcontroller_chaos.search.spec import RunSpec
+from kcontroller_reports.aggregates.groups import Group
+from kcontroller_reports.aggregates.origins import history_by_site
+from kcontroller_reports.aggregates.revisions import Revisions
+from tests.tools.team_nights import SITES, Team
+
+INVARIANTS = sorted({site[0] for site in SITES})
+
+
+def _selectors(weight):
+    return {} if weight is None else {"offline": {"name": "cost", "weight": weight}}
+
+
+@cache
+def _plan(job, seeds):
+    spec = RunSpec(campaign="", file=job.campaign, backend="sim", selectors=_selectors(job.weight))
+    (plan,) = batch_plans([(spec, seeds)], 1, 1, max_seconds=None, fail_fast=False)
+    return plan | {"started": None}
+
+
+def _started(run):
+    return datetime(2026, 3, run.night + 1, 2, 0, run.seed, tzinfo=UTC)
+
+
+def _ancestors(commit):
+    return " ".join(sorted((other.name for other in commit.line - {commit}), reverse=True))
+
+
+def _info(run):
+    file = str([run.commit.tree[run.job.campaign, key] for key in ("weight", "fault")])
+    choices = _selectors(run.commit.weight(run.job))
+    return {
+        "backend": "sim",
+        "commit": run.commit.name,
+        "branch": run.branch,
+        "pipeline": str(run.night),
+        "started": _started(run).isoformat(),
+        "campaign": {"sha256": file},
+        "selectors": {reason: json.dumps(choice) for reason, choice in choices.items()},
+        "plan": _plan(run.job, run.planned),
+    }
+
+
+def _site(bug):
+    return "|".join(("cost", *bug.site[1:])) if any(bug.site[1:]) else ""
+
+
+def _witness(bug, run):
+    """The line moves every night, and the message differs by seed."""
+    _, rule, exception, function = bug.site
+    witness = {"plugin": "cost"} if _site(bug) else {}
+    if rule:
+        witness["rule"] = rule
+    if exception:
+        frame = f'  File "cost.py", line {run.night}, in {function}\n    code()'
+        witness["failed_call"] = {"traceback": f"Traceback (most recent call last):\n{frame}\n{exception}: {run.seed}"}
+    return json.dumps(witness)
+
+
+def row_of(run):
+    """Returns the run as Spark reads it."""
+    invariants = [{"name": name, "verdict": "held"} for name in INVARIANTS if name not in run.shown]
+    invariants += [
+        {"name": name, "verdict": "violated", "witness": _witness(bug, run)} for name, bug in run.shown.items()
+    ]
+    return {
+        "campaign": run.job.campaign,
+        "seed": run.seed,
+        "has_result": True,
+        "info": _info(run) | {"ancestors": _ancestors(run.commit)},
+        "result": {"overall": "violated" if run.shown else "held", "invariants": invariants},
+    }
+
+
+def _setup_key(commit, job):
+    return f"sim · selectors offline={json.dumps(_selectors(commit.weight(job))['offline'])}"
+
+
+def group_of(run, *, given):
+    """Returns the run as Spark aggregates it."""
+    info = _info(run)
+    key = _setup_key(run.commit, run.job)
+    return Group(
+        base_setup=key,
+        setup_key=key,
+        setup=f"{key} · commit {run.commit.name}",
+        platform="sim",
+        campaign=run.job.campaign,
+        commit=run.commit.name,
+        day=info["started"][:10],
+        verdict="violated" if run.shown else "held",
+        cause_key=min(run.shown, default=None),
+        violated=list(run.shown),
+        sites=[_site(bug) for bug in run.shown.values()],
+        held=[name for name in INVARIANTS if name not in run.shown],
+        seeds=[run.seed],
+        runs=1,
+        first_us=int(_started(run).timestamp()) * 10**6,
+        given=given,
+        campaign_sha256=info["campaign"]["sha256"],
+        branch=run.branch,
+        pipeline=info["pipeline"],
+        invocation=json.dumps({"backend": "sim", "selectors": info["selectors"], **info["plan"]}),
+    )
+
+
+def history_of(runs, night, build=history_by_site):
+    """Returns the history in the report on one night, with `runs` in the store."""
+    groups = [group_of(run, given=run.night == night) for run in runs]
+    ancestors = [(commit.name, _ancestors(commit)) for commit in {run.commit for run in runs}]
+    return build(groups, Revisions(groups, ancestors))
+
+
+class Audit:
+    """The false statements in the report on one night, and the `counts` of its statements."""
+
+    def __init__(self, team, night, history):
+        self._team = team
+        self._history = history
+        self._tonight = [run for run in team.runs if run.night == night]
+        self._tip = self._tonight[0].commit
+        self._line = [run for run in team.runs if run.night <= night and run.commit in self._tip.line]
+        self.counts = Counter()
+        self.false = [f"{bug.site}: {text}" for bug in team.bugs for text in self._check(bug)]
+
+    def _check(self, bug):
+        def is_about(entry):
+            return entry.cause_key == bug.site[0] and entry.site in ("", _site(bug))
+
+        failed = [run for run in self._line if bug in run.shown.values()]
+        for run in self._tonight:
+            if run in failed and min(run.shown) == bug.site[0]:
+                origins = [origin for origin in self._history.origins if is_about(origin)]
+                if not any(origin.site == _site(bug) and not origin.has_ended for origin in origins):
+                    yield "fails tonight, but is no failure of its own"
+        unfixed = [entry.origin for entry in self._history.open if is_about(entry.origin)]
+        for origin in unfixed if failed else ():
+            yield from self._check_range(bug, origin)
+        waiting = [run for run in failed if not self._has_held(run, bug)]
+        if failed and unfixed and not waiting:
+            yield "is open, although each failing seed has held"
+        if not unfixed and any(self._still_fails(run, bug) and min(run.shown) == bug.site[0] for run in waiting):
+            yield "is not open, although the runs still show it"
+        for gone in filter(is_about, self._history.gone if failed else ()):
+            if gone.state == "fixed":
+                yield from self._check_fix(bug, gone, failed)
+
+    def _has_held(self, failed, bug):
+        later = (run for run in self._line if failed.commit in run.commit.line and bug.site[0] not in run.shown)
+        return any((run.job, run.seed) == (failed.job, failed.seed) for run in later)
+
+    def _still_fails(self, run, bug):
+        """Whether every commit since the run has the bug."""
+        return all(commit.has(bug, run.job) for commit in self._tip.line if run.commit in commit.line)
+
+    def _check_range(self, bug, origin):
+        self.counts["open failures"] += 1
+        if commits := origin.broke_in:
+            self.counts["ranges"] += 1
+            self.counts["certain ranges"] += origin.last_held.conclusive
+            if origin.last_held.conclusive and not self._changes(bug, commits, to=True):
+                yield f"did not break in {commits}"
+
+    def _check_fix(self, bug, gone, failed):
+        self.counts["fixes"] += 1
+        if not self._changes(bug, gone.fixed_in, to=False):
+            yield f"was not fixed in {gone.fixed_in}"
+        if gone.broke_in and not self._changes(bug, gone.broke_in, to=True):
+            yield f"did not break in {gone.broke_in}"
+        if self._team.commits[gone.gone.commit] not in self._tip.line:
+            yield "was fixed on another branch"
+        jobs = {run.job for run in failed}
+        witnesses = (run for run in self._line if run.seed in bug.seeds and bug.site[0] not in run.shown)
+        if not any(self._team.commits[gone.last_bad.commit] in run.commit.line for run in witnesses):
+            yield "is called fixed without a run that could have shown it"
+        if jobs <= {run.job for run in failed if run.commit is self._tip}:
+            yield "is called fixed, but fails tonight"
+
+    def _changes(self, bug, commits, *, to):
+        return self._team.changes(bug, self._team.jobs, commits.start, commits.end, to=to)
+
+
+def audit_teams(seeds, build=history_by_site):
+    """Returns the false statements in the report of each night, and the counts of all statements."""
+    false = []
+    counts = Counter()
+    for seed in seeds:
+        team = Team(seed)
+        for night in sorted({run.night for run in team.runs}):
+            stored = [run for run in team.runs if run.night <= night]
+            audit = Audit(team, night, history_of(stored, night, build))
+            false += [f"seed {seed}, night {night}, {text}" for text in audit.false]
+            counts += audit.counts + Counter(reports=1)
+    return false, counts
+
+
+if __name__ == "__main__":
+    first, count = map(int, sys.argv[1:])
+    statements, totals = audit_teams(range(first, first + count))
+    print(*statements, f"{len(statements)} false statements", dict(totals), sep="\n")
