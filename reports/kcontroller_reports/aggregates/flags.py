@@ -20,7 +20,7 @@ from pytest_kcontroller.model.text import json_or_none
 ASSIGNMENT = "assignment"
 #: SQL for what a run row records about the command that started it.
 INVOCATION = """struct(info.plan.batch, info.plan.campaigns, info.plan.shards, info.backend, info.mutant, info.noop_fault,
-    info.selectors, info.assignment, info.controllers, info.versions.zookeeper AS zookeeper, info.versions.kafka AS kafka,
+    info.selectors, info.assignment, info.controllers, info.versions.zookeeper AS zookeeper, info.versions.kafka AS release,
     coalesce(info.plugins, map_keys(info.plugin_versions)) AS plugins)"""
 Flags = tuple[tuple[str, str], ...]
 """Pairs of an election reason, `all` or `assignment`, and a plugin's name or its table as JSON."""
@@ -49,7 +49,7 @@ def _batch_ids(run: Mapping[str, Any], flags: Flags) -> Iterator[str]:
     """Yields an id for each way in which the run's other settings may have been passed."""
     selectors = {key: json_or_none(choice) if choice.startswith("{") else choice for key, choice in flags}
     assignment = selectors.pop(ASSIGNMENT, None)
-    optional = ({None, run.get(name)} for name in ("zookeeper", "kafka", "controllers"))
+    optional = ({None, run.get(name)} for name in ("zookeeper", "release", "controllers"))
     for image, release, controllers, plugins in product(*optional, (run.get("plugins", []), [])):
         options = {
             **run,

@@ -198,6 +198,8 @@ class Lineage:
 
         if (*key, tip) not in self._chains:
             self._chains[*key, tip] = evaluate(chain(tip, evidence))
+            if self._by_site and (side := self._side_with_fix(evidence, self._chains[*key, tip][1], tip)):
+                self._chains[*key, tip] = evaluate(chain(tip, side))
         if name in self._chains[*key, tip][0] or name not in evidence:
             return self._chains[*key, tip]
         # The revision is on another side of a merge.
@@ -206,6 +208,18 @@ class Lineage:
             before
             + chain(tip, (revision for revision in evidence if revision != name and ancestry.follows(revision, name)))
         )
+
+    def _side_with_fix(self, evidence: dict[str, Evidence], episodes: Sequence[Episode], tip: str) -> list[str]:
+        """If the last episode is open but its seeds passed on another side of a merge, returns that side's revisions."""
+        if not episodes or ((gone := episodes[-1].gone) and gone.ends_failure):
+            return []
+        last_bad = episodes[-1].bad[-1]
+        follows = self._ancestry.follows
+        for name, results in evidence.items():
+            has_passed = not results.failed and last_bad.failed <= results.passed
+            if has_passed and results.descends_from(last_bad) and follows(tip, name):
+                return [other for other in evidence if follows(name, other) or follows(other, name)]
+        return []
 
     def _comparable(self, groups: Sequence[Group], failing: Sequence[Group]) -> Iterator[Group]:
         """Yields the runs of the campaigns and setups that had the failure, and of other versions of their files."""

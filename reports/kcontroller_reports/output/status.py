@@ -292,8 +292,10 @@ def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Statu
         f"{pluralize(unfixed, 'open failure')} from earlier runs" if unfixed else "",
         f"{pluralize(unproven, 'failure')} without a proven fix" if unproven else "",
     )
+    branch = summary.history.branch
+    where = f" on branch {shorten(branch, 40)}" if branch and len(summary.branches) > 1 else ""
     return Status(
-        commit=f"last tested {_commit(latest)}" if latest else "",
+        commit=f"last tested {_commit(latest)}{where}" if latest else "",
         verdicts=verdicts(outcomes, known) if latest else (),
         failures=_failures(found),
         missing=words.missing_label(missing),

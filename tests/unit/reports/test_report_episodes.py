@@ -323,6 +323,16 @@ def test_only_a_new_test_of_the_branch_shows_a_reset(first: str | None, again: d
     assert (git.last_tested(), git.states()) == (last, {1: "past" if last == "c0" else "new"})
 
 
+@pytest.mark.parametrize(("on_main", "is_open"), [(" .", False), ("F.", True)])
+def test_a_merged_fix_closes_a_failure_unless_the_other_side_had_it_since(on_main, is_open):
+    git = repository("F.")
+    git.tips["feature"] = 0
+    git.commit("feature", "..")
+    git.commit("main", on_main)
+    git.commit("main", " .", 1)
+    assert bool(history_by_site(git.groups, Revisions(git.groups, git.recorded())).open) == is_open
+
+
 def test_a_delayed_first_pipeline_is_no_reset() -> None:
     git = repository(" ")
     git.commit("main", "F", pipeline="2")

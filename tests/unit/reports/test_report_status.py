@@ -245,3 +245,8 @@ def test_news_beyond_four_of_a_kind_are_counted(keys, changes):
 )
 def test_says_how_much_of_the_store_it_covers(store, text):
     assert status_of(replace(report(setups=(NEW,)), store=store)).store == text
+
+
+def test_a_report_on_several_branches_names_that_of_its_verdict():
+    summary = replace(report(branch="fix"), branches=("fix", "main"))
+    assert status_of(summary).commit.endswith(" on branch fix")
