@@ -67,8 +67,9 @@ def _joined(settings: dict[str, tuple[str, str]]) -> str:
 LINEAGE = _joined(_UNVERSIONED)
 #: The lineage without a default that the user did not choose.
 SETUP_KEY = _joined(_UNVERSIONED | {"assignment": ("assignment ", _CHOSEN_ASSIGNMENT)})
-#: The lineage without the chosen plugins.
-PLATFORM = _joined({name: value for name, value in _UNVERSIONED.items() if name not in ("selectors", "assignment")})
+_EDITABLE = ("selectors", "assignment", "kafka_compat", "program")
+#: The lineage without the chosen plugins, and without the settings that only a campaign file can change.
+PLATFORM = _joined({name: value for name, value in _UNVERSIONED.items() if name not in _EDITABLE})
 
 #: By the host's wall clock, which may have been stepped during the run.
 DURATION_US = "(unix_micros(try_cast(info.ended AS timestamp)) - unix_micros(try_cast(info.started AS timestamp)))"

@@ -1,12 +1,13 @@
 """Decides which runs continue each other's history (docs/trends.md, Configurations).
 
-A *command* is a campaign with certain flags. If an edit of its file changed a command's plugins or their options, all its
+A *command* is a campaign file with certain flags. If an edit of the file changed a command's setup, all its
 runs are one configuration. The configuration of any other run is its `setup_key`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from pathlib import PurePath
 
 from kcontroller_reports.aggregates.flags import Flags, passed_flags
 from kcontroller_reports.aggregates.groups import Group, grouped
@@ -18,7 +19,10 @@ def by_configuration(groups: Sequence[Group]) -> dict[str, list[Group]]:
     edited: dict[str, list[Group]] = {}
     for campaign in grouped(groups, lambda group: (group.platform, group.campaign)).values():
         if _has_several_setups(campaign):
-            edited.update(_edited_commands(campaign))
+            files = _by_file(campaign)
+            for file, runs in files.items():
+                suffix = f" · file {file}" if len(files) > 1 else ""
+                edited.update((name + suffix, its) for name, its in _edited_commands(runs))
     taken = {id(group) for its in edited.values() for group in its}
     unedited = grouped((group for group in groups if id(group) not in taken), lambda group: group.setup_key)
     # The passes of an edited file also count for a flag with the same value, which may have moved into the file.
@@ -27,6 +31,24 @@ def by_configuration(groups: Sequence[Group]) -> dict[str, list[Group]]:
             if key in unedited and all(group.cause_key is None for group in alike):
                 unedited[key] += alike
     return unedited | edited
+
+
+def _by_file(campaign: Sequence[Group]) -> dict[str, list[Group]]:
+    """Files can share a campaign's name. A directory may differ by job, so it counts only if a revision has two texts."""
+    revisions = grouped(campaign, lambda group: group.revision).values()
+    if any(len({group.campaign_sha256 for group in its}) > 1 for its in revisions):
+        return grouped(campaign, lambda group: str(PurePath(group.campaign_file or "")))
+    first_names: dict[str, str] = {}  # a renamed file is recognised by its text
+    by_text: dict[str | None, str] = {}
+    for group in sorted(campaign, key=lambda group: (group.first_us, _file_name(group))):
+        name = _file_name(group)
+        first_names.setdefault(name, by_text.get(group.campaign_sha256, name))
+        by_text[group.campaign_sha256] = first_names[name]
+    return grouped(campaign, lambda group: first_names[_file_name(group)])
+
+
+def _file_name(group: Group) -> str:
+    return PurePath(group.campaign_file or "").name
 
 
 def _edited_commands(campaign: Sequence[Group]) -> Iterator[tuple[str, list[Group]]]:

@@ -9,6 +9,7 @@ from typing import NamedTuple, TypeVar
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.runner.provenance import web_url
+from kcontroller_reports.aggregates.sites import parse_site
 
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
@@ -59,7 +60,7 @@ class Group:
     branch: str | None = None
     pipeline: str | None = None  # CI's id, which a retry keeps
     setup_key: str = ""  # `base_setup` without a default placement
-    platform: str = ""  # `base_setup` without selectors and assignment
+    platform: str = ""  # `base_setup` without selectors, assignment, kafka_compat and program
     sites: Sequence[str] = ()  # of each of `violated`; see `sites.py`
     invocation: str | None = None  # see `flags.py`; None if the campaign never failed
 
@@ -85,12 +86,19 @@ class Group:
         return has_cause and self.verdict == failure.verdict and self._site_of(failure.cause) == failure.site
 
     def hides(self, failure: FailureKey) -> bool:
-        """Whether the runs violated the invariant at another site. A run records only one site of an invariant."""
-        return failure.cause in self.violated and self._site_of(failure.cause) != failure.site
+        """Whether another failure may have taken its place.
+
+        A run records only one site of an invariant. And a plugin that fails in one way may never reach its other bug.
+        """
+        if failure.cause in self.violated:
+            return self._site_of(failure.cause) != failure.site
+        if self.known or not failure.site:
+            return False
+        return any(parse_site(site).plugin == parse_site(failure.site).plugin for site in self.sites)
 
     def passes(self, failure: FailureKey, *, is_invariant: bool) -> bool:
         if is_invariant:
-            return self.sound and failure.cause in self.held
+            return self.sound and failure.cause in self.held and not self.hides(failure)
         return self.sound and (self.verdict == Outcome.HELD or failure.verdict != Outcome.VIOLATED)
 
 

@@ -167,7 +167,9 @@ class Lineage:
                 state: Literal["fixed", "not seen"] = "fixed" if gone.conclusive else "not seen"
                 good = episode.last_good
                 broke_in = self._tested.between(good, first) if good and good.conclusive else None
-                fixed_in = self._tested.between(final, gone) if gone.conclusive else None
+                # The passes before the proof may have missed a bug that was still there.
+                fixed_by = episode.proved_at if self._by_site else gone
+                fixed_in = self._tested.between(final, fixed_by) if fixed_by and gone.conclusive else None
                 verdict, cause, site = failure
                 yield Gone(self._name, verdict, cause, state, first, final, gone, broke_in, fixed_in, site)
 

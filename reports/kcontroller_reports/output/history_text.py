@@ -59,7 +59,7 @@ def origin_label(origin: Origin | None) -> str:
 def origin_text(origin: Origin, *, stale: bool = False) -> str:
     """Returns one line on since when a failure occurs. It begins with the state, unless that is `stale`."""
     if origin.hidden and not origin.past:
-        why = f"{_at(origin.hidden)}, another failure of this invariant took its place and may hide it"
+        why = f"{_at(origin.hidden)}, another failure took its place and may hide it"
         return f"{_since(replace(origin, gone=None), stale=True)}; the runs cannot tell if it is fixed: {why}"
     return _since(origin, stale=stale)
 
@@ -103,7 +103,8 @@ def _evidence(absence: Absence, seeds: str = "with other seeds") -> str:
 
 def _gone(gone: Absence) -> str:
     if gone.conclusive:
-        return f"fixed {_at(gone)}: absent {_evidence(gone)}"
+        later = "" if gone.same_seeds else " or later"
+        return f"fixed {_at(gone)}{later}: absent {_evidence(gone)}"
     return f"not seen {_at(gone)} or later, {_evidence(gone, 'without some failing seeds')}"
 
 
@@ -111,7 +112,8 @@ def gone_text(gone: Gone) -> str:
     """Returns `fixed at commit ...: absent in 4 runs; last bad at commit ...`. The caller names the failure."""
     broke = f"; broke in {range_text(gone.broke_in)}, first failed on {gone.first_bad.day}" if gone.broke_in else ""
     if gone.fixed_in:
-        return f"fixed in {range_text(gone.fixed_in)}: absent on {gone.gone.day} {_evidence(gone.gone)}{broke}"
+        when = f"{'on' if gone.fixed_in.end == gone.gone.commit else 'since'} {gone.gone.day}"
+        return f"fixed in {range_text(gone.fixed_in)}: absent {when} {_evidence(gone.gone)}{broke}"
     return f"{_gone(gone.gone)}; last bad {_at(gone.last_bad)}{broke}"
 
 

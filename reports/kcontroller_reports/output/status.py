@@ -224,6 +224,8 @@ def _finding(
 def failure_title(verdict: str, cause: str, site: str = "") -> str:
     title = plain_text(cause if verdict == Outcome.VIOLATED else f"{verdict}: {cause}")
     plugin, rule, exception, function = parse_site(site)
+    if plugin and cause == "offline-selector-elects":
+        return f"{title}: the plugin {plugin} chose no leader"
     if rule:
         helper = f" in {function}" if function not in ("", "kcontroller_check") else ""
         return f"{title}: the plugin {plugin} broke {rule_label(rule)}{helper}"

@@ -8,7 +8,15 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
-from kcontroller_reports.formatting import MAX_COMMAND, capitalize_first, milliseconds, run_time, seconds, shorten
+from kcontroller_reports.formatting import (
+    MAX_COMMAND,
+    capitalize_first,
+    milliseconds,
+    run_time,
+    seconds,
+    shorten,
+    with_plain_options,
+)
 from pytest_kcontroller.model.text import printable
 
 
@@ -31,6 +39,7 @@ def _environment() -> Environment:
         "seconds": seconds,
         "ms": milliseconds,
         "run_time": run_time,
+        "plain_options": with_plain_options,
         "svg": Markup,
         "shorten": shorten,
         "uncut": lambda command: Markup.escape(printable(command, MAX_COMMAND)),

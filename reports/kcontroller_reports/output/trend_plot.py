@@ -7,7 +7,7 @@ import math
 from matplotlib.ticker import MaxNLocator
 
 from kcontroller_reports.aggregates.trends import MIN_SEEDS, Trend
-from kcontroller_reports.formatting import shorten
+from kcontroller_reports.formatting import shorten, with_plain_options
 from kcontroller_reports.output.drawing import LINE, PAGE, SOFT, TEXT, VIOLATED, figure, kind_colour, svg
 from kcontroller_reports.output.history_text import TITLES
 
@@ -54,4 +54,4 @@ def trend_plot(trend: Trend, name: str) -> str:
         axes.set_ylabel(unit)
         axes.grid(axis="y", color=LINE, linewidth=0.5)
         axes.set_axisbelow(True)
-        return svg(axes, label=f"{TITLES[name]} of {trend.campaign} by commit, with {trend.setup}")
+        return svg(axes, label=f"{TITLES[name]} of {trend.campaign} by commit, with {with_plain_options(trend.setup)}")

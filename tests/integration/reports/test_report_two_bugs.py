@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 
@@ -35,7 +36,7 @@ def kcontroller_leader_selectors():
 """
 CAMPAIGN = """
 campaign = { name = "night", duration_s = 3, seeds = "1,6" }
-cluster = { nodes = 4, selectors.offline = { name = "cost", cost = { COSTS } } }
+cluster = { nodes = 4, kafka_compat = [COMPAT], selectors.offline = { name = "cost", cost = { COSTS } } }
 faults = [{ kind = "session_expiry", mode = "server", target = "node:0", at_s = 1 }]
 
 [vary.racks]
@@ -59,7 +60,8 @@ def project(tmp_path_factory):
     (project / "cost.py").write_text(SELECTOR)
     git("-C", project, "init", "-b", "main")
     for night, costs in COSTS.items():
-        (project / "night.toml").write_text(CAMPAIGN.replace("COSTS", costs))
+        compat = '"KAFKA-9478"' if night == "two" else ""  # this edit starts no new history either
+        (project / "night.toml").write_text(CAMPAIGN.replace("COSTS", costs).replace("COMPAT", compat))
         git("-C", project, "add", "cost.py", "night.toml")
         git("-C", project, "commit", "-m", night)
         git("-C", project, "tag", f"night-{night}")
@@ -91,6 +93,9 @@ def test_each_bug_has_its_range_and_command_but_summary_json_keeps_one_failure(s
     assert new.since.startswith(f"new: broke in {commits(project, 'one', 'two')}")
     assert old.command != new.command
     assert "{" not in new.command + new.frequency
+    headings = re.findall(r"<(?:h3|summary).*?</(?:h3|summary)>", report.page.read_text(), re.DOTALL)
+    assert "offline=cost (" in "".join(headings)
+    assert "offline={" not in "".join(headings)
     assert "branch main" in report.overview.header
     document = json.loads(report.page.with_name("summary.json").read_text())
     assert [failure["runs"] for failure in document["failures"]] == [2, 1]

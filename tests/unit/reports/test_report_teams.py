@@ -13,6 +13,8 @@ from kcontroller_reports.aggregates.flags import passed_flags
 from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_key
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.formatting import with_plain_options
+from kcontroller_reports.output.history_text import origin_text
+from kcontroller_reports.output.status import failure_title
 from tests.tools.team_nights import SEEDS, SITES, Bug, Commit, Job, Run
 from tests.tools.team_reports import audit_teams, group_of, history_of
 
@@ -50,7 +52,57 @@ def test_an_edited_option_closes_a_failure_but_a_flag_does_not(flag, is_open):
 
 def test_other_options_close_no_failure_if_the_flags_are_unknown():
     groups = [replace(group_of(run, given=True), invocation=None) for run in failure_and_pass()]
-    assert history_by_site(groups, Revisions(groups, ())).open
+    assert history_by_time(*groups).open
+
+
+def history_by_time(*groups):
+    return history_by_site(groups, Revisions(groups, ()))
+
+
+@pytest.mark.parametrize(("file", "is_open"), [("/job-2/night.toml", False), ("/job-1/other.toml", True)])
+def test_another_file_with_the_campaigns_name_is_no_edit(file, is_open):
+    failed, passed = (group_of(run, given=True) for run in failure_and_pass())
+    history = history_by_time(replace(failed, campaign_file="/job-1/night.toml"), replace(passed, campaign_file=file))
+    assert bool(history.open) == is_open
+
+
+def test_a_renamed_file_keeps_its_history():
+    failed, passed = (replace(group_of(run, given=True), campaign_file="new.toml") for run in failure_and_pass())
+    before = replace(failed, campaign_file="old.toml", commit="b", first_us=failed.first_us - 1)
+    assert not history_by_time(before, failed, passed).open
+
+
+def test_files_of_one_name_that_differ_at_a_commit_are_no_edits_of_each_other():
+    failed, passed = (group_of(run, given=True) for run in failure_and_pass())
+    failed = replace(failed, campaign_file="east/night.toml")
+    passed = replace(passed, campaign_file="west/night.toml")
+    assert history_by_time(failed, replace(passed, commit=failed.commit), passed).open
+
+
+@pytest.mark.parametrize(
+    ("plugin", "known", "is_hidden"), [("cost", False, True), ("other", False, False), ("cost", True, False)]
+)
+def test_a_plugins_unexpected_failure_may_hide_its_failure_of_another_invariant(plugin, known, is_hidden):
+    failed, passed = (group_of(run, given=True) for run in failure_and_pass())
+    other = "offline-selector-elects"
+    later = replace(passed, verdict="violated", cause_key=other, violated=[other], sites=[f"{plugin}|||"], known=known)
+    history = history_by_time(failed, later)
+    assert any(entry.origin.hidden for entry in history.open) == is_hidden
+    assert [gone.state for gone in history.gone] == ([] if is_hidden else ["fixed"])
+
+
+def test_with_new_seeds_the_range_of_a_fix_ends_where_it_was_proved():
+    failed, passed = (group_of(run, given=True) for run in failure_and_pass())
+    lucky = replace(passed, seeds=[2])
+    many = replace(passed, commit="c2", seeds=range(3, 203), runs=200)
+    history = history_by_time(failed, lucky, many)
+    (gone,) = history.gone
+    assert (gone.fixed_in.start, gone.fixed_in.end) == ("c0", "c2")
+    assert origin_text(history.origins[0]).startswith("fixed at commit c1 (2026-03-02) or later")
+
+
+def test_a_selector_that_declines_has_no_failed_call():
+    assert failure_title("violated", "offline-selector-elects", "cost|||").endswith("the plugin cost chose no leader")
 
 
 @pytest.mark.parametrize(("branch", "is_open"), [("main", False), ("feature", True)])
