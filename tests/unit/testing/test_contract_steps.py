@@ -68,5 +68,5 @@ def test_a_selectors_scenarios_do_not_count_the_default_strategy():
     selector = {"name": "mine", "reason": "offline", "calls": 3}
     strategy = {"name": "rack-aware", "reason": None, "calls": 1}
     run = ScenarioRun("outage", SimpleNamespace(details={"plugin_calls": [selector, strategy]}), [])
-    scenarios = Scenarios(SimpleNamespace(selectors={"offline": "mine"}), waived=(), limit_s=1, runs=[run])
+    scenarios = Scenarios(SimpleNamespace(selectors={"offline": "mine"}), waived=(), runs=[run])
     assert scenarios.calls == [selector]
