@@ -5,6 +5,7 @@ The commit is `KC_COMMIT`, else the HEAD of the working directory, else the one 
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import subprocess
@@ -18,6 +19,8 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import printable
 
 COMMIT_VARIABLE = "KC_COMMIT"
+#: Passes the caller's provenance as JSON to the runner's container, which has neither .git nor the CI job's variables.
+CALLER_VARIABLE = "KCONTROLLER_PROVENANCE"
 #: A run records the first digits of its nearest ancestors. Reports reach older ones through other tested commits.
 ABBREVIATED = 10
 MAX_ANCESTORS = 200
@@ -118,7 +121,24 @@ def provenance() -> dict[str, str | None]:
     if commit:
         facts["branch"] = branch or None
         facts["ancestors"] = ancestors
+    of_caller = _of_caller()
+    for key, value in facts.items():
+        if of_caller.get("commit") == commit or key in ("job_url", "pipeline"):
+            facts[key] = value or of_caller.get(key, value)
     return facts
+
+
+def provenance_variables() -> dict[str, str]:
+    """Returns the variables with which a copy of the project records the same provenance. Raises as `provenance`."""
+    facts = provenance()
+    variables = {CALLER_VARIABLE: json.dumps(facts | {"note": unreadable_history_note()})}
+    if commit := facts["commit"]:
+        variables[COMMIT_VARIABLE] = commit
+    return variables
+
+
+def _of_caller() -> dict[str, str | None]:
+    return dict(json.loads(os.environ.get(CALLER_VARIABLE) or "{}"))
 
 
 def missing_commit_warning() -> str:
@@ -135,6 +155,8 @@ def missing_commit_warning() -> str:
 
 def unreadable_history_note() -> str:
     """Returns a note with the reason if git is missing or cannot read the checkout, and otherwise ""."""
+    if of_caller := _of_caller():
+        return of_caller["note"] or ""
     reason = _list_commits(_working_directory(), "HEAD").error
     # Without git, a CI service may unpack an archive, which has no .git.
     expects_history = _in_checkout() or (reason == _NO_GIT and _in_ci())

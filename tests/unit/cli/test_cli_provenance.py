@@ -8,7 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.runner.provenance import MAX_ANCESTORS, missing_commit_warning, provenance, web_url
+from kcontroller_chaos.runner.provenance import (
+    MAX_ANCESTORS,
+    missing_commit_warning,
+    provenance,
+    provenance_variables,
+    web_url,
+)
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from tests.tools.git import git
@@ -175,3 +181,40 @@ def test_runs_record_their_plan_and_a_missing_commit_is_reported_once(
     assert first == second
     assert first["campaigns"] == [{"name": "smoke", "seeds": "1..4"}]
     assert (first["shard"], first["shards"], first["runs"], first["total"]) == (2, 2, 2, 4)
+
+
+def move_to_a_copy(directory, monkeypatch):
+    """Continues as the runner's container does: without .git, git or the CI service."""
+    for name, value in provenance_variables().items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.delenv("CI_COMMIT_SHA")
+    monkeypatch.setenv("PATH", str(directory))
+    monkeypatch.chdir(directory)
+
+
+@pytest.mark.slow
+def test_a_copy_has_the_provenance_of_its_caller_only_for_the_same_commit(tmp_path_factory, monkeypatch):
+    git("init")
+    for message in ("one", "two"):
+        git("commit", "--allow-empty", "-m", message)
+    monkeypatch.setenv("CI_COMMIT_SHA", git("rev-parse", "HEAD"))
+    monkeypatch.setenv("CI_PROJECT_URL", "https://git.example/o/r")
+    monkeypatch.setenv("CI_JOB_URL", JOB_URL)
+    monkeypatch.setenv("CI_PIPELINE_ID", "7")
+    monkeypatch.setenv("CI", "true")
+    direct = provenance()
+    assert all(direct.values())
+    move_to_a_copy(tmp_path_factory.mktemp("copy"), monkeypatch)
+    assert provenance() == direct
+    assert not missing_commit_warning()
+
+    monkeypatch.setenv("KC_COMMIT", SHA)
+    known = {key: value for key, value in provenance().items() if value}
+    assert known == {"commit": SHA, "job_url": JOB_URL, "pipeline": "7"}
+
+
+def test_a_copy_warns_if_its_caller_cannot_read_the_history(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("CI_COMMIT_SHA", SHA)
+    move_to_a_copy(tmp_path, monkeypatch)
+    assert "git is not on the PATH" in missing_commit_warning()
