@@ -1,10 +1,11 @@
 # Copy to .github/workflows/chaos.yml. Four machines run the campaigns, one runs your tests, and one writes the report.
 # Build the wheel of pytest-kcontroller, and commit it to your repository:
-#   pip wheel --no-deps --wheel-dir vendor /path/to/checkout
+#   pip wheel --no-deps --wheel-dir _vendor /path/to/checkout
+# Without the underscore, setuptools would take that folder for one of your packages.
 name: chaos
 
 env:
-  WHEEL: ./vendor/pytest_kcontroller-0.9.0.dev0-py3-none-any.whl
+  WHEEL: ./_vendor/pytest_kcontroller-0.9.0.dev0-py3-none-any.whl
   # `kcontroller campaign plan FILE` prints the backend that a campaign needs.
   PROCESS_CAMPAIGNS: demote.toml
   SIM_CAMPAIGNS: builtin:plugins builtin:explore
@@ -41,7 +42,7 @@ jobs:
       - uses: actions/cache@v5 # the downloaded jars of ZooKeeper and Kafka
         with:
           path: ~/.cache/pytest-kcontroller/kafka
-          key: jars-${{ github.job }}-${{ hashFiles('vendor/*.whl', '**/*.toml') }}
+          key: jars-${{ github.job }}-${{ hashFiles('_vendor/*.whl', '**/*.toml') }}
           restore-keys: jars-${{ github.job }}-
       - name: real processes
         run: >-
@@ -81,7 +82,7 @@ jobs:
       - uses: actions/cache@v5 # the downloaded jars of ZooKeeper and Kafka
         with:
           path: ~/.cache/pytest-kcontroller/kafka
-          key: jars-${{ github.job }}-${{ hashFiles('vendor/*.whl', '**/*.toml') }}
+          key: jars-${{ github.job }}-${{ hashFiles('_vendor/*.whl', '**/*.toml') }}
           restore-keys: jars-${{ github.job }}-
       - name: test
         run: >-

@@ -32,12 +32,12 @@ def check_out(workspace):
     """The plugin and campaign of Getting started, and a wheel with this project's extras."""
     for block in starter_files("demote.py", "demote.toml", "pyproject.toml"):
         (workspace / block.title).write_text(block.text)
-    (workspace / "vendor").mkdir()
+    (workspace / "_vendor").mkdir()
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
     metadata = ["Metadata-Version: 2.1", "Name: pytest-kcontroller", f"Version: {__version__}"]
     for extra, requirements in extras.items():
         metadata += [f"Provides-Extra: {extra}", *(f'Requires-Dist: {one}; extra == "{extra}"' for one in requirements)]
-    with zipfile.ZipFile(workspace / f"vendor/pytest_kcontroller-{__version__}-py3-none-any.whl", "w") as wheel:
+    with zipfile.ZipFile(workspace / f"_vendor/pytest_kcontroller-{__version__}-py3-none-any.whl", "w") as wheel:
         for name, lines in (("METADATA", metadata), ("WHEEL", ["Wheel-Version: 1.0", "Root-Is-Purelib: true"])):
             wheel.writestr(f"pytest_kcontroller-{__version__}.dist-info/{name}", "\n".join(lines))
 

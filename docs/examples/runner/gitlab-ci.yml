@@ -1,12 +1,14 @@
 # Save as .gitlab-ci.yml. The job is a Linux container, so the process backend needs no engine and no runner.
 chaos:
   image: python:3.11
+  variables:
+    GIT_DEPTH: "0" # each run records the ancestors of its commit
   script:
-    - pip install "$(echo vendor/pytest_kcontroller-*.whl)[all]" -e .
-    - pytest --kc-require=java,toxiproxy --junitxml=junit.xml
-    - kcontroller campaign run demote.toml
-  after_script:
+    - pip install "$(echo _vendor/pytest_kcontroller-*.whl)[all]" -e .
+    - pytest --kc-require=java,toxiproxy --junitxml=junit.xml || failed=1 # remove this if you have no tests
+    - kcontroller campaign run demote.toml || failed=1
     - kcontroller report runs -o report
+    - test -z "$failed"
   artifacts:
     when: always
     paths: [runs, report]
