@@ -5,17 +5,18 @@ from __future__ import annotations
 import secrets
 import socket
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pytest_kcontroller.cli.container.lifetime import owner_labels, uninterrupted
+from pytest_kcontroller.cli.container.lifetime import GRACE_S, owner_labels, supervised, uninterrupted
 from pytest_kcontroller.cluster.hosts.local import SHARED_TEMP_VARIABLE
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker import WITHHELD_URL
-from pytest_kcontroller.infra.docker.containers import DEFAULT_URL, engine_url, ignore_missing
+from pytest_kcontroller.infra.docker.containers import DEFAULT_URL, engine_url
 from pytest_kcontroller.infra.docker.diagnosis import ROOTLESS
+from pytest_kcontroller.infra.timing import scaled
 
 USER_ID = 10000
 UNIX = "unix://"
@@ -36,8 +37,8 @@ class Isolation:
 def unprivileged(root: Path) -> Iterator[Isolation]:
     """The copy has the project's own path, so printed paths are valid for the caller."""
     options = {"init": True, "cap_drop": ["ALL"], "security_opt": ["no-new-privileges"]}
-    variables = {"TINI_KILL_PROCESS_GROUP": "1", "DOCKER_HOST": WITHHELD_URL}
-    yield Isolation(USER_ID, Path("/"), root, variables, options)
+    with supervised():
+        yield Isolation(USER_ID, Path("/"), root, {"DOCKER_HOST": WITHHELD_URL}, options)
 
 
 @contextmanager
@@ -52,12 +53,11 @@ def with_engine(client: Any) -> Iterator[Isolation]:
     is_here = engine_url().startswith(UNIX) and info.get("Name") == socket.gethostname()
     url = engine_url() if is_here else DEFAULT_URL
     name = f"k{secrets.token_hex(2)}"  # short, because the paths of Unix sockets in the volume are limited
-    with ExitStack() as stack:
+    with supervised(name, stop_s=round(scaled(GRACE_S))):  # the command must remove the containers that it started
         with uninterrupted():
             volume = client.volumes.create(name, labels=owner_labels())
-            stack.callback(ignore_missing()(volume.remove))
         path = volume.attrs["Mountpoint"]
         mounts = [Mount(path, name), Mount(DEFAULT_URL.removeprefix(UNIX), url.removeprefix(UNIX), type="bind")]
         variables = {"DOCKER_HOST": DEFAULT_URL, "TMPDIR": path, SHARED_TEMP_VARIABLE: path}
-        options = {"pid_mode": "host", "network_mode": "host", "mounts": mounts}
+        options = {"pid_mode": "host", "network_mode": "host", "mounts": mounts, "stop_signal": "SIGINT"}
         yield Isolation(0, Path(path), Path(path, "project"), variables, options)

@@ -3,19 +3,31 @@
 from __future__ import annotations
 
 import io
+import json
+import os
 import signal
+import subprocess
 import sys
 import tarfile
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TextIO
 
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cli.output.streams import discard_output
 from pytest_kcontroller.infra.docker.container_supervisor import remove
-from pytest_kcontroller.infra.docker.containers import HOST_LABEL, SESSION_LABEL, ignore_missing
+from pytest_kcontroller.infra.docker.containers import (
+    HOST_LABEL,
+    SESSION_LABEL,
+    SPEC_VARIABLE,
+    SUPERVISOR,
+    ContainerSpec,
+    ignore_missing,
+)
 from pytest_kcontroller.infra.supervision.processes import host, session_id
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.platforms import TERMINATION_SIGNALS
@@ -35,14 +47,35 @@ def uninterrupted() -> Iterator[None]:
 
 
 def owner_labels() -> dict[str, str]:
-    """Returns the labels by which `kcontroller gc` finds what this process leaves behind after SIGKILL."""
+    """Returns the labels by which `kcontroller gc` finds what remains if the supervisor is killed too."""
     return {SESSION_LABEL: session_id(), HOST_LABEL: host()}
+
+
+def _container_name() -> str:
+    return f"kcontroller-runner-{session_id()}"
+
+
+@contextmanager
+def supervised(*volumes: str, stop_s: int = 0) -> Iterator[None]:
+    """Removes this process's container and these volumes when the block ends, or when the process is killed."""
+    disks = dict.fromkeys(volumes, "")
+    spec = ContainerSpec(name=_container_name(), image="", disks=disks, stop_s=stop_s, adopted=True)
+    environment = os.environ | {SPEC_VARIABLE: json.dumps(asdict(spec))}
+    command = [*SUPERVISOR, "0", "1"]  # standard input is the owner pipe, and standard output the status pipe
+    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, process_group=0)
+    try:
+        yield
+    finally:
+        reports, _ = process.communicate()
+        for report in map(json.loads, reports.splitlines()):
+            if "error" in report:
+                print_note(f"the runner could not clean up, so run `kcontroller gc`: {report['error']}")
 
 
 @contextmanager
 def python_container(client: Any, image: str, arguments: list[str], **options: Any) -> Iterator[Any]:
     """Creates a container that will run `python3 ARGUMENTS`, and removes it afterwards."""
-    name = f"kcontroller-runner-{session_id()}"
+    name = _container_name()
     options["labels"] = owner_labels() | options.get("labels", {})
     with ExitStack() as stack:
         with uninterrupted():

@@ -1,4 +1,4 @@
-"""Runs a container and removes it when its owner dies, as supervisor.py does for a process. Started by `Container`.
+"""Runs a container and removes it when its owner dies, as supervisor.py does for a process.
 
     python -m pytest_kcontroller.infra.docker.container_supervisor OWNER_FD STATUS_FD
 
@@ -27,7 +27,6 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.docker.containers import (
     DISK_MB,
     SPEC_VARIABLE,
-    STOP_S,
     ContainerSpec,
     engine,
     ignore_missing,
@@ -53,9 +52,13 @@ def main() -> int:
     with supervising(status):
         report_to(status, phase="connecting to the Docker engine")
         with engine() as client:
-            get_image(client, spec, status)
-            if not ready(owner, limit_s=0):  # the owner has neither died nor asked to stop
-                run(client, spec, owner, status)
+            if spec.adopted:
+                ready(owner)
+                remove_adopted(client, spec)
+            else:
+                get_image(client, spec, status)
+                if not ready(owner, limit_s=0):  # the owner has neither died nor asked to stop
+                    run(client, spec, owner, status)
     if not os.read(owner, 1):  # the owner died
         for directory in spec.cleanup:
             shutil.rmtree(directory, ignore_errors=True)
@@ -121,7 +124,7 @@ def run(client: Any, spec: ContainerSpec, owner: int, status: int) -> None:
                 watch = partial(watch_port, spec, published, is_listening, owner, status)
                 threading.Thread(target=watch, daemon=True).start()
         if owner in ready(owner, wake_read):
-            container.stop(timeout=STOP_S)
+            container.stop(timeout=spec.stop_s)
         for thread in threads:
             thread.join(LOG_FLUSH_S)
 
@@ -237,6 +240,14 @@ def remove(container: Any) -> None:
     """Removes the container, unless it is already removed or being removed."""
     with ignore_missing():
         container.remove(force=True, v=True)
+
+
+def remove_adopted(client: Any, spec: ContainerSpec) -> None:
+    with ignore_missing():
+        container = client.containers.get(spec.name)
+        container.stop(timeout=spec.stop_s)
+        remove(container)
+    remove_disks(client, spec)
 
 
 def remove_disks(client: Any, spec: ContainerSpec) -> None:

@@ -31,6 +31,7 @@ HOST_LABEL = "kcontroller.host"
 """The label with the scope of the session id. Several machines or pid namespaces may share one engine."""
 SPEC_VARIABLE = "KCONTROLLER_CONTAINER"
 """Passes the ContainerSpec to container_supervisor as JSON. An argument would expose secrets in it to all users."""
+SUPERVISOR = (sys.executable, "-P", "-m", f"{__package__}.container_supervisor")
 DISK_MB = 8
 """The size of a disk volume. A built-in node writes far less, and filling it takes milliseconds."""
 START_TIMEOUT_S = 600.0
@@ -58,6 +59,8 @@ class ContainerSpec:
       emptied when no running container uses it, and is removed with its last container.
     - `cleanup`: directories to remove if the owner dies.
     - `command` replaces the image's command, and `entrypoint` its entry point.
+    - `stop_s`: how long the container may take to exit before it is killed.
+    - `adopted`: the owner creates the container and its `disks`. The supervisor only removes them.
     """
 
     name: str
@@ -82,6 +85,8 @@ class ContainerSpec:
     cleanup: tuple[str, ...] = ()
     command: tuple[str, ...] = ()
     entrypoint: str = ""
+    stop_s: int = STOP_S
+    adopted: bool = False
 
     @property
     def shell_command(self) -> str:
@@ -227,14 +232,7 @@ class Container:
         """Starts the supervisor and returns at once; see `wait_running`. Output goes to `log`, or stdout to `output`."""
         process, write, reader = await start_guard(
             f"the container {spec.name}",
-            lambda read, status: [
-                sys.executable,
-                "-P",
-                "-m",
-                f"{__package__}.container_supervisor",
-                str(read),
-                str(status),
-            ],
+            lambda read, status: [*SUPERVISOR, str(read), str(status)],
             log=log,
             output=output,
             env={SPEC_VARIABLE: json.dumps(asdict(spec))},
