@@ -75,6 +75,7 @@ nav:
   - Install: install.md
   - The controller: controller.md
   - Guides:
+      - Add fixtures to a suite: guides/fixtures.md
       - Write a plugin: guides/plugins.md
       - Run campaigns in CI: guides/campaigns.md
       - Run on any container engine: guides/runner.md

@@ -21,8 +21,13 @@ WRITE = "            write_invoice(servers, invoices, order)\n"
 @pytest.mark.slow
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     """Except those that use a real server."""
-    pages = (ROOT / "docs/fixtures.md", ROOT / "docs/kafka.md", ROOT / "docs/nodes.md")
-    examples = [block for block in of("python") if block.page in pages and "(zookeeper)" not in block.text]
+    pages = (
+        ROOT / "docs/guides/fixtures.md",
+        ROOT / "docs/fixtures.md",
+        ROOT / "docs/kafka.md",
+        ROOT / "docs/nodes.md",
+    )
+    examples = [block for block in of("python") if block.page in pages and "(zookeeper" not in block.text]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
     passed(ran, tests=12)
 

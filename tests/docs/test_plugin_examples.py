@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import textwrap
 from collections.abc import Callable
 from itertools import groupby
@@ -42,14 +43,15 @@ def test_the_reference_adds_every_kind_of_plugin(docs_project: Callable[..., Any
     assert ran.returncode == 6, "the ghost is seen although there is none:\n" + ran.stdout + ran.stderr
 
 
-def run_as_shown(project: Any, console: Block, status: int = 0) -> None:
-    """Runs the block's command. Every line that the guide shows must be printed."""
+def run_as_shown(project: Any, console: Block, status: int = 0) -> str:
+    """Runs the block's command, and returns its output. Every line that the guide shows must be printed."""
     command, *shown = console.text.splitlines()
-    _, program, *arguments = command.split()
+    _, program, *arguments = shlex.split(command)
     ran = getattr(project, program)(*arguments)
     assert ran.returncode == status, f"{console.where}: {command}\n{ran.stdout}{ran.stderr}"
     printed = [without_duration(line) for line in ran.stdout.splitlines()]
     assert [line for line in shown if line != "..." and without_duration(line) not in printed] == [], ran.stdout
+    return ran.stdout
 
 
 def without_duration(line: str) -> str:
@@ -92,7 +94,8 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     searches = [
         command.words[1:]
         for command in commands("kcontroller", GUIDE)
-        if command.words[1] == "hunt" or "--scenarios" in command.words
+        if "fewest-leaders" in command.text
+        and command.words[1:3] in (["hunt", "builtin:explore"], ["plugins", "check"])
     ]
     for words, limit in zip(searches, ((), ("--max-runs", "2")), strict=True):
         ran = project.kcontroller(*words, *limit)
@@ -104,6 +107,29 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
 def test_the_guides_strategy_passes_its_test(docs_project: Callable[..., Any]) -> None:
     project = docs_project([block for block in blocks(GUIDE) if block.title])
     passed(project.pytest(), tests=1)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.jvm
+def test_the_report_shows_the_bug_in_the_guides_strategy(docs_project: Callable[..., Any]) -> None:
+    project = docs_project([block for block in blocks(GUIDE) if block.title])
+    (check,) = (command for command in commands("kcontroller", GUIDE) if {"check", "cordon"} <= set(command.words))
+    ran = project.kcontroller(*check.words[1:])
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+
+    *_, diff, campaign, report = blocks(GUIDE)
+    right, wrong = (line[1:] for line in diff.text.splitlines())
+    strategy = project.path / "cordon.py"
+    correct = strategy.read_text()
+    strategy.write_text(correct.replace(right, wrong))
+    run_as_shown(project, campaign, 1)
+    printed = run_as_shown(project, report)
+    assert " 5: (0,)" in (project.path / "report/report.html").read_text()
+
+    strategy.write_text(correct)
+    (repeat,) = re.findall(r"-> kcontroller (campaign run .*)", printed)
+    ran = project.kcontroller(*shlex.split(repeat))
+    assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
 @pytest.mark.exhaustive

@@ -68,7 +68,7 @@ def quoted(text: str) -> list[str]:
 
 
 def test_the_install_page_compares_what_the_backends_declare() -> None:
-    table = rows(section(INSTALL, "Backends"))
+    table = rows(section(INSTALL, "Backend features"))
     assert table[""] == [f"`{name}`" for name in NAMES]
     features = {
         "Kafka clients can connect": capabilities.CLIENTS,
@@ -297,7 +297,8 @@ def keys_of(block: str) -> list[str]:
     return found
 
 
-def test_the_formats_page_has_every_key_of_a_run(tmp_path: Path) -> None:
+def test_the_formats_page_has_every_key_of_a_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KC_COMMIT", "4f2a91c")  # some keys need a commit, which a source archive lacks
     (tmp_path / "quiet.toml").write_text('[campaign]\nname = "quiet"\nduration_s = 1\n')
     assert main(["campaign", "run", str(tmp_path / "quiet.toml"), "--backend", "sim", "--out", str(tmp_path)]) == 4
     (run,) = tmp_path.glob("quiet/*/run.json")

@@ -31,6 +31,8 @@ COMMANDS = (
     "up", "campaign run", "hunt", "compare", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc",
     "rebalance", "conform", "runner",
 )  # fmt: skip
+MAIN_COMMANDS = ("campaign run", "report", "plugins check")
+"""The page describes the options of these commands. For the others it only names them, and `--help` describes them."""
 FORMER_FLAGS = ("--plays",)
 """Only the compatibility page lists these."""
 SECTIONS = {
@@ -218,11 +220,17 @@ def _shared_options_table() -> str:
 
 
 def _command_options(command: str) -> str:
-    """Returns the table of a command's own options, and the names of its shared ones."""
-    rows, shared = _option_rows(command), _shared_options()
-    text = _table(("Option", "Default", "Description"), [row for row in rows if row not in shared])
-    names = [re.findall(r"--[\w-]+", row[0])[0] for row in rows if row in shared]
-    return text + (f"\n\n[Shared options](#shared-options): {_code(names)}." if names else "")
+    """Returns the names of a command's options. A main command gets a table for those that it does not share."""
+    rows = _option_rows(command)
+    if command not in MAIN_COMMANDS:
+        return f"Options: {_flags(rows)}."
+    shared = _shared_options()
+    table = _table(("Option", "Default", "Description"), [row for row in rows if row not in shared])
+    return f"{table}\n\n[Shared options](#shared-options): {_flags(row for row in rows if row in shared)}."
+
+
+def _flags(rows: Iterable[tuple[str, str, str]]) -> str:
+    return _code(re.findall(r"--[\w-]+", usage)[0] for usage, _, _ in rows)
 
 
 def _thresholds(catalogue: Catalogue) -> str:

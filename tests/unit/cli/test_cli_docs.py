@@ -1,4 +1,4 @@
-"""docs/cli.md documents every command with an example and its exit statuses, and a docstring every key of a view file."""
+"""docs/cli.md documents every command with an example, and a docstring every key of a view file."""
 
 from __future__ import annotations
 
@@ -34,10 +34,16 @@ def test_sections_match_the_commands() -> None:
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_a_section_has_an_example_and_the_statuses(name: str) -> None:
+def test_a_section_has_an_example(name: str) -> None:
     section = PAGE.partition(f"## `{name}`\n")[2].partition("\n## ")[0]
     assert re.search(rf"^    kcontroller {name}( |$)", section, re.MULTILINE)
-    assert re.search(r"^Exit status (0|130)[:,] ", section, re.MULTILINE)
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_the_help_has_the_exit_statuses(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        cli._parser(cli._commands()).parse_args([*name.split(), "--help"])
+    assert re.search(r"^exit status: (0|130) ", capsys.readouterr().out, re.MULTILINE)
 
 
 def test_every_key_of_the_example_view_is_explained() -> None:
