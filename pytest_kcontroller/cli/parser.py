@@ -34,6 +34,8 @@ NEWER = {
     "--controllers": (0, 7),
     "--out": (0, 8),  # of `plugins check`
     "--scenarios": (0, 8),
+    "--image": (0, 9),  # of `runner`
+    "--allow-missing": (0, 9),
 }
 """The release that added an option. A shared abbreviation means the oldest one, so `up --node 3` is `--nodes`."""
 

@@ -14,6 +14,7 @@ from typing import Any
 from kcontroller_chaos.catalogue.checks import fault_problem, invariant_problem
 from kcontroller_chaos.catalogue.figures import plugin_figures
 from kcontroller_chaos.catalogue.kind import Kind
+from kcontroller_chaos.catalogue.missing import stand_ins
 from kcontroller_chaos.catalogue.workloads import WorkloadKind, workload_kinds
 from kcontroller_chaos.compat.names import former_modes
 from kcontroller_chaos.compat.plain_names import matching_name, plain_name
@@ -73,12 +74,14 @@ class Catalogue:
 
 def load_catalogue(modules: Sequence[str] = (), *, installed: bool = True) -> Catalogue:
     """Loads the built-in plugins, the installed ones and `modules`. Raises UsageError if one is invalid."""
-    return catalogue_of(load_plugins(modules, installed=installed, builtin=BUILTIN_PLUGINS))
+    return catalogue_of(load_plugins(modules, installed=installed, builtin=BUILTIN_PLUGINS), with_missing=installed)
 
 
-def catalogue_of(plugins: Plugins) -> Catalogue:
+def catalogue_of(plugins: Plugins, *, with_missing: bool = False) -> Catalogue:
     """Builds the catalogue. Raises UsageError, naming the plugin, for an invalid fault, invariant or workload."""
     offered = [(by, current_invariant(offer, Invariant)) for by, offer in plugins.offered("kcontroller_invariants")]
+    if with_missing:
+        offered = [*offered, *stand_ins(offered)]
     invariants, plugin_of = _invariants(without_replaced(offered, _name))
     faults = [
         (by, fault_class)

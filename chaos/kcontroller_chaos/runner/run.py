@@ -18,6 +18,7 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.catalogue.invariants import to_entries
 from kcontroller_chaos.catalogue.loading import MUTANTS
+from kcontroller_chaos.catalogue.missing import check_none_missing
 from kcontroller_chaos.catalogue.placement import needs_peer_proxies
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.compat.names import current_noop
@@ -210,6 +211,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     """
     campaign = campaign.for_seed(seed)
     settings = replace(check(campaign, options), seed=seed)
+    check_none_missing(campaign.invariants, program=campaign.program is not None)
     may_stretch = schedule is None and campaign.generator is not None and campaign.generator.stretchable
     schedule = schedule or build_schedule(campaign, seed)
     backend = backends.backend(options.backend).load()

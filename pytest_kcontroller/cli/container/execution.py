@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib.metadata
+import json
 import re
 import sys
 import tempfile
@@ -11,8 +12,12 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.campaign.builtin import PREFIX, builtin_campaigns
+from pytest_kcontroller.cli.container import lost_tests
+from pytest_kcontroller.cli.container.entry import PATH_FILE, Setup
+from pytest_kcontroller.cli.container.image import site_packages
 from pytest_kcontroller.cli.container.isolation import Isolation
 from pytest_kcontroller.cli.container.lifetime import Upload, python_container, run_attached, uninterrupted, uploading
+from pytest_kcontroller.cli.container.plugins import installed_invariants
 from pytest_kcontroller.cli.container.project import STATE, Digests, Project
 from pytest_kcontroller.cli.container.results import apply_results
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION, OWN_PACKAGES, own_files, with_compiled
@@ -20,6 +25,7 @@ from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION, OWN_P
 HOME = Path("/kcontroller-home")
 PACKAGES = HOME / "packages"
 ENTRY = PACKAGES / "pytest_kcontroller/cli/container/entry.py"
+FORWARDER = ENTRY.with_name("process_group.py")
 
 
 def run_command(
@@ -30,13 +36,14 @@ def run_command(
     command: Sequence[str],
     variables: Mapping[str, str],
     *,
-    install: bool,
+    setup: Setup,
+    allow_missing: bool,
 ) -> int:
-    """Returns the command's exit status. With `install`, pip installs the project first."""
+    """Returns the command's exit status. With `allow_missing`, it may lose the caller's tests and invariants."""
     copy = isolation.directory
     root = re.compile(rf"(?:^|(?<==)){re.escape(str(project.root))}(?=/|$)")
     words = [root.sub(lambda _: str(copy), word) for word in command]
-    arguments = ["-P", str(ENTRY), str(PACKAGES), str(copy), "install" if install else "loose", *words]
+    arguments = ["-I", str(FORWARDER), "-P", str(ENTRY), str(PACKAGES), str(copy), *words]
     environment = {
         "HOME": str(HOME),
         "USER": "runner",
@@ -46,12 +53,25 @@ def run_command(
         **isolation.variables,
         **variables,
     }
+    invariants = [] if allow_missing else list(installed_invariants())
+    lost = [] if allow_missing else list(lost_tests.lost_patterns(project, copy))
+    if lost:
+        environment["PYTEST_PLUGINS"] = f"{lost_tests.__name__},{variables.get('PYTEST_PLUGINS', '')}".rstrip(",")
+    files = {  # each module reads the file beside it, which no script can unset as it could a variable
+        ENTRY.with_suffix(".json"): json.dumps(setup),
+        ENTRY.with_name("lost_tests.json"): json.dumps(lost),
+        PACKAGES / "kcontroller_chaos/catalogue/missing.json": json.dumps(invariants),
+    }
+    if setup["kind"] == "image":
+        files[site_packages(client, image) / PATH_FILE] = ""  # the container's user could not create it
     user = f"{isolation.user}:{isolation.user}"
     with python_container(
         client, image, arguments, user=user, environment=environment, **isolation.options
     ) as container:
         with uploading(container, Path("/"), isolation.user) as upload:
             _add_own_package(upload)
+            for path, text in files.items():
+                upload.add(path, text.encode())
         with uploading(container, isolation.mount, isolation.user) as upload:
             sent = project.add_to(upload, copy.relative_to(isolation.mount))
         try:

@@ -6,19 +6,23 @@ Each layer is a committed container. Unlike a Dockerfile's build, that leaves no
 from __future__ import annotations
 
 import hashlib
+import io
+import json
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.cli.container.lifetime import python_container, run_attached, uploading
+from pytest_kcontroller.cli.container.requirements import name_in_index
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cluster.hosts.docker.image import image_id, mark_used, remove_old
 from pytest_kcontroller.errors import EnvironmentFailure
 
 REPOSITORY = "kcontroller-runner"
 LABEL = "kcontroller.runner"
-REQUIREMENTS = "/kcontroller-requirements.txt"
+PROGRAM = "/kcontroller-layer.py"
+SETTINGS = "/kcontroller-layer.json"
 PIP_SETTINGS = {
     "PIP_BREAK_SYSTEM_PACKAGES": "1",
     "PIP_ROOT_USER_ACTION": "ignore",
@@ -26,37 +30,55 @@ PIP_SETTINGS = {
 }
 
 
-def runner_image(client: Any, base: str, layers: Sequence[Sequence[str]]) -> str:
-    """Returns the id of `base` with each list of requirements installed. Raises EnvironmentFailure."""
+def find_image(client: Any, name: str, option: str) -> str:
+    """Returns the image's id. Raises EnvironmentFailure."""
     from docker.errors import APIError
 
     try:
-        image = image_id(client, base)
+        return image_id(client, name)
     except APIError as error:
-        hint = "pull it with `docker pull`, or choose another with --base"
-        raise EnvironmentFailure(f"cannot get the base image: {error.explanation}", where=base, hint=hint) from None
-    for layer in filter(None, layers):
-        requirements = "\n".join(layer)
-        tag = hashlib.sha256(f"{image} {requirements}".encode()).hexdigest()[:16]
-        name = f"{REPOSITORY}:{tag}"
-        if not mark_used(client, name):
-            print_note(f"building the image {name}, which later calls reuse")
-            _install(client, image, requirements, tag)
-            remove_old(client, name, LABEL)
-        image = client.images.get(name).id
-    return image
+        hint = f"build it, pull it with `docker pull`, or choose another with {option}"
+        raise EnvironmentFailure(f"cannot get the image: {error.explanation}", where=name, hint=hint) from None
 
 
-def _install(client: Any, parent: str, requirements: str, tag: str) -> None:
-    pip = ["-m", "pip", "install", "--no-cache-dir", "--requirement", REQUIREMENTS]
-    options = {"user": "0", "environment": PIP_SETTINGS, "labels": {LABEL: ""}}
-    with python_container(client, parent, pip, **options) as container:
+def site_packages(client: Any, image: str) -> Path:
+    """Returns where the image's python3 has its packages. Raises EnvironmentFailure."""
+    output = io.TextIOWrapper(io.BytesIO(), encoding="utf-8")
+    with python_container(client, image, ["-P", "-c", "import site; print(site.getsitepackages()[0])"]) as container:
+        if run_attached(container, output):
+            raise EnvironmentFailure("python3 fails in the image", where="--image", hint="use Python 3.11 or newer")
+    output.seek(0)
+    return Path(output.read().splitlines()[-1])
+
+
+def with_layer(client: Any, parent: str, lines: Sequence[str], mapped: Sequence[str] = ()) -> str:
+    """Returns the id of `parent` with these requirements. Raises EnvironmentFailure.
+
+    A name in `mapped` is omitted if only the public index could supply it.
+    """
+    if not lines:
+        return parent
+    settings = {"lines": lines, "mapped": {line: name for line in lines if (name := name_in_index(line)) in mapped}}
+    tag = hashlib.sha256(f"{parent} {settings}".encode()).hexdigest()[:16]
+    image = f"{REPOSITORY}:{tag}"
+    if not mark_used(client, image):
+        print_note(f"building the image {image}, which later calls reuse")
+        _install(client, parent, settings, tag)
+        remove_old(client, image, LABEL)
+    return str(client.images.get(image).id)
+
+
+def _install(client: Any, parent: str, settings: dict[str, Any], tag: str) -> None:
+    proxies = client.api._proxy_configs.get_environment()  # as variables of the container, the image would keep them
+    options = {"user": "0", "environment": PIP_SETTINGS, "labels": {LABEL: ""}, "use_config_proxy": False}
+    with python_container(client, parent, ["-P", PROGRAM, SETTINGS], **options) as container:
         with uploading(container, Path("/"), owner=0) as upload:
-            upload.add(REQUIREMENTS, requirements.encode())
+            upload.add(PROGRAM, Path(__file__).with_name("layer.py").read_bytes())
+            upload.add(SETTINGS, json.dumps(settings | {"proxies": proxies}).encode())
         if status := run_attached(container, sys.stderr):
             raise EnvironmentFailure(
                 f"cannot build the runner image: pip exited with status {status}",
                 hint="correct the requirements, which cannot name local files; "
-                "or choose a --base with pip, and with the index, certificates and tools that they need",
+                "choose a --base with pip, and with the index, certificates and tools that they need; or use --image",
             )
         container.commit(REPOSITORY, tag)

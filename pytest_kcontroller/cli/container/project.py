@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import re
+import subprocess
 import tarfile
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
@@ -16,6 +17,8 @@ from pytest_kcontroller.errors import UsageError
 
 STATE = ".kcontroller-runner"
 """The project's folder for pytest's temporary directories, which have the logs of failed tests."""
+CACHES = (".pytest_cache", ".hypothesis", ".ruff_cache", STATE)
+"""Folders in which the last writer wins."""
 NEVER_COPIED = re.compile(r"\.git|\.tox|\.nox|\.mypy_cache|__pycache__|.*\.egg-info")
 OUTPUT_OPTIONS = (
     "-o",
@@ -47,6 +50,21 @@ class Project:
         self.root = root
         self._excluded = [os.path.relpath(root / pattern, root) for pattern in excluded]
 
+    @property
+    def paths(self) -> list[Path]:
+        return list(self._walk(self.root))
+
+    def ignored_by_git(self) -> list[str]:
+        """Returns the copied paths that git ignores, except caches."""
+        git = ["git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
+        try:
+            output = subprocess.run(git, cwd=self.root, capture_output=True, check=False).stdout
+        except OSError:
+            return []
+        copied = set(self.paths)
+        names = os.fsdecode(output).split("\0")
+        return [name for name in names if self.root / name in copied and Path(name).parts[0] not in CACHES]
+
     def add_to(self, upload: Upload, target: Path) -> Digests:
         """Adds the project as `target`, a relative path. Raises UsageError."""
         for parent in reversed(target.parents[:-1]):  # read-only, so that no result is lost there
@@ -54,7 +72,7 @@ class Project:
         upload.add_directory(target)
         upload.add_directory(target / STATE)
         sent = {}
-        for path in self._walk(self.root):
+        for path in self.paths:
             name = path.relative_to(self.root)
             if path.is_symlink():
                 upload.add(target / name, type=tarfile.SYMTYPE, linkname=self._link_target(path))

@@ -8,10 +8,14 @@ from __future__ import annotations
 import importlib.metadata
 import re
 import tomllib
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
 
+from pytest_kcontroller.cli.container.entry import Kind
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
@@ -21,6 +25,29 @@ _OWN = re.compile(r"(?i)(^|/|egg=)pytest[-_.]kcontroller(-\d|/?$|[.\s\[<>=!~@;#&
 _PROJECT = re.compile(r"((-e|--editable)[ =]*)?(file:)?\./?(\[.*\])?")
 _NAMED_URL = re.compile(r"[\w.-]+(\[.*?\])?\s*@")
 _INCLUDE = re.compile(r"(?:-r|--requirement)[ =]*(.+)")
+_EDITABLE_URL = re.compile(r"^(-e|--editable)[ =]*(?=\w+\+)")
+_UNREAD_FILES = ("uv.lock", "poetry.lock", "pdm.lock", "pylock.toml", "Pipfile")
+_UNREAD_TABLES = (
+    "dependency-groups",
+    "project.optional-dependencies",
+    "tool.poetry.dependencies",
+    "tool.poetry.dev-dependencies",
+    "tool.poetry.group",
+    "tool.poetry.source",
+    "tool.uv.dev-dependencies",
+    "tool.uv.index",
+    "tool.pdm.source",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Package:
+    """`lines` build and run the project. It maps the names in `mapped` to other sources. See `Setup` for the rest."""
+
+    kind: Kind
+    lines: list[str] = field(default_factory=list)
+    mapped: list[str] = field(default_factory=list)
+    unread: list[str] = field(default_factory=list)
 
 
 def of_extras(names: str) -> list[str]:
@@ -39,21 +66,55 @@ def of_extras(names: str) -> list[str]:
     return sorted(found)
 
 
-def of_package(root: Path) -> list[str] | None:
-    """Returns what the project needs to be built and to run, or None if it is not a package."""
+def of_package(root: Path) -> Package:
     file = root / "pyproject.toml"
     try:
         tables = tomllib.loads(read_text(file)) if file.exists() else {}
         building = tables.get("build-system", {}).get("requires", ["setuptools>=70.1"])
         running = tables.get("project", {}).get("dependencies", [])
         found = [line for line in building + running if not _is_own(line)]
+        mapped = _mapped_names(tables)
+        unread = _unread(root, tables) + [f"the source of {name}" for name in mapped]
     except (tomllib.TOMLDecodeError, AttributeError, TypeError) as error:
         hint = "correct the file, so that `pip install -e .` works"
         raise UsageError(f"cannot read the dependencies: {error}", where=str(file), hint=hint) from None
     if any(line.startswith("hatchling") for line in found):
         found.append("editables")  # hatchling declares it only during an editable build
-    is_package = "project" in tables or "build-system" in tables or (root / "setup.py").exists()
-    return found if is_package else None
+    builds = "build-system" in tables or (root / "setup.py").exists()
+    if not builds and "project" not in tables:
+        return Package("loose", [], mapped, unread)
+    opts_out = False in (_get(tables, "tool.uv.package"), _get(tables, "tool.poetry.package-mode"))
+    is_package = (builds or _get(tables, "project.entry-points")) and not opts_out
+    return Package("package" if is_package else "maybe-package", found, mapped, unread)
+
+
+def _get(table: Any, path: str) -> Any:
+    for key in path.split("."):
+        table = table.get(key, {}) if isinstance(table, dict) else {}
+    return table
+
+
+def _mapped_names(tables: dict[str, Any]) -> list[str]:
+    names = list(_get(tables, "tool.uv.sources"))
+    for group in (_get(tables, "tool.poetry"), *_get(tables, "tool.poetry.group").values()):
+        for name, value in _get(group, "dependencies").items():
+            choices = value if isinstance(value, list) else [value]
+            if any(_get(choice, key) for choice in choices for key in ("path", "git", "url", "source")):
+                names.append(name)
+    return [canonicalize_name(name) for name in names if not _is_own(name)]
+
+
+def _unread(root: Path, tables: dict[str, Any]) -> list[str]:
+    files = _UNREAD_FILES if "project" in tables else (*_UNREAD_FILES, "setup.py", "setup.cfg")
+    found = [name for name in files if (root / name).exists()]
+    found += [f"[{name}]" for name in _UNREAD_TABLES if _get(tables, name)]
+    return found + [f"dynamic {name}" for name in _get(tables, "project.dynamic") if "dependencies" in name]
+
+
+def name_in_index(line: str) -> str:
+    """Returns the name that pip would look up in an index for this line, or "" if there is none."""
+    name = re.match(r"\w[\w.-]*", line)
+    return canonicalize_name(name[0]) if name and not _NAMED_URL.match(line) else ""
 
 
 def listed_in(file: Path, including: tuple[Path, ...] = ()) -> list[str]:
@@ -61,7 +122,8 @@ def listed_in(file: Path, including: tuple[Path, ...] = ()) -> list[str]:
     if file.resolve() in including:
         raise UsageError("the file includes itself", where=str(file), hint="remove the -r line that names it")
     found = []
-    for text in read_text(file).replace("\\\n", "").splitlines():
+    content = re.sub(r"(?m)^\s*#.*", "", read_text(file))  # a comment line has no continuation
+    for text in content.replace("\\\n", "").splitlines():
         line = re.sub(r"(^|\s)#.*", "", text).strip()
         if included := _INCLUDE.fullmatch(line):
             found += listed_in(file.parent / included[1], (*including, file.resolve()))
@@ -69,7 +131,7 @@ def listed_in(file: Path, including: tuple[Path, ...] = ()) -> list[str]:
             hint = "list their packages in a file, and pass it as --requirements"
             raise UsageError(f"the runner cannot install the extras of `{line}`", where=str(file), hint=hint)
         elif line and not _is_own(line) and not _PROJECT.fullmatch(line):
-            found.append(line)
+            found.append(_EDITABLE_URL.sub("", line))  # a clone would keep the URL's password in the image
     return found
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 import shutil
 import tarfile
@@ -11,11 +12,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-from pytest_kcontroller.cli.container.project import NEVER_COPIED, STATE, Digests
+from pytest_kcontroller.cli.container.entry import INSTALLED
+from pytest_kcontroller.cli.container.project import CACHES, NEVER_COPIED, STATE, Digests
 from pytest_kcontroller.errors import EnvironmentFailure
-
-CACHES = (".pytest_cache", ".hypothesis")
-"""Folders in which the last writer wins."""
 
 
 def apply_results(archive: IO[bytes], root: Path, sent: Digests) -> None:
@@ -27,7 +26,9 @@ def apply_results(archive: IO[bytes], root: Path, sent: Digests) -> None:
     (root / STATE / ".gitignore").write_text("*\n", encoding="utf-8")
     aside = Path(tempfile.mkdtemp(prefix="results-", dir=root / STATE))
     received = _extract_changed(archive, aside, sent)
-    changed = [name for name in received if received[name] != sent.get(name)]
+    installed = json.loads((aside / INSTALLED).read_bytes()) if received.pop(INSTALLED, None) else {}
+    at_start = sent | {Path(name): bytes.fromhex(digest) for name, digest in installed.items()}
+    changed = [name for name in received if received[name] not in (sent.get(name), at_start.get(name))]
     for name in changed:
         if not _may_replace(root, name, sent.get(name), received[name]):
             raise EnvironmentFailure(

@@ -8,7 +8,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.wording import abridge
 
 HELP = "run a command of your project in a Linux container, on any Docker engine"
 
@@ -29,12 +31,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     add("words", nargs=argparse.REMAINDER, metavar="COMMAND", help="the command and its arguments")
     add("--docker", action="store_true", help="allow the docker backend; this amounts to root on the engine's host")
+    add("--image", metavar="IMAGE", help="run in this image, which has all dependencies, and install nothing")
     add("--base", metavar="IMAGE", help="base image, with python3 and pip (default: python:X.Y-slim)")
     add("--extras", action="append", metavar="NAME,...", help="extras to install; may be repeated (default: all)")
     text = "more packages to install; may be repeated (default: requirements.txt)"
     add("--requirements", action="append", type=Path, metavar="FILE", help=text)
     add("--exclude", action="append", metavar="GLOB", help="paths that are not copied; may be repeated")
     add("--env", action="append", metavar="NAME[=VALUE]", help="pass or set this variable; may be repeated")
+    add("--allow-missing", action="store_true", help="run even if the container lacks your invariants or test paths")
     arguments.add_epilog(
         parser,
         examples=["kcontroller runner -- pytest", "kcontroller runner -- kcontroller campaign run builtin:smoke"],
@@ -43,44 +47,58 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
+    from pytest_kcontroller.cli.container.entry import Setup
     from pytest_kcontroller.cli.container.execution import run_command
-    from pytest_kcontroller.cli.container.image import runner_image
+    from pytest_kcontroller.cli.container.image import find_image, with_layer
     from pytest_kcontroller.cli.container.isolation import unprivileged, with_engine
+    from pytest_kcontroller.cli.container.plugins import plugin_distributions
     from pytest_kcontroller.cli.container.project import Project
-    from pytest_kcontroller.cli.container.requirements import listed_in, of_extras, of_package
+    from pytest_kcontroller.cli.container.requirements import Package, listed_in, of_extras, of_package
     from pytest_kcontroller.cluster.hosts.docker.image import BASE
-    from pytest_kcontroller.infra.docker.containers import engine
+    from pytest_kcontroller.infra.docker.containers import engine, engine_url
     from pytest_kcontroller.infra.docker.diagnosis import engine_failure
 
     command = args.words[1:] if args.words[:1] == ["--"] else args.words
     if not command:
         raise UsageError("there is no command to run", hint="write it after --, as in `kcontroller runner -- pytest`")
+    if args.image is not None and (args.base or args.extras or args.requirements or not args.image):
+        hint = "name an image that has all dependencies, or leave out --image"
+        raise UsageError("needs a name, and excludes --base, --extras and --requirements", where="--image", hint=hint)
     project = Project(Path.cwd(), command, args.exclude or ())
     variables = passed_variables(args.env or ())
     files = args.requirements or Path().glob("requirements.txt")
-    listed = [line for file in files for line in listed_in(file)]
-    package = of_package(project.root)
-    layers = [of_extras(",".join(args.extras or ["all"])), listed, package or []]
+    listed = [] if args.image else [line for file in files for line in listed_in(file)]
+    own = [] if args.image else of_extras(",".join(args.extras or ["all"]))
+    package = Package("image") if args.image else of_package(project.root)
+    expected = sorted({*plugin_distributions(), *package.mapped})
+    setup = Setup(kind=package.kind, expected=expected, unread=[] if args.requirements else package.unread)
     with engine() as client:
         from docker.errors import DockerException
         from requests import RequestException
 
+        if "unix:" not in engine_url() and (ignored := project.ignored_by_git()):
+            names = abridge(ignored, limit=10)
+            print_note(f"the remote engine gets files that git ignores: {names}\n  -> omit them with --exclude")
         client.api.timeout = None  # storing an image with Spark can take minutes
         try:
             with with_engine(client) if args.docker else unprivileged(project.root) as isolation:
-                image = runner_image(client, args.base or BASE, layers)
-                return run_command(client, image, isolation, project, command, variables, install=package is not None)
+                image = find_image(client, args.image or args.base or BASE, "--image" if args.image else "--base")
+                image = with_layer(client, image, own)
+                image = with_layer(client, image, listed, package.mapped)
+                image = with_layer(client, image, package.lines, package.mapped)
+                return run_command(
+                    client, image, isolation, project, command, variables, setup=setup, allow_missing=args.allow_missing
+                )
         except (DockerException, RequestException) as error:
             raise engine_failure(error) from None
 
 
 def passed_variables(given: Sequence[str]) -> dict[str, str]:
     """Returns the caller's variables that the command gets, with those of `--env`. Raises UsageError."""
-    from kcontroller_chaos.runner.provenance import COMMIT_VARIABLE, provenance
+    from kcontroller_chaos.runner.provenance import provenance_variables
 
     variables = {name: value for name, value in os.environ.items() if name.startswith(FORWARDED)}
-    if commit := provenance()["commit"]:
-        variables[COMMIT_VARIABLE] = commit
+    variables |= provenance_variables()
     for text in given:
         name, equals, value = text.partition("=")
         if not name or not (equals or name in os.environ):

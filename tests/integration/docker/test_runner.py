@@ -64,6 +64,7 @@ def finish(runner, status):
     return output
 
 
+@pytest.mark.exhaustive
 def test_a_changed_plugin_runs_in_the_same_image_and_its_failure_comes_back(project):
     script = """
         runner -- sh -c 'cat /proc/self/status; kcontroller campaign run demote.toml --backend sim --seeds 1'

@@ -1,15 +1,27 @@
 """What `kcontroller runner` installs, copies in and copies out. tests/integration/docker runs it on engines."""
 
+import hashlib
 import io
+import json
+import os
+import shutil
+import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos.catalogue import load_catalogue, missing
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.container.entry import INSTALLED
+from pytest_kcontroller.cli.container.layer import _private_sources
 from pytest_kcontroller.cli.container.lifetime import Upload
+from pytest_kcontroller.cli.container.lost_tests import lost_patterns
 from pytest_kcontroller.cli.container.project import STATE, Project
-from pytest_kcontroller.cli.container.requirements import listed_in, of_package
+from pytest_kcontroller.cli.container.requirements import listed_in, name_in_index, of_package
 from pytest_kcontroller.cli.container.results import apply_results
 from pytest_kcontroller.cli.container.runner import passed_variables
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
@@ -121,11 +133,86 @@ def test_another_package_in_this_repository_is_fetched(tmp_path):
     assert listed_in(tmp_path / "dev.txt") == [line]
 
 
-def test_only_a_package_is_installed(tmp_path):
-    write(tmp_path, {"pyproject.toml": "[tool.pytest.ini_options]"})
-    assert of_package(tmp_path) is None
-    write(tmp_path, {"pyproject.toml": "project.dependencies = ['pytest-kcontroller', 'numpy']"})
-    assert of_package(tmp_path) == ["setuptools>=70.1", "numpy"]
+@pytest.mark.parametrize(
+    ("text", "kind", "unread"),
+    [
+        ("[dependency-groups]\ndev = ['numpy']", "loose", ["[dependency-groups]"]),
+        ("project.dynamic = ['version', 'dependencies']", "maybe-package", ["dynamic dependencies"]),
+        ("project.entry-points.kcontroller.a = 'a'", "package", []),
+        ("tool.poetry.dependencies.numpy = '2'\n[build-system]", "package", ["[tool.poetry.dependencies]"]),
+        ("tool.poetry.package-mode = false\n[build-system]", "maybe-package", []),
+        ("tool.uv.package = false\n[build-system]", "maybe-package", []),
+    ],
+)
+def test_only_a_package_must_install_and_unread_dependencies_are_named(tmp_path, text, kind, unread):
+    write(tmp_path, {"pyproject.toml": text})
+    package = of_package(tmp_path)
+    assert (package.kind, package.unread) == (kind, unread)
+
+
+@pytest.mark.parametrize("table", ["tool.uv.sources", "tool.poetry.dependencies"])
+def test_a_mapped_name_is_found_in_any_spelling(tmp_path, table):
+    dependencies = "project.dependencies = ['pytest-kcontroller', 'our.rules[a]>1']"
+    write(tmp_path, {"pyproject.toml": f"{dependencies}\n{table}.Our_Rules.path = '../rules'"})
+    package = of_package(tmp_path)
+    assert list(map(name_in_index, package.lines)) == ["setuptools", "our-rules"]
+    assert package.mapped == ["our-rules"]
+
+
+@pytest.mark.slow
+def test_a_mapped_name_may_come_from_any_index_but_the_public_one():
+    program = (
+        f"from {_private_sources.__module__} import _private_sources; print(*_private_sources(['-f /wheels', 'a']))"
+    )
+    env = {"PIP_CONFIG_FILE": os.devnull, "PIP_EXTRA_INDEX_URL": "file:///ours"}
+    options = subprocess.check_output([sys.executable, "-c", program], env=env, text=True)
+    assert options == "--index-url file:///nonexistent --extra-index-url file:///ours -f /wheels\n"
+
+
+def test_a_file_of_the_install_comes_back_only_if_the_command_changed_it(tmp_path):
+    installed = dict.fromkeys(["_version.py", "log"], hashlib.sha256(b"install").hexdigest())
+    receive(tmp_path, {}, {INSTALLED: json.dumps(installed), "_version.py": "install", "log": "command"})
+    assert read(tmp_path) == {"log": "command"}
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
+def test_ignored_files_are_named_unless_they_are_excluded(tmp_path):
+    write(tmp_path, {".gitignore": ".env\nkeys\n", ".env": "", "keys/a": "", f"{STATE}/.gitignore": "*"})
+    subprocess.run(["git", "init"], cwd=tmp_path, check=True)
+    assert Project(tmp_path, []).ignored_by_git() == [".env", "keys/"]
+    assert Project(tmp_path, [], [".env", "keys/"]).ignored_by_git() == []
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("setup.cfg", "[tool:pytest]\ntestpaths = . tests ../absent\n  ../sha* slow"),
+        ("pyproject.toml", "[tool.pytest.ini_options]\ntestpaths = ['tests/*', '../absent', '../sha*', 'slow']"),
+        ("pytest.toml", "[pytest]\ntestpaths = ['../sha*', 'slow']"),
+    ],
+)
+def test_a_configured_path_is_lost_only_if_the_caller_has_it(tmp_path, name, text):
+    files = ["shared/test_a.py", "app/tests/test_a.py", "app/tests/__pycache__/a.pyc", "app/slow/test_a.py"]
+    write(tmp_path, dict.fromkeys(files, "") | {f"app/{name}": text})
+    project = Project(tmp_path / "app", [], ["slow"])
+    assert list(lost_patterns(project, Path("/in/copy"))) == ["/in/sha*", "/in/copy/slow"]
+
+
+def test_a_missing_invariant_stops_only_the_runs_that_it_applies_to(monkeypatch):
+    attributes = {"plugin": "ours", "name": "rule", "kind": "safety", "expected": "a rule", "source": "policy"}
+    monkeypatch.setattr(missing, "CALLERS_INVARIANTS", [attributes])
+    invariants = [load_catalogue().invariant("rule")]
+    missing.check_none_missing(invariants, program=True)
+    with pytest.raises(UsageError, match="rule of your plugin ours"):
+        missing.check_none_missing(invariants, program=False)
+    with pytest.raises(UsageError, match="--allow-missing"):
+        check_all(History(()), invariants)
+
+    attributes["needs_records"] = True
+    invariants = [load_catalogue().invariant("rule")]
+    missing.check_none_missing(invariants, program=False)
+    assert check_all(History(()), invariants) == []
 
 
 def test_other_variables_are_passed_only_on_request(monkeypatch):
@@ -139,6 +226,7 @@ def test_other_variables_are_passed_only_on_request(monkeypatch):
 @pytest.mark.parametrize(
     ("words", "files", "message"),
     [
+        ("--image ours --extras docker -- pytest", {}, "leave out --image"),
         ("--", {}, "no command"),
         ("--extras report -- pytest", {}, "reports"),
         ("--env NOT_SET_ANYWHERE -- pytest", {}, "export it"),
