@@ -13,6 +13,9 @@ ifeq ($(MAKECMDGOALS) $(origin BACKEND) $(BACKEND),demo environment docker)
 $(warning BACKEND in the environment is ignored. For containers, run: make demo BACKEND=docker)
 endif
 BACKEND := process
+ifeq ($(filter process sim kafka docker,$(BACKEND)),)
+$(error there is no backend "$(BACKEND)". For containers, run: make demo BACKEND=docker)
+endif
 RANGES ?= 1
 SCOPE ?= local
 MARKERS ?= not fast
@@ -26,7 +29,7 @@ SUITE := $(BIN)/tox run -e suite -- tests --no-loadscope-reorder --durations=10
 # Without cached bytecode, each process would compile the whole package.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup demo local-engine test test-slow test-jvm test-sessions test-installs test-all test-releases tox unit sim twin hunt lint docs bench generated sim-proof clean
+.PHONY: help setup demo local-engine test test-slow test-jvm test-sessions test-installs test-all test-releases tox unit sim twin hunt lint docs pictures bench generated sim-proof clean
 
 help:
 	@echo "make demo    set up, run the example selector under session expiry and a partition with seeds $(SEEDS), report"
@@ -45,6 +48,7 @@ help:
 	@echo "make hunt    hunt for every mutant with explore.toml, and print the schedules needed"
 	@echo "make lint    the style, the import layers and the types"
 	@echo "make docs    the documentation as a site, in site/"
+	@echo "make pictures  retake the manual's pictures (needs Chromium and git)"
 	@echo "make clean   remove $(RUNS)/, $(REPORT)/ and caches (not $(VENV))"
 
 setup tox: $(DEV_TOOLS)
@@ -144,6 +148,10 @@ lint: $(DEV_TOOLS)
 
 docs: $(DEV_TOOLS)
 	$(BIN)/tox run -e docs
+
+pictures: $(DEV_TOOLS)
+	$(PIP) --group ci
+	$(BIN)/python -m tests.tools.pictures
 
 sim-proof: $(DEV_TOOLS)
 	$(BIN)/tox run -e sim-proof

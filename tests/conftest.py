@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 from collections.abc import Iterator
 from functools import partial
@@ -15,7 +14,7 @@ from hypothesis import HealthCheck, settings
 from kcontroller_chaos.runner.provenance import COMMIT_VARIABLE, MARKERS
 from pytest_kcontroller.infra.cache import CACHE_VARIABLE, cache_directory
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.required import import_from_ci_group, skip_or_fail
+from tests.tools.browsers import chromium
 
 pytest_plugins = [
     "pytester",
@@ -50,7 +49,6 @@ os.environ.pop("PYTEST_ADDOPTS", None)
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
 CACHE_DIRECTORY = str(cache_directory() or "")
-BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 
 
 @pytest.hookimpl(tryfirst=True)  # before pytest-timeout reads its option
@@ -70,11 +68,5 @@ def pytester(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pyte
 
 @pytest.fixture(scope="module")  # no other event loop can run while Playwright is open
 def browser() -> Iterator[Any]:
-    program = next((found for name in BROWSERS if (found := shutil.which(name))), None)
-    if program is None:
-        skip_or_fail("chromium", f"none of {', '.join(BROWSERS)} is on the path")
-    sync_api = import_from_ci_group("playwright.sync_api")
-    with sync_api.sync_playwright() as playwright:
-        started = playwright.chromium.launch(executable_path=program, args=["--no-sandbox"])
+    with chromium() as started:
         yield started
-        started.close()

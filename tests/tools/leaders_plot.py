@@ -1,7 +1,5 @@
 """Draws the picture in docs/guides/service.md from a run that violated `one-believer`.
 
-    python -m tests.tools.leaders_plot RUN FILE.svg
-
 The picture is the report's timeline, with the page's colours inlined so that the SVG is self-contained.
 """
 
@@ -34,7 +32,3 @@ def picture(run: Path) -> str:
     colours += [f"--node-{number}: hsl({hue} 45% 84%);" for number, hue in enumerate(NODE_HUES)]
     style = f"svg {{ {' '.join(colours)} background: var(--page) }} text {{ stroke: none }}"
     return re.sub(r"(<svg [^>]*>)", rf"\g<1><style>{style}</style>", svg, count=1) + "\n"
-
-
-if __name__ == "__main__":
-    Path(sys.argv[2]).write_text(picture(Path(sys.argv[1])), encoding="utf-8")
