@@ -23,6 +23,7 @@ CALLERS_INVARIANTS: list[dict[str, Any]] = json.loads(_FILE.read_bytes()) if _FI
 
 class MissingInvariant(Invariant):
     plugin: str
+    summary = "The runner's container lacks this invariant."
 
     def check(self, history: History) -> NoReturn:
         raise UsageError(

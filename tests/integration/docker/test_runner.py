@@ -67,6 +67,7 @@ def finish(runner, status):
 @pytest.mark.exhaustive
 def test_a_changed_plugin_runs_in_the_same_image_and_its_failure_comes_back(project):
     script = """
+        git init -q; touch .env; echo .env > .gitignore
         runner -- sh -c 'cat /proc/self/status; kcontroller campaign run demote.toml --backend sim --seeds 1'
         sed -i 's/return broker in/return broker not in/' demote.py
         echo second call >&2
@@ -77,6 +78,7 @@ def test_a_changed_plugin_runs_in_the_same_image_and_its_failure_comes_back(proj
         assert expected in done.stdout
     first, second = done.stderr.split("second call")
     assert "building" in first
+    assert "files that git ignores: .env" in first
     assert "building" not in second
     (run,) = project.glob("runs/demote/*/run.json")
     assert json.loads(run.read_text())["commit"] == "abc123"
