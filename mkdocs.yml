@@ -71,41 +71,68 @@ validation:
   anchors: warn
 
 nav:
-  - Getting started: index.md
-  - Install: install.md
-  - The controller: controller.md
-  - Guides:
-      - Add fixtures to a suite: guides/fixtures.md
-      - Write a plugin: guides/plugins.md
-      - Run campaigns in CI: guides/campaigns.md
-      - Run on any container engine: guides/runner.md
-      - Hunt for bugs: guides/hunting.md
-      - Compare plugins and settings: guides/comparing.md
-      - Drain a broker: guides/draining.md
-      - Test ZooKeeper code: guides/zookeeper.md
-      - Test a Kafka application: guides/kafka.md
-      - Test against a cluster: guides/cluster.md
-      - Test your own service: guides/service.md
-      - Test your own controller: guides/controller.md
-      - Troubleshooting: troubleshooting.md
+  - Contents: README.md
+  - Manual:
+      - Getting started: 1-manual/1-getting-started.md
+      - Install: 1-manual/2-install.md
+      - The controller: 1-manual/3-controller.md
+      - Add fixtures to a suite: 1-manual/4-fixtures.md
+      - Write a plugin: 1-manual/5-plugins.md
+      - Run campaigns in CI: 1-manual/6-campaigns.md
+      - Verdicts: 1-manual/7-verdicts.md
+      - Troubleshooting: 1-manual/8-troubleshooting.md
+  - Other uses:
+      - Run on any container engine: 2-other-uses/runner.md
+      - Run a plugin on Kafka's brokers: 2-other-uses/real-brokers.md
+      - Hunt for bugs: 2-other-uses/hunting.md
+      - Compare plugins and settings: 2-other-uses/comparing.md
+      - Drain a broker: 2-other-uses/draining.md
+      - Extend the harness: 2-other-uses/extending.md
+      - Spark clusters: 2-other-uses/spark.md
+      - Test against a cluster: 2-other-uses/cluster-tool.md
+      - Test your own controller: 2-other-uses/own-controller.md
+      - ZooKeeper code:
+          - 2-other-uses/zookeeper-guide.md
+          - 2-other-uses/zookeeper-reference.md
+      - Kafka applications:
+          - 2-other-uses/kafka-guide.md
+          - 2-other-uses/kafka-records.md
+          - 2-other-uses/kafka-releases.md
+      - Your own service:
+          - 2-other-uses/service-guide.md
+          - 2-other-uses/service-nodes.md
+          - 2-other-uses/service-invariants.md
+          - 2-other-uses/service-workloads.md
   - Reference:
-      - Fixtures: fixtures.md
-      - ZooKeeper fixtures: zookeeper.md
-      - Kafka records and releases: kafka.md
-      - Toxiproxy: toxiproxy.md
-      - Plugins: plugins.md
-      - Campaign files: campaigns.md
-      - Faults: faults.md
-      - Verdicts: verdicts.md
-      - Invariants: invariants.md
-      - Services: services.md
-      - Reports: reports.md
-      - Command line: cli.md
-      - Built-in nodes and Kafka: nodes.md
-      - Performance: performance.md
-      - Glossary: glossary.md
-      - Compatibility: compatibility.md
-      - Changelog: changelog.md
+      - 3-reference/fixtures.md
+      - 3-reference/pytest.md
+      - 3-reference/plugins.md
+      - 3-reference/plugin-checks.md
+      - 3-reference/campaigns.md
+      - 3-reference/faults.md
+      - 3-reference/invariants.md
+      - 3-reference/reports.md
+      - 3-reference/report-tables.md
+      - 3-reference/cli.md
+      - 3-reference/environment.md
+      - 3-reference/toxiproxy.md
+      - 3-reference/nodes.md
+      - 3-reference/performance.md
+      - 3-reference/glossary.md
+      - 3-reference/compatibility.md
+      - Changelog: 3-reference/changelog.md
+  - Internals:
+      - 4-internals/verdicts.md
+      - 4-internals/invariants.md
+      - 4-internals/deadlines.md
+      - 4-internals/plugins.md
+      - 4-internals/scheduling.md
+      - 4-internals/figures.md
+      - 4-internals/trends.md
+      - 4-internals/formats.md
+      - 4-internals/history.md
+      - 4-internals/protocols.md
+      - 4-internals/seams.md
   - Python API:
       - Fixtures: api/fixtures.md
       - Selectors and strategies: api/plugins.md
@@ -115,17 +142,8 @@ nav:
       - Invariants and mutants: api/invariants.md
       - Running campaigns: api/search.md
       - ZooKeeper: api/zookeeper.md
-  - Internals:
-      - Built-in invariants: invariant-details.md
-      - Deadlines: deadlines.md
-      - Verdicts in detail: verdict-details.md
-      - Figures: figures.md
-      - Trends in detail: trends.md
-      - File formats: formats.md
-      - History events: api/history.md
-      - Protocols: protocols.md
-      - Seams: api/internals.md
-      - Architecture: architecture.md
-      - Contributing: contributing.md
-      - Add a built-in feature: development/adding.md
-      - Maintain the project: development/maintaining.md
+  - Development:
+      - Architecture: development/architecture.md
+      - Contributing: development/contributing.md
+      - development/adding.md
+      - development/maintaining.md

@@ -17,8 +17,13 @@ ROOT = Path(__file__).parents[1]
 
 
 def commit_of(revision: str) -> str:
-    """The commit of a release in the table of docs/compatibility.md. Any other revision is returned unchanged."""
-    found = re.search(rf"(?m)^\| {re.escape(revision)} \| `(\w+)`", (ROOT / "docs/compatibility.md").read_text())
+    """The commit of a release in the table of docs/3-reference/compatibility.md.
+
+    Any other revision is returned unchanged.
+    """
+    found = re.search(
+        rf"(?m)^\| {re.escape(revision)} \| `(\w+)`", (ROOT / "docs/3-reference/compatibility.md").read_text()
+    )
     return found[1] if found else revision
 
 

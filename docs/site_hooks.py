@@ -28,7 +28,7 @@ HARNESS_ONLY = {
     "ZkProxy": "close",
 }
 """Members of the fixtures' types that tests have no use for."""
-SEARCH_BOOSTS = {"guides": 2, "api": 0.2}
+SEARCH_BOOSTS = {"1-manual": 2, "4-internals": 0.5, "api": 0.2}
 """The weight of each folder's pages in the search. The other pages have 1."""
 
 _TABLE = re.compile(r"<table>.*?</table>", re.DOTALL)
@@ -40,7 +40,7 @@ _TAG = re.compile(r"<[^>]*>")
 
 
 def on_page_markdown(markdown: str, *, page: Any, **_: object) -> str:
-    """Ranks the guides first in the search, and the Python API last."""
+    """Ranks the manual first in the search, and the Python API last."""
     if boost := SEARCH_BOOSTS.get(page.file.src_uri.partition("/")[0]):
         page.meta["search"] = {"boost": boost}
     return markdown
@@ -95,4 +95,4 @@ class ForReaders(griffe.Extension):
     def on_object(self, *, obj: griffe.Object, **_: Any) -> None:
         """Links the pages that a docstring names. The API pages are one folder below them."""
         if obj.docstring:
-            obj.docstring.value = re.sub(r"docs/([\w/-]+)\.md", r"[\1](../\1.md)", obj.docstring.value)
+            obj.docstring.value = re.sub(r"docs/([\w-]+/(?:\d-)?([\w-]+)\.md)", r"[\2](../\1)", obj.docstring.value)

@@ -13,8 +13,8 @@ The public modules are:
 - `pytest_kcontroller.zookeeper.znodes`: the paths and data of Kafka's znodes
 - `kcontroller_chaos`: the building blocks of faults and invariants; its docstring lists the public parts
 
-docs/compatibility.md has the full list and the aliases. Everything else may move. Importing this package is cheap: each
-type is loaded on first access.
+docs/3-reference/compatibility.md has the full list and the aliases. Everything else may move. Importing this package is
+cheap: each type is loaded on first access.
 
 PYTEST_DONT_REWRITE
 """

@@ -1,6 +1,6 @@
 """Assembles a broker from its state, its request handlers, its replica manager and its ISR sender.
 
-docs/protocols.md lists how the broker differs from Kafka 3.9's.
+docs/4-internals/protocols.md lists how the broker differs from Kafka 3.9's.
 """
 
 from __future__ import annotations

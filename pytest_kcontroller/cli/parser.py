@@ -1,4 +1,7 @@
-"""The argument parser of all commands, which decides what a repeated option means (docs/cli.md, "Repeated options")."""
+"""The argument parser of all commands, which decides what a repeated option means.
+
+See docs/3-reference/cli.md (Repeated options).
+"""
 
 from __future__ import annotations
 

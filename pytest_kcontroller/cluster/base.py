@@ -122,7 +122,7 @@ class ClusterSettings:
     racks: Mapping[int, str] = field(default_factory=dict)
     """The rack of each initial node that has one."""
     timed_invariants: bool | None = None
-    """Whether the timed invariants are checked (docs/invariants.md). None: only on the simulator."""
+    """Whether the timed invariants are checked (docs/3-reference/invariants.md). None: only on the simulator."""
     kafka_release: str | None = None
     """A release of Apache Kafka, `jars:DIR`, `image:NAME` or `command:CMD`. None: the environment's, or the default."""
     peer_proxies: bool = False

@@ -1,4 +1,4 @@
-"""The tables of former names. A test checks that docs/compatibility.md lists every entry."""
+"""The tables of former names. A test checks that docs/3-reference/compatibility.md lists every entry."""
 
 MODULES = {
     "pytest_kcontroller.chaos_fixture": "pytest_kcontroller.fixtures.cluster.chaos",

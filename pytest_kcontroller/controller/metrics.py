@@ -3,7 +3,7 @@
 Rates are reported as counts, and times as count, total and maximum. Source: kafka.controller.ControllerStats,
 KafkaController, ControllerEventManager (3.9).
 
-docs/protocols.md defines each metric.
+docs/4-internals/protocols.md defines each metric.
 """
 
 from __future__ import annotations

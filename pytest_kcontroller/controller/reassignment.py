@@ -33,7 +33,7 @@ Without faults, replacing one replica takes three leader epochs: A1, B3 and B4.
 The controller rereads the ISR from ZooKeeper after a reassignment request, an AlterPartition, an election, an ISR
 notification (leaders before Kafka 2.7), the start of a target broker, and a failover.
 
-docs/protocols.md describes invalid requests and the special cases.
+docs/4-internals/protocols.md describes invalid requests and the special cases.
 
 In older Kafka, `start` is initiateReassignReplicasForTopicPartition, and `complete` is
 ReassignedPartitionsIsrChangeListener.

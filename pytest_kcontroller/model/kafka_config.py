@@ -360,7 +360,7 @@ def unknown_setting(name: str, supported: Sequence[KafkaSetting[Any]]) -> Invali
 
 
 def docs_table() -> str:
-    """Returns the Markdown table of docs/nodes.md."""
+    """Returns the Markdown table of docs/3-reference/nodes.md."""
     lines = ["| Setting | Value | Default | Description |", "|---|---|---|---|"]
     for setting in KAFKA_CONFIG:
         default = "no limit" if setting.default == MAX_LONG else f"`{str(setting.default).lower()}`"

@@ -5,7 +5,7 @@ timeout an exception is raised in the thread, which stops Python code. A blockin
 stopped: its thread lives until the process exits. A call that never releases the GIL (an endless `sum`) blocks all
 threads, and only SIGTERM or SIGKILL ends it.
 
-docs/plugins.md lists the limit of each call.
+docs/4-internals/plugins.md lists the limit of each call.
 """
 
 from __future__ import annotations

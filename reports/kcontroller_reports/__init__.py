@@ -1,6 +1,6 @@
 """Everything that uses Spark: the report over many runs, and the executor that distributes seeds.
 
-Only `SparkExecutor`, `spark_session` and the files of a report (docs/reports.md) are a stable interface.
+Only `SparkExecutor`, `spark_session` and the files of a report (docs/3-reference/reports.md) are a stable interface.
 
 PYTEST_DONT_REWRITE
 """

@@ -1,4 +1,6 @@
-"""Spark schemas of the files that are read (docs/formats.md) and of the tables that are written (docs/reports.md).
+"""Spark schemas of the files that are read, and of the tables that are written.
+
+See docs/4-internals/formats.md and docs/3-reference/report-tables.md.
 
 Input schemas are explicit, so that one run cannot change a column's type for the others. Free-form values (evidence,
 witnesses, selector options) are read as strings, in which Spark keeps their JSON unchanged.
@@ -110,7 +112,7 @@ VERDICTS_JSON: Final = _struct(
     plugin_calls=ArrayType(_struct(**_PLUGIN_CALLS)),
 )
 
-#: One line of a shard summary (docs/formats.md).
+#: One line of a shard summary (docs/4-internals/formats.md).
 SUMMARY_LINE: Final = _struct(format=_NUMBER, run=RUN_JSON, verdicts=VERDICTS_JSON, **_strings("directory", DAMAGED))
 
 #: The first columns of every table: they identify the row's run and its setup (backend, mutant, commit, ...).

@@ -40,8 +40,7 @@ class DocsProject:
         for page in {block.page for block in blocks}:
             module = [block for block in blocks if block.page == page and block.title is None]
             if python := [block for block in module if block.language == "python"]:
-                guide = "_guide" if page.parent.name == "guides" else ""  # a reference page can have the same name
-                (path / f"test_{page.stem.lower()}{guide}.py").write_text(_module(python))
+                (path / f"test_{page.parent.name}_{page.stem}.py".replace("-", "_")).write_text(_module(python))
         shutil.copy(leaked_sockets.__file__, path)
         for block in blocks:
             if block.title is not None:

@@ -7,20 +7,28 @@ import subprocess
 
 from pages import ROOT, Block, blocks
 
-PLUGINS = ROOT / "docs/plugins.md"
-GETTING_STARTED = ROOT / "docs/index.md"
+PLUGINS = [
+    ROOT / "docs/3-reference/plugins.md",
+    ROOT / "docs/3-reference/plugin-checks.md",
+    ROOT / "docs/2-other-uses/extending.md",
+]
+GETTING_STARTED = ROOT / "docs/1-manual/1-getting-started.md"
 WALK_THROUGHS = [
     GETTING_STARTED,
-    *(ROOT / f"docs/guides/{name}.md" for name in ("cluster", "plugins", "campaigns", "draining", "service")),
+    ROOT / "docs/1-manual/5-plugins.md",
+    ROOT / "docs/1-manual/6-campaigns.md",
+    ROOT / "docs/2-other-uses/cluster-tool.md",
+    ROOT / "docs/2-other-uses/draining.md",
+    ROOT / "docs/2-other-uses/service-guide.md",
 ]
 """The guides whose later blocks change the files of earlier ones. Each has its own test."""
-OF_TESTS = [block for block in blocks(ROOT / "docs/fixtures.md") if block.language == "toml" and block.title]
+OF_TESTS = [block for block in blocks(ROOT / "docs/3-reference/pytest.md") if block.language == "toml" and block.title]
 """Campaign files that the fixture examples use."""
 
 
 def of(language: str, *, plugins: bool = False) -> list[Block]:
     """The blocks in this language, except those of walk-throughs and named test files, which have their own tests."""
-    found = [b for b in blocks() if b.language == language and (b.page == PLUGINS) is plugins]
+    found = [b for b in blocks() if b.language == language and (b.page in PLUGINS) is plugins]
     own_test = [b for b in found if b.page in WALK_THROUGHS or (b.title or "").startswith("test_")]
     return [b for b in found if b not in own_test]
 

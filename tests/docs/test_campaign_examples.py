@@ -15,14 +15,14 @@ from kcontroller_chaos.history.read import read_history
 
 @pytest.mark.slow
 def test_reference_campaigns_run_and_print_what_the_page_shows(docs_project: Callable[..., Any]) -> None:
-    page = ROOT / "docs/campaigns.md"
-    project = docs_project([block for block in blocks(page) if block.title])
+    pages = (ROOT / "docs/3-reference/campaigns.md", ROOT / "docs/2-other-uses/kafka-records.md")
+    project = docs_project([block for block in blocks(*pages) if block.title])
     said = ""
-    for command in commands("kcontroller", page):
+    for command in commands("kcontroller", *pages):
         ran = project.kcontroller(*command.words[1:])
         assert ran.returncode == 0, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
         said += ran.stdout
-    shown = [line for block in blocks(page) if block.language == "console" for line in block.text.splitlines()]
+    shown = [line for block in blocks(*pages) if block.language == "console" for line in block.text.splitlines()]
     assert re.search(r"durable seed 1: held in .*, [1-9]\d records acknowledged, 0 lost, unavailable for [1-9]", said)
     for line in shown:
         assert line.startswith("$ ") or without_times(line) in without_times(said).splitlines(), line
@@ -56,5 +56,7 @@ def test_requests_held_across_a_controller_change_are_rejected(docs_project: Cal
 
 
 def test_every_example_campaign_is_listed() -> None:
-    listed = re.findall(r"(?m)^\| `([\w-]+\.toml)` \|", section(ROOT / "docs/campaigns.md", "Example campaigns"))
+    listed = re.findall(
+        r"(?m)^\| `([\w-]+\.toml)` \|", section(ROOT / "docs/3-reference/campaigns.md", "Example campaigns")
+    )
     assert sorted(listed) == sorted(file.name for file in ROOT.glob("chaos/campaigns/*.toml"))

@@ -20,7 +20,13 @@ from pages import ROOT, Command, blocks, commands
 
 pytestmark = pytest.mark.simulated
 
-RUN_ELSEWHERE = ("campaigns.md", "plugins.md", "examples/leaders/README.md", "examples/patroni/README.md")
+RUN_ELSEWHERE = (
+    "3-reference/campaigns.md",
+    "2-other-uses/kafka-records.md",
+    "2-other-uses/extending.md",
+    "examples/leaders/README.md",
+    "examples/patroni/README.md",
+)
 """Pages whose own tests run their commands, as they do for console blocks. See also tests/integration/system."""
 ONLY_PARSED = {
     r"^(doctor|gc)\b": "it inspects or changes the whole machine",

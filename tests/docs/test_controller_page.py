@@ -6,7 +6,7 @@ import re
 import pytest
 from pages import ROOT, section
 
-TABLE = section(ROOT / "docs/controller.md", "Kafka's names")
+TABLE = section(ROOT / "docs/1-manual/3-controller.md", "Kafka's names")
 ROWS = [line.strip("| ").split(" | ") for line in TABLE.splitlines() if line.startswith("| ")][1:]
 SOURCE_ROOTS = ("pytest_kcontroller/controller", "pytest_kcontroller", "plugins/kcontroller_plugins")
 

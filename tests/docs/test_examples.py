@@ -116,4 +116,5 @@ def test_json_blocks_parse() -> None:
 
 @pytest.mark.slow
 def test_the_controller_guides_contract_passes(docs_project: Callable[..., Any]) -> None:
-    passed(docs_project(blocks(ROOT / "docs/guides/controller.md")).pytest(), 2)
+    files = [block for block in blocks(ROOT / "docs/2-other-uses/own-controller.md") if block.title]
+    passed(docs_project(files).pytest(), 2)

@@ -14,7 +14,7 @@ from pages import ROOT, blocks, commands
 
 from tests.tools.projects import install
 
-KAFKA_GUIDE = blocks(ROOT / "docs/guides/kafka.md")
+KAFKA_GUIDE = blocks(ROOT / "docs/2-other-uses/kafka-guide.md")
 WRITE = "            write_invoice(servers, invoices, order)\n"
 
 
@@ -22,10 +22,11 @@ WRITE = "            write_invoice(servers, invoices, order)\n"
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     """Except those that use a real server."""
     pages = (
-        ROOT / "docs/guides/fixtures.md",
-        ROOT / "docs/fixtures.md",
-        ROOT / "docs/kafka.md",
-        ROOT / "docs/nodes.md",
+        ROOT / "docs/1-manual/4-fixtures.md",
+        ROOT / "docs/3-reference/fixtures.md",
+        ROOT / "docs/3-reference/pytest.md",
+        ROOT / "docs/2-other-uses/kafka-records.md",
+        ROOT / "docs/3-reference/nodes.md",
     )
     examples = [block for block in of("python") if block.page in pages and "(zookeeper" not in block.text]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
@@ -33,7 +34,7 @@ def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
 
 
 def test_the_cluster_guide_prints_what_it_shows(docs_project: Callable[..., Any]) -> None:
-    assert walk_through(docs_project([]), ROOT / "docs/guides/cluster.md") == [1, 0]
+    assert walk_through(docs_project([]), ROOT / "docs/2-other-uses/cluster-tool.md") == [1, 0]
 
 
 @pytest.mark.slow
@@ -46,7 +47,7 @@ def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_projec
     (compare,) = (command for command in commands("kcontroller", GETTING_STARTED) if "compare" in command.words)
     ran = project.kcontroller(*compare.words[1:], "--seeds", "1")
     assert "1 of 1 pair compared" in ran.stdout, ran.stdout + ran.stderr
-    assert walk_through(project, ROOT / "docs/guides/campaigns.md") == [1, 0, 0]
+    assert walk_through(project, ROOT / "docs/1-manual/6-campaigns.md") == [1, 0, 0]
 
 
 @pytest.mark.parametrize("name", ["demote.py", "demote.toml"])
@@ -119,7 +120,9 @@ def fixed_billing() -> str:
 @pytest.mark.slow
 @pytest.mark.jvm
 def test_the_sasl_example_passes(docs_project):
-    examples = [block for block in blocks(ROOT / "docs/kafka.md") if block.title == "test_sasl.py"]
+    examples = [
+        block for block in blocks(ROOT / "docs/2-other-uses/kafka-releases.md") if block.title == "test_sasl.py"
+    ]
     passed(docs_project(examples).pytest("test_sasl.py"), tests=1)
 
 

@@ -17,16 +17,16 @@ from kcontroller_chaos.history import read_history
 from pytest_kcontroller.testing.selector_rules import POLICIES, RULES, STABLE
 from tests.tools.projects import install
 
-GUIDE = ROOT / "docs/guides/plugins.md"
+GUIDE = ROOT / "docs/1-manual/5-plugins.md"
 
 
 @pytest.mark.slow
 def test_the_reference_adds_every_kind_of_plugin(docs_project: Callable[..., Any]) -> None:
     """The project has only the page's files and the example selector, and no checkout."""
-    project = docs_project([*blocks(PLUGINS), *starter_files("demote.py")])
+    project = docs_project([*blocks(*PLUGINS), *starter_files("demote.py")])
     of_other_reasons = {STABLE, *(rule for rule, reason in POLICIES.items() if reason != "offline")}
     passed(project.pytest(), tests=4 + len(RULES.keys() - of_other_reasons))
-    for command in commands("kcontroller", PLUGINS):
+    for command in commands("kcontroller", ROOT / "docs/2-other-uses/extending.md"):
         ran = project.kcontroller(*command.words[1:])
         status = 1 if "--mutant" in command.words else 0
         assert ran.returncode == status, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
@@ -135,7 +135,7 @@ def test_the_report_shows_the_bug_in_the_guides_strategy(docs_project: Callable[
 @pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_the_guide_drains_a_broker_and_compares_two_plans(docs_project: Callable[..., Any]) -> None:
-    page = blocks(ROOT / "docs/guides/draining.md")
+    page = blocks(ROOT / "docs/2-other-uses/draining.md")
     project = docs_project(page)
     fewest, striped, comparison = [block for block in page if block.language == "console"]
     run_as_shown(project, fewest)

@@ -8,6 +8,7 @@ import inspect
 import json
 import re
 from collections.abc import Mapping
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -40,8 +41,8 @@ from pytest_kcontroller.stubs.requests import ReceivedRequest
 from pytest_kcontroller.testing import selector_rules, strategy_rules
 
 CATALOGUE = load_catalogue(installed=False)
-FAULTS, INVARIANTS, FIXTURES = (ROOT / f"docs/{name}.md" for name in ("faults", "invariants", "fixtures"))
-INSTALL, ZOOKEEPER = ROOT / "docs/install.md", ROOT / "docs/zookeeper.md"
+FAULTS, INVARIANTS, FIXTURES = (ROOT / f"docs/3-reference/{name}.md" for name in ("faults", "invariants", "fixtures"))
+ENVIRONMENT, ZOOKEEPER = ROOT / "docs/3-reference/environment.md", ROOT / "docs/2-other-uses/zookeeper-reference.md"
 
 
 def titled(page: object) -> list[str]:
@@ -67,8 +68,8 @@ def quoted(text: str) -> list[str]:
     return re.findall(r"`([^`]+)`", text)
 
 
-def test_the_install_page_compares_what_the_backends_declare() -> None:
-    table = rows(section(INSTALL, "Backend features"))
+def test_the_environment_page_compares_what_the_backends_declare() -> None:
+    table = rows(section(ENVIRONMENT, "Backend features"))
     assert table[""] == [f"`{name}`" for name in NAMES]
     features = {
         "Kafka clients can connect": capabilities.CLIENTS,
@@ -98,7 +99,7 @@ def environment_key(node: ast.AST) -> ast.expr | None:
     return None
 
 
-def test_the_install_page_lists_every_variable() -> None:
+def test_the_environment_page_lists_every_variable() -> None:
     """A variable counts if it has the project's prefix, or is read by a literal or by a module-level constant."""
     files = [
         file for top in ("pytest_kcontroller", "chaos", "plugins", "reports") for file in (ROOT / top).rglob("*.py")
@@ -114,19 +115,19 @@ def test_the_install_page_lists_every_variable() -> None:
     read |= {name for name in mentioned if name.startswith(("KC_", "KCONTROLLER_"))}
     assert {"KC_TIMEOUT_SCALE", "JAVA_HOME", "NO_COLOR"} <= read, "the search no longer finds the reads"
 
-    listed = {name for cell in rows(section(INSTALL, "Environment variables")) for name in quoted(cell)}
+    listed = {name for cell in rows(section(ENVIRONMENT, "Environment variables")) for name in quoted(cell)}
     assert read - listed == set()
     assert listed - mentioned == set()
 
 
-def test_the_install_page_has_real_options_and_the_default_release() -> None:
-    text = INSTALL.read_text()
+def test_the_environment_page_has_real_options_and_the_default_release() -> None:
+    text = ENVIRONMENT.read_text()
     assert set(re.findall(r"`(--kc-[\w-]+)`", text)) <= {option.flag for option in OPTIONS}
     assert rows(text)["`KCONTROLLER_KAFKA_RELEASE`"][0] == f"`{RELEASE}`"
 
 
 def test_service_page_lists_the_faults_that_apply_to_a_program(tmp_path: Path) -> None:
-    named = set(re.findall(r"`(\w+)`", section(ROOT / "docs/services.md", "Which faults")))
+    named = set(re.findall(r"`(\w+)`", section(ROOT / "docs/2-other-uses/service-nodes.md", "Which faults")))
     possible = {
         name.partition(":")[0] for name in CATALOGUE.fault_names if _is_for_a_program(name, tmp_path / "c.toml")
     }
@@ -149,30 +150,35 @@ def _is_for_a_program(name: str, file: Path) -> bool:
 
 def test_every_invariant_has_its_link_and_its_rules() -> None:
     names = sorted(plain_name(one.name) for one in CATALOGUE.invariants)
-    assert sorted(re.findall(r"invariant-details.md#([\w-]+)", section(INVARIANTS, "Built-in invariants"))) == names
-    assert titled(ROOT / "docs/invariant-details.md") == names
+    assert sorted(re.findall(r"`\]\(\S+/invariants.md#([\w-]+)", section(INVARIANTS, "Built-in invariants"))) == names
+    assert titled(ROOT / "docs/4-internals/invariants.md") == names
 
 
 def test_every_campaign_key_is_documented() -> None:
-    text = "".join((ROOT / f"docs/{name}.md").read_text() for name in ("campaigns", "faults", "invariants", "services"))
+    pages = [
+        ROOT / "docs/3-reference/campaigns.md",
+        FAULTS,
+        ROOT / "docs/2-other-uses/kafka-records.md",
+        *ROOT.glob("docs/2-other-uses/service-*.md"),
+    ]
+    text = "".join(page.read_text() for page in pages)
     keys = {key.name for one in campaign_sections(CATALOGUE) for key in one.keys}
     assert {key for key in keys if f"`{key}`" not in text} == set()
 
 
 def test_every_history_event_is_documented() -> None:
-    listed = rows((ROOT / "docs/api/history.md").read_text())
+    listed = rows((ROOT / "docs/4-internals/history.md").read_text())
     assert [kind.kind for kind in event_kinds() if f"`{kind.kind}`" not in listed] == []
 
 
 def test_the_formats_page_has_the_current_schema() -> None:
-    assert f"(#schema-versions) is **{SCHEMA}**" in (ROOT / "docs/formats.md").read_text()
+    assert f"(#schema-versions) is **{SCHEMA}**" in (ROOT / "docs/4-internals/formats.md").read_text()
 
 
 def test_no_heading_or_table_row_is_too_long_to_read() -> None:
-    """Link targets do not count. The API pages may list the many events that share a field."""
-    pages = [page for page in PAGES if page.parent.name != "api"]
-    prose = [re.sub(r"(?s)```.*?```", "", page.read_text()) for page in pages]
-    lines = [re.sub(r"\]\(.*?\)", "]", line) for text in prose for line in text.splitlines()]
+    """Link targets do not count. The page on history events may list the many events that share a field."""
+    pages = [page for page in PAGES if page.name != "history.md"]
+    lines = [re.sub(r"\]\(.*?\)", "]", line) for page in pages for line in prose(page).splitlines()]
     assert [line for line in lines if re.match(r"#+ .{80}|\| .{400}", line)] == []
 
 
@@ -197,19 +203,45 @@ def test_the_readme_reaches_every_page_except_those_that_need_the_site() -> None
         assert (page in reached) == (needs_site is None), page
 
 
-def test_the_plugin_guide_lists_every_hook() -> None:
-    listed = re.findall(r"`(kcontroller_\w+)\(", section(ROOT / "docs/guides/plugins.md", "Hooks"))
+def test_every_hook_is_listed() -> None:
+    listed = re.findall(r"`(kcontroller_\w+)\(", section(ROOT / "docs/2-other-uses/extending.md", "Hooks"))
     assert sorted(listed) == [name for name in dir(hookspecs) if name.startswith("kcontroller_")]
 
 
-def test_pages_that_the_code_names_exist() -> None:
-    folders = ("pytest_kcontroller", "chaos", "plugins", "reports", "benchmarks")
-    files = [
-        file for top in folders for file in (ROOT / top).rglob("*") if file.suffix in (".py", ".toml", ".j2", ".md")
-    ]
-    named = {name for file in files for name in re.findall(r"docs/[\w/-]+\.md", file.read_text())}
-    assert len(named) > 5
-    assert [name for name in named if not (ROOT / name).exists()] == []
+def prose(page: Path) -> str:
+    return re.sub(r"(?ms)^```.*?^```$", "", page.read_text("utf-8"))
+
+
+@cache
+def headings(page: Path) -> list[str]:
+    return re.findall(r"(?m)^#+ (.+)$", prose(page))
+
+
+def test_pages_and_sections_that_the_code_names_exist() -> None:
+    """A message or docstring names a section as `PAGE (Title)` or `(PAGE, Title)`."""
+    folders = ("pytest_kcontroller", "chaos", "plugins", "reports", "benchmarks", "docs")
+    suffixes = (".py", ".toml", ".j2", ".md", ".json", ".tmpl", ".yml")
+    files = [file for top in folders for file in (ROOT / top).rglob("*") if file.suffix in suffixes]
+    mention = re.compile(r'(docs/[\w/-]+\.md)(?:(?:, | \()"?([A-Z][\w ]+)"?\))?')
+    named = {found for file in (*files, *ROOT.glob("*.md")) for found in mention.findall(file.read_text("utf-8"))}
+    assert len([title for _, title in named if title]) > 5
+    assert [page for page, _ in named if not (ROOT / page).exists()] == []
+    assert [(page, title) for page, title in named if title and title not in headings(ROOT / page)] == []
+
+
+def resolves(page: Path, link: str) -> bool:
+    path, _, anchor = link.partition("#")
+    target = (page.parent / path).resolve() if path else page
+    if not anchor or not target.exists():
+        return target.exists()
+    return anchor in (re.sub(r"[^\w -]", "", title).lower().replace(" ", "-") for title in headings(target))
+
+
+def test_links_between_pages_resolve() -> None:
+    pages = {*PAGES, *ROOT.glob("*.md"), *ROOT.glob("[!.]*/README.md"), *ROOT.glob("tests/**/README.md")}
+    links = [(page, link) for page in pages for link in re.findall(r"\]\(([^:)\s]+)\)", prose(page))]
+    assert len(links) > 100
+    assert [(page, link) for page, link in links if not resolves(page, link)] == []
 
 
 def test_warnings_can_be_imported_from_the_documented_module() -> None:
@@ -221,10 +253,10 @@ def test_warnings_can_be_imported_from_the_documented_module() -> None:
 @pytest.mark.parametrize(
     ("page", "prefix", "kind"),
     [
-        ("fixtures", "", KCluster),
-        ("fixtures", "net.", Net),
-        ("zookeeper", "", TestZooKeeper),
-        ("services", "", KSystem),
+        ("3-reference/fixtures", "", KCluster),
+        ("3-reference/fixtures", "net.", Net),
+        ("2-other-uses/zookeeper-reference", "", TestZooKeeper),
+        ("2-other-uses/service-nodes", "", KSystem),
     ],
 )
 def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: type) -> None:
@@ -236,8 +268,8 @@ def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: ty
             assert re.search(rf"`{prefix}{name}\b", text), name
 
 
-def test_the_install_page_explains_where_java_and_zookeeper_come_from(monkeypatch: pytest.MonkeyPatch) -> None:
-    text = section(INSTALL, "Java and ZooKeeper")
+def test_the_environment_page_explains_where_java_and_zookeeper_come_from(monkeypatch: pytest.MonkeyPatch) -> None:
+    text = section(ENVIRONMENT, "Java and ZooKeeper")
     monkeypatch.setenv(java.JAVA_VARIABLE, "java")
     monkeypatch.setenv("JAVA_HOME", "home")
     whence = [word.removeprefix("$").removeprefix("package ") for _, word in java._candidates()]
@@ -254,7 +286,7 @@ def test_proxy_section_lists_every_member() -> None:
 
 
 def test_stub_brokers_section_lists_every_member() -> None:
-    text = section(FIXTURES, "`kc_stub_brokers`")
+    text = section(ROOT / "docs/2-other-uses/own-controller.md", "`kc_stub_brokers`")
     for kind in (KStub, KStubs, ReceivedRequest):
         for name, member in inspect.getmembers(kind):
             if is_current(kind, name) and name not in {*dir(Mapping), "topic_ids"} and not inspect.isclass(member):
@@ -263,7 +295,7 @@ def test_stub_brokers_section_lists_every_member() -> None:
 
 @pytest.mark.parametrize("kind", [KafkaRelease, ReleaseBroker])
 def test_releases_section_lists_every_member(kind: type) -> None:
-    text = section(ROOT / "docs/kafka.md", "`kafka_release`")
+    text = section(ROOT / "docs/2-other-uses/kafka-releases.md", "`kafka_release`")
     for name, _ in inspect.getmembers(kind):
         if not name.startswith("_"):
             assert f"`{name}`" in text or f"`{name}(" in text, name
@@ -284,7 +316,7 @@ def test_the_markers_arguments_and_the_expiry_modes_are_documented() -> None:
 )
 def test_the_schemas_are_published(source: str) -> None:
     name = source.rpartition("/")[2]
-    assert f"({name})" in (ROOT / "docs/formats.md").read_text()
+    assert f"(../{name})" in (ROOT / "docs/4-internals/formats.md").read_text()
 
 
 def keys_of(block: str) -> list[str]:
@@ -302,7 +334,7 @@ def test_the_formats_page_has_every_key_of_a_run(tmp_path: Path, monkeypatch: py
     (tmp_path / "quiet.toml").write_text('[campaign]\nname = "quiet"\nduration_s = 1\n')
     assert main(["campaign", "run", str(tmp_path / "quiet.toml"), "--backend", "sim", "--out", str(tmp_path)]) == 4
     (run,) = tmp_path.glob("quiet/*/run.json")
-    block = section(ROOT / "docs/formats.md", "run.json").partition("\n| ")[0]
+    block = section(ROOT / "docs/4-internals/formats.md", "run.json").partition("\n| ")[0]
     assert sorted(keys_of(block)) == sorted(json.loads(run.read_text()))
 
 
@@ -324,7 +356,7 @@ def test_the_architecture_names_seven_files_to_read() -> None:
 
 
 ARCHITECTURE, CONTRIBUTING = ROOT / "ARCHITECTURE.md", ROOT / "CONTRIBUTING.md"
-DEVELOPMENT = sorted((ROOT / "docs/development").glob("*.md"))
+DEVELOPMENT = [ROOT / "docs/development/adding.md", ROOT / "docs/development/maintaining.md"]
 PATH_ROOTS = (
     ROOT,
     ROOT / "pytest_kcontroller",
@@ -381,7 +413,7 @@ def imported() -> set[str]:
 
 def test_examples_import_only_public_modules() -> None:
     listed: list[str] = []
-    for cell in rows(section(ROOT / "docs/compatibility.md", "The public surface")):
+    for cell in rows(section(ROOT / "docs/3-reference/compatibility.md", "The public surface")):
         for name in quoted(cell):  # `.feed` is a sibling of the module before it
             listed.append(listed[-1].rpartition(".")[0] + name if name.startswith(".") else name)
     assert [
@@ -390,7 +422,7 @@ def test_examples_import_only_public_modules() -> None:
 
 
 def test_glossary_lists_every_backend() -> None:
-    (row,) = re.findall(r"^\| backend \|.*", (ROOT / "docs/glossary.md").read_text(), re.MULTILINE)
+    (row,) = re.findall(r"^\| backend \|.*", (ROOT / "docs/3-reference/glossary.md").read_text(), re.MULTILINE)
     assert re.findall(r"`(\w+)`", row) == list(NAMES)
 
 
@@ -398,13 +430,15 @@ def test_the_nodes_page_lists_the_mutants_that_need_sim() -> None:
     files = (ROOT / "chaos/campaigns/mutants").glob("*.toml")
     needing = {file.stem for file in files if load_campaign(file, CATALOGUE).crash_points}
     (listed,) = re.findall(
-        r"^.*, which only `--backend sim` can\.$", (ROOT / "docs/nodes.md").read_text(), re.MULTILINE
+        r"^.*, which only `--backend sim` can\.$", (ROOT / "docs/3-reference/nodes.md").read_text(), re.MULTILINE
     )
     assert set(re.findall(r"KAFKA-\d+", listed)) == needing
 
 
 def test_the_contract_rules_are_listed_with_their_kind() -> None:
-    rows = re.findall(r"^\| (`.+?) \| (safety|policy)", (ROOT / "docs/plugins.md").read_text("utf-8"), re.MULTILINE)
+    rows = re.findall(
+        r"^\| (`.+?) \| (safety|policy)", (ROOT / "docs/3-reference/plugin-checks.md").read_text("utf-8"), re.MULTILINE
+    )
     listed = {rule: kind for names, kind in rows for rule in re.findall(r"`(.+?)`", names)}
     policies = {*selector_rules.POLICIES, *strategy_rules.POLICIES}
     rules = {*selector_rules.RULES, *strategy_rules.RULES, *strategy_rules.BALANCE_RULES}

@@ -11,8 +11,8 @@ import pytest
 from examples import passed, without_numbers
 from pages import ROOT, Block, blocks
 
-GUIDE = ROOT / "docs/guides/service.md"
-REFERENCE = ROOT / "docs/services.md"
+GUIDE = ROOT / "docs/2-other-uses/service-guide.md"
+REFERENCE = ROOT / "docs/2-other-uses/service-nodes.md"
 FILES = [block for block in blocks(GUIDE) if block.title]
 CONSOLE = [block for block in blocks(GUIDE) if block.language == "console"]
 

@@ -13,13 +13,13 @@ from pages import ROOT, section
 from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, ReleaseBroker
 
 CALLED = {"`kafka_release`": (KafkaRelease, ReleaseBroker)}
-"""Maps a section of docs/kafka.md to the classes that it describes."""
+"""Maps a section of docs/2-other-uses/kafka-releases.md to the classes that it describes."""
 POSITIONAL = Parameter.POSITIONAL_OR_KEYWORD
 
 
 def signatures(title: str) -> Iterator[tuple[str, str, inspect.Signature]]:
     """Yields each signature's text, name and parsed form. Example calls are skipped."""
-    rows = re.findall(r"^\| (`.*?`) \|", section(ROOT / "docs/kafka.md", title), re.MULTILINE)
+    rows = re.findall(r"^\| (`.*?`) \|", section(ROOT / "docs/2-other-uses/kafka-releases.md", title), re.MULTILINE)
     for row in rows:
         for written, name, arguments in re.findall(r"`((\w+)\((.*?)\))`", row):
             try:

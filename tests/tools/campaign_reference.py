@@ -25,14 +25,16 @@ _IDS: dict[str, Any] = {"type": "array", "items": {"type": "integer", "minimum":
 SHARED_FAULT_KEYS = ("direction", "peer", "processes")
 """The parameters that many faults have. The docs describe them once."""
 _SHORT_HELP: Mapping[str, str] = {
-    "cluster.config": "[Kafka settings](nodes.md#kafka-settings) for the nodes",
-    "cluster.kafka_compat": "[Kafka 3.9 bugs](nodes.md#kafkas-own-bugs) that the nodes should reproduce",
-    "cluster.timed_invariants": "check the [timed invariants](invariants.md#timed-invariants); default: on sim only",
+    "cluster.config": "[Kafka settings](docs/3-reference/nodes.md#kafka-settings) for the nodes",
+    "cluster.kafka_compat": "[Kafka 3.9 bugs](docs/3-reference/nodes.md#kafkas-own-bugs) that the nodes should reproduce",
+    "cluster.timed_invariants": (
+        "check the [timed invariants](docs/3-reference/invariants.md#timed-invariants); default: on sim only"
+    ),
     "system.ready": "the [condition](#readiness) under which a node is ready",
     "faults.kind": "the fault to inject",
     "faults.target": "the [node to affect](#targets-and-triggers)",
     "faults.when": "a [trigger](#targets-and-triggers) to wait for instead of at_s",
-    "generator.faults": "[faults](faults.md) to choose from, as KIND or KIND:MODE",
+    "generator.faults": "[faults](docs/3-reference/faults.md) to choose from, as KIND or KIND:MODE",
     "generator.admin": "[admin actions](#admin-actions) to mix in; naming one twice, here or in faults, doubles its weight",
     "expected.faults": "matches only runs in which faults of all these kinds were applied",
 }
@@ -145,7 +147,9 @@ def actions_table() -> str:
     """Returns the table of admin actions, and that of their keys."""
     lines = ["| Action | Keys | Description |", "|---|---|---|"]
     for kind, action in ACTIONS.items():
-        summary = docstring_summary(action).replace("docs/nodes.md", "[Kafka settings](nodes.md#kafka-settings)")
+        summary = docstring_summary(action).replace(
+            "docs/3-reference/nodes.md", "[Kafka settings](docs/3-reference/nodes.md#kafka-settings)"
+        )
         lines.append(f"| `{kind}` | {_names(keys_of(kind))} | {summary} |")
     return "\n".join([*lines, "", _key_summary({kind: keys_of(kind) for kind in ACTIONS})])
 

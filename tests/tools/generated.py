@@ -11,6 +11,7 @@ A whole file is text from a function; a part of a page stands between two commen
 from __future__ import annotations
 
 import json
+import posixpath
 import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -58,7 +59,15 @@ class Generated:
 
     def applied(self, current: str) -> str:
         """The file as it should be, from the file as it is. Raises NoSuchPartError."""
-        return self.text() if self.part is None else with_part(current, self.part, self.text(), where=self.path)
+        if self.part is None:
+            return self.text()
+        return with_part(current, self.part, _with_relative_links(self.text(), self.path), where=self.path)
+
+
+def _with_relative_links(text: str, page: str) -> str:
+    """A generator's links start at the repository's root, so that it need not know its page."""
+    folder = posixpath.dirname(page)
+    return re.sub(r"(?<=\]\()docs/[^#)]+", lambda link: posixpath.relpath(link[0], folder), text)
 
 
 def with_part(page: str, part: str, text: str, *, where: str) -> str:
@@ -117,19 +126,19 @@ FILES = (
     Generated("docs/campaign.schema.json", _campaign_schema),
     Generated("reports/kcontroller_reports/summary.schema.json", _summary_schema),
     Generated("docs/summary.schema.json", _summary_schema),
-    Generated("docs/reports.md", _parquet_columns, part="parquet-columns"),
-    Generated("docs/campaigns.md", campaign_reference.actions_table, part="admin-actions"),
-    Generated("docs/invariants.md", campaign_reference.invariants_table, part="znode-invariants"),
-    Generated("docs/services.md", campaign_reference.placeholders_table, part="placeholders"),
-    Generated("docs/kafka.md", broker.defaults_table, part="kafka-defaults"),
-    Generated("docs/nodes.md", kafka_config.docs_table, part="kafka-settings"),
-    Generated("docs/nodes.md", controller_tables.selectors_table, part="stock-selectors"),
+    Generated("docs/3-reference/report-tables.md", _parquet_columns, part="parquet-columns"),
+    Generated("docs/3-reference/campaigns.md", campaign_reference.actions_table, part="admin-actions"),
+    Generated("docs/2-other-uses/service-invariants.md", campaign_reference.invariants_table, part="znode-invariants"),
+    Generated("docs/2-other-uses/service-nodes.md", campaign_reference.placeholders_table, part="placeholders"),
+    Generated("docs/2-other-uses/kafka-releases.md", broker.defaults_table, part="kafka-defaults"),
+    Generated("docs/3-reference/nodes.md", kafka_config.docs_table, part="kafka-settings"),
+    Generated("docs/3-reference/nodes.md", controller_tables.selectors_table, part="stock-selectors"),
     *(Generated(f"docs/{page}.md", text, part) for page, part, text in reference_tables.parts()),
-    Generated("docs/api/history.md", history_tables.docs_tables, part="history-kinds"),
-    Generated("docs/protocols.md", _served_versions, part="versions"),
-    Generated("docs/protocols.md", deliberate.docs_table, part="controller-differences"),
-    Generated("docs/kafka.md", releases.docs_table, part="releases"),
-    Generated("docs/protocols.md", controller_tables.events_table, part="controller-events"),
+    Generated("docs/4-internals/history.md", history_tables.docs_tables, part="history-kinds"),
+    Generated("docs/4-internals/protocols.md", _served_versions, part="versions"),
+    Generated("docs/4-internals/protocols.md", deliberate.docs_table, part="controller-differences"),
+    Generated("docs/2-other-uses/kafka-releases.md", releases.docs_table, part="releases"),
+    Generated("docs/4-internals/protocols.md", controller_tables.events_table, part="controller-events"),
     Generated("docs/images/partition-states.svg", state_diagrams.partition_machine),
     Generated("docs/images/replica-states.svg", state_diagrams.replica_machine),
     Generated("benchmarks/README.md", fault_table.table, part="faults-seen"),

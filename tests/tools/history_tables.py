@@ -1,4 +1,4 @@
-"""Generates the event tables of docs/api/history.md from the event classes."""
+"""Generates the event tables of docs/4-internals/history.md from the event classes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Draws the picture in docs/guides/service.md from a run that violated `one-believer`.
+"""Draws the picture in docs/2-other-uses/service-guide.md from a run that violated `one-believer`.
 
 The picture is the report's timeline, with the page's colours inlined so that the SVG is self-contained.
 """

@@ -2,7 +2,7 @@
 
 Run it with `python -m tests.tools.manual_types`. A block with a title is a file of that name, and the other blocks of
 a page form one module. Each line keeps the number that it has on the page. Parameters that name a fixture get the
-type that the table in docs/fixtures.md recommends.
+type that the table in docs/3-reference/fixtures.md recommends.
 """
 
 from __future__ import annotations
@@ -21,17 +21,19 @@ SETTINGS = {"pythonVersion": "3.11", "useLibraryCodeForTypes": False, "reportMis
 """Packages without type information, such as kazoo, have the type `Any`."""
 UNPINNED = ("confluent_kafka", "kafka")
 """These clients also have the type `Any`, so that a new release of one cannot fail the check."""
-EDITS = ("docs/guides/cluster.md", "docs/guides/plugins.md", "docs/guides/service.md")
+EDITS = ("docs/2-other-uses/cluster-tool.md", "docs/1-manual/5-plugins.md", "docs/2-other-uses/service-guide.md")
 """On these pages, a block without a new title is a fragment that changes an earlier file."""
 RELAXED = {
-    "docs/guides/hunting.md": "reportOptionalMemberAccess=false, reportOptionalOperand=false, reportArgumentType=false",
+    "docs/2-other-uses/hunting.md": (
+        "reportOptionalMemberAccess=false, reportOptionalOperand=false, reportArgumentType=false"
+    ),
 }
 """The tests on this page use a hunt's violation and a run's directory, which can be None, without a check."""
 
 
 def fixture_types() -> dict[str, str]:
     """Fixture name -> annotation, from the table of fixtures."""
-    table = (ROOT / "docs/fixtures.md").read_text().partition("| Fixture | Type |")[2].partition("\n\n")[0]
+    table = (ROOT / "docs/3-reference/fixtures.md").read_text().partition("| Fixture | Type |")[2].partition("\n\n")[0]
     types: dict[str, str] = {}
     for row in table.splitlines()[2:]:
         names, classes = (re.findall(r"`(\w+)`", cell) for cell in row.split("|")[1:3])

@@ -10,11 +10,11 @@ from kcontroller_reports import schemas
 
 _KEY = {
     "campaign seed run directory": "Identify the run",
-    "setup": "Its [setup](#setups), with the commit",
+    "setup": "Its [setup](docs/3-reference/reports.md#setups), with the commit",
 }
 _TABLES = {
     "runs": {
-        "verdict": "The [verdict](verdicts.md)",
+        "verdict": "The [verdict](docs/1-manual/7-verdicts.md)",
         " ".join(schemas.PARTS): "The verdict of each part",
         " ".join(f"{part}_count {part}_of" for part in schemas.PARTS): "Each part's count and total",
         "notes detail damage": "Remarks, why parts failed, and problems with files",
@@ -36,7 +36,7 @@ _TABLES = {
         "status why evidence": "Its last step, why it failed, and its effect as JSON",
         "asked_us applied_us observed_us healed_us": "Run time of each step",
         "start_us effect_us controller_us published_us answered_us recovery_us": (
-            "Steps and duration of the [recovery](figures.md#recovery-time)"
+            "Steps and duration of the [recovery](docs/4-internals/figures.md#recovery-time)"
         ),
         "recovered": "`yes`, `no` or `nothing to recover`",
     },

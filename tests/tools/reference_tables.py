@@ -31,14 +31,14 @@ COMMANDS = (
     "up", "campaign run", "hunt", "compare", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc",
     "rebalance", "conform", "runner",
 )  # fmt: skip
-MAIN_COMMANDS = ("campaign run", "report", "plugins check")
+MAIN_COMMANDS = ("campaign run", "plugins check")
 """The page describes the options of these commands. For the others it only names them, and `--help` describes them."""
 FORMER_FLAGS = ("--plays",)
 """Only the compatibility page lists these."""
 SECTIONS = {
-    "campaigns": "campaign cluster topics generator expected",
-    "faults": "faults",
-    "services": "system",
+    "3-reference/campaigns": "campaign cluster topics generator expected",
+    "3-reference/faults": "faults",
+    "2-other-uses/service-nodes": "system",
 }
 """Maps a page to the campaign sections whose keys it lists."""
 FAULT_GROUPS = {
@@ -52,47 +52,51 @@ FAULT_GROUPS = {
 }
 """The index of the faults. It lists any other fault under "Other"."""
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
-    ("fixtures", "inspect"): [
+    ("3-reference/fixtures", "inspect"): [
         (KCluster, "", "controller controller_epoch nodes controllers racks"),
         (KCluster, "", "leader describe bootstrap_servers zk zookeeper session_timeout_ms"),
         (KCluster, "", "metrics history directory"),
         (Net, "net.", "cut_off is_whole is_cut is_slow"),
     ],
-    ("fixtures", "topics"): [
+    ("3-reference/fixtures", "topics"): [
         (KCluster, "", "create_topic add_partitions delete_topic reassign cancel_reassignment elect_preferred"),
         (KCluster, "", "elect_unclean set_config"),
     ],
-    ("fixtures", "records"): [(KCluster, "", "produce consume wait_for_group track")],
-    ("fixtures", "break"): [
+    ("2-other-uses/kafka-records", "records"): [(KCluster, "", "produce consume wait_for_group track")],
+    ("3-reference/fixtures", "break"): [
         (KCluster, "", "kill stop restart pause resume add_node expire_session"),
         (Net, "net.", "cut slow reset heal"),
         (KCluster, "", "restore"),
     ],
-    ("fixtures", "wait"): [
+    ("3-reference/fixtures", "wait"): [
         (KCluster, "", "wait_for_controller wait_until_online wait_until_known wait_until_converged"),
         (KCluster, "", "wait_until sleep check"),
     ],
-    ("fixtures", "chaos"): [
+    ("3-reference/fixtures", "chaos"): [
         (Chaos, "chaos.", "inject fault heal_all"),
         (InjectedFault, "fault.", "observed heal"),
         (KHistory, "khistory.", "of rows events"),
     ],
-    ("zookeeper", "zookeeper"): [(TestZooKeeper, "", "client connect_string server addresses session_ids expire")],
-    ("zookeeper", "ensemble"): [(TestZooKeeper, "", "modes kill restart pause resume")],
-    ("zookeeper", "peers"): [(TestZooKeeper, "", "lag isolate rejoin")],
-    ("zookeeper", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
-    ("services", "system"): [
+    ("2-other-uses/zookeeper-reference", "zookeeper"): [
+        (TestZooKeeper, "", "client connect_string server addresses session_ids expire")
+    ],
+    ("2-other-uses/zookeeper-reference", "ensemble"): [(TestZooKeeper, "", "modes kill restart pause resume")],
+    ("2-other-uses/zookeeper-reference", "peers"): [(TestZooKeeper, "", "lag isolate rejoin")],
+    ("2-other-uses/zookeeper-reference", "proxy"): [
+        (ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")
+    ],
+    ("2-other-uses/service-nodes", "system"): [
         (KSystem, "", "running address owner wait_for_owner messages wait_for_message expire_session wait_until_ready"),
         (KSystem, "", "check session_timeout_ms history workload client_figures"),
     ],
 }
 """Maps a page and table to its rows: a class, the prefix that a test writes, and member names."""
 FORMATS = (
-    ("api/history", "transactions", "kcontroller_chaos.history.transactions"),
-    ("api/history", "run-keys", "kcontroller_chaos.history.rundir"),
-    ("api/history", "operations", "kcontroller_chaos.history.operations"),
-    ("formats", "recordings", "kcontroller_chaos.conformance.recordings"),
-    ("cli", "view-file", "pytest_kcontroller.cli.catalogues.view_file"),
+    ("4-internals/history", "transactions", "kcontroller_chaos.history.transactions"),
+    ("4-internals/history", "run-keys", "kcontroller_chaos.history.rundir"),
+    ("4-internals/history", "operations", "kcontroller_chaos.history.operations"),
+    ("4-internals/formats", "recordings", "kcontroller_chaos.conformance.recordings"),
+    ("3-reference/cli", "view-file", "pytest_kcontroller.cli.catalogues.view_file"),
 )
 """The page and the part that show a format, and the module whose docstring defines it."""
 
@@ -101,34 +105,38 @@ def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
     """Yields the page name, the part name and the text function of each generated part."""
     for (page, name), groups in MEMBERS.items():
         yield page, f"members-{name}", partial(_members, groups)
-    yield "fixtures", "options", _pytest_options
-    yield "cli", "shared-options", _shared_options_table
+    yield "3-reference/pytest", "options", _pytest_options
+    yield "3-reference/cli", "shared-options", _shared_options_table
     for command in COMMANDS:
-        yield "cli", f"options-of-{command.replace(' ', '-')}", partial(_command_options, command)
+        yield "3-reference/cli", f"options-of-{command.replace(' ', '-')}", partial(_command_options, command)
     catalogue = load_catalogue(installed=False)
     for page, names in SECTIONS.items():
         for name in names.split():
             yield page, f"keys-{name}", partial(campaign_reference.section_table, catalogue, name)
-    yield "campaigns", "keys-thresholds", partial(_thresholds, catalogue)
+    yield "3-reference/campaigns", "keys-thresholds", partial(_thresholds, catalogue)
     yield (
-        "campaigns",
+        "2-other-uses/kafka-records",
         "keys-clients",
         partial(campaign_reference.workloads_table, catalogue, "produce", "consume", "probe", "admin_client"),
     )
-    yield "services", "keys-command", partial(campaign_reference.workloads_table, catalogue, "command")
+    yield (
+        "2-other-uses/service-workloads",
+        "keys-command",
+        partial(campaign_reference.workloads_table, catalogue, "command"),
+    )
     kinds = list(catalogue.kinds.values())
-    yield "faults", "index", partial(_fault_index, kinds)
-    yield "faults", "shared-keys", partial(campaign_reference.shared_parameters_table, catalogue)
-    yield "faults", "backends", partial(_fault_backends, kinds)
+    yield "3-reference/faults", "index", partial(_fault_index, kinds)
+    yield "3-reference/faults", "shared-keys", partial(campaign_reference.shared_parameters_table, catalogue)
+    yield "3-reference/faults", "backends", partial(_fault_backends, kinds)
     for kind in kinds:
-        yield "faults", f"fault-{kind.name}", partial(_fault, catalogue, kind)
-    yield "invariants", "index", partial(_invariant_index, catalogue.invariants)
-    yield "invariant-details", "invariants", partial(_invariant_rules, catalogue.invariants)
-    yield "compatibility", "former-invariants", _former_invariants
-    yield "plugins", "effects", _effects
-    yield "api/internals", "seams", _seams
+        yield "3-reference/faults", f"fault-{kind.name}", partial(_fault, catalogue, kind)
+    yield "3-reference/invariants", "index", partial(_invariant_index, catalogue.invariants)
+    yield "4-internals/invariants", "invariants", partial(_invariant_rules, catalogue.invariants)
+    yield "3-reference/compatibility", "former-invariants", _former_invariants
+    yield "2-other-uses/extending", "effects", _effects
+    yield "4-internals/seams", "seams", _seams
     for page, part, module in FORMATS:
-        yield page, part, partial(_format, page, module)
+        yield page, part, partial(_format, module)
 
 
 def _table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -146,9 +154,9 @@ def _first_sentence(text: str | None) -> str:
     return _with_links(re.split(r"(?<=[^.]\.) ", paragraph)[0].removesuffix("."))
 
 
-def _with_links(text: str, page: str = "") -> str:
-    """Links the pages that `text` names, for use on `page`."""
-    return re.sub(r"docs/([\w/-]+)\.md", rf"[\1]({'../' * page.count('/')}\1.md)", text)
+def _with_links(text: str) -> str:
+    """Links the pages that `text` names."""
+    return re.sub(r"docs/[\w-]+/(?:\d-)?([\w-]+)\.md", r"[\1](\g<0>)", text)
 
 
 def _members(groups: Iterable[tuple[type, str, str]]) -> str:
@@ -280,9 +288,9 @@ def _paragraphs(declared: type) -> list[str]:
     return _with_links(inspect.getdoc(inspect.getmodule(declared)) or "").split("\n\n")
 
 
-def _format(page: str, module: str) -> str:
+def _format(module: str) -> str:
     """Returns a module's docstring without its summary."""
-    return _with_links(inspect.getdoc(importlib.import_module(module)) or "", page).partition("\n\n")[2]
+    return _with_links(inspect.getdoc(importlib.import_module(module)) or "").partition("\n\n")[2]
 
 
 def _invariant_index(invariants: Iterable[Invariant]) -> str:
@@ -292,7 +300,7 @@ def _invariant_index(invariants: Iterable[Invariant]) -> str:
         marks = {"timed": invariant.timed, "records": invariant.needs_records, "requests": invariant.needs_audit}
         kind = ", ".join([invariant.kind, *filter(marks.get, marks)])
         name = plain_name(invariant.name)
-        links.setdefault(kind, []).append(f"[`{name}`](invariant-details.md#{name})")
+        links.setdefault(kind, []).append(f"[`{name}`](docs/4-internals/invariants.md#{name})")
     kinds = sorted(links, key=lambda kind: (not kind.startswith("safety"), kind))
     return "\n".join(f"- **{kind.capitalize()}:** {', '.join(sorted(links[kind]))}" for kind in kinds)
 

@@ -14,7 +14,7 @@ from tests.tools.wine import running_wine
 
 pytestmark = [pytest.mark.slow, pytest.mark.simulated, pytest.mark.timeout(scaled(600))]
 
-GETTING_STARTED = ROOT / "docs/index.md"
+GETTING_STARTED = ROOT / "docs/1-manual/1-getting-started.md"
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""The `execute_plan` admin action, which executes a reassignment plan in batches (docs/campaigns.md)."""
+"""The `execute_plan` admin action, which executes a reassignment plan in batches (docs/3-reference/campaigns.md)."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ SAME_SETTING = 0.5
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetConfig(AdminAction):
-    """Changes a topic config, or a dynamic setting of all brokers. docs/nodes.md lists them."""
+    """Changes a topic config, or a dynamic setting of all brokers. docs/3-reference/nodes.md lists them."""
 
     kind = "set_config"
     needs_topic = True

@@ -108,13 +108,13 @@ class Action:
 
     @property
     def entry(self) -> dict[str, Any]:
-        """The action's line in schedule.jsonl (docs/formats.md)."""
+        """The action's line in schedule.jsonl (docs/4-internals/formats.md)."""
         return {key: getattr(self, ATTRIBUTE_OF_KEY.get(key, key)) for key in _ENTRY}
 
     @classmethod
     def of_entry(cls, entry: Mapping[str, Any], catalogue: Catalogue) -> Action:
         """Parses a schedule.jsonl entry. Raises UsageError if it is invalid or names an unknown fault or action."""
-        _SHAPE.read(entry, hint="correct the line (docs/formats.md)")
+        _SHAPE.read(entry, hint="correct the line (docs/4-internals/formats.md)")
         for name, points in (("when", POINTS), ("until", ())):
             if (trigger := entry.get(name)) is not None and not _is_trigger(trigger, points):
                 raise UsageError(f"unknown trigger {json.dumps(trigger)} in `{name}`", hint=nearest(trigger, TRIGGERS))

@@ -1,4 +1,4 @@
-"""Finds the entries of a campaign file that no seed could run or measure (docs/campaigns.md).
+"""Finds the entries of a campaign file that no seed could run or measure (docs/4-internals/scheduling.md).
 
 Seeds combine the options of `[vary]`, so an entry is accepted if the file or any option has what it needs. Whatever a
 plugin's workload, a plugin's fault or a user's client might do counts as possible.

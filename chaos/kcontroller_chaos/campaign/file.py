@@ -1,6 +1,6 @@
 """Loads a campaign file into an immutable `Campaign`. The whole file is validated before anything runs.
 
-docs/campaigns.md lists the encodings and the size limits.
+docs/3-reference/campaigns.md lists the encodings and the size limits.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Generates faults and admin actions from the seed. Times come from one random stream, and each action has its own.
 
-docs/campaigns.md (How actions are generated) has the rules. Episodes are built in replication_episodes.py and
+docs/4-internals/scheduling.md (How actions are generated) has the rules. Episodes are built in replication_episodes.py and
 operation_episodes.py.
 """
 

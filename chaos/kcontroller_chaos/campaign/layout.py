@@ -1,6 +1,6 @@
 """Reads a cluster's topics and replicas from the output of `kafka-topics.sh --describe`, or from reassignment JSON.
 
-docs/campaigns.md (Layout files) lists what is reproduced, and what is an error.
+docs/3-reference/campaigns.md (Layout files) lists what is reproduced, and what is an error.
 """
 
 from __future__ import annotations

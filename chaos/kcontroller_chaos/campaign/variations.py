@@ -1,6 +1,6 @@
 """`[vary.GROUP.OPTION]`: parts of a campaign that differ by seed. A seed merges one option of each group into the file.
 
-docs/campaigns.md (Vary the cluster by seed) has the rules for choosing and merging.
+docs/3-reference/campaigns.md (Vary the cluster by seed) has the rules for choosing and merging.
 """
 
 from __future__ import annotations

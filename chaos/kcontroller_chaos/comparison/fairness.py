@@ -1,6 +1,6 @@
 """Withholds the wins that a variant owes to doing less work, or that do not last.
 
-docs/figures.md (Comparisons) defines the conclusions.
+docs/4-internals/figures.md (Comparisons) defines the conclusions.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
-"""Compares paired values with a permutation test on their mean difference (docs/guides/comparing.md).
+"""Compares paired values with a permutation test on their mean difference (docs/2-other-uses/comparing.md).
 
 Figures are discrete, skewed and often tied. A t test then raises too many false alarms, and the median difference is 0
 whenever most pairs tie. The permutation test needs only that interchangeable variants win each pair equally often.
 
-docs/figures.md states the test, its error rate and its assumptions.
+docs/4-internals/figures.md states the test, its error rate and its assumptions.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Writes and reads comparison.json (docs/guides/comparing.md)."""
+"""Writes and reads comparison.json (docs/2-other-uses/comparing.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Finds where one run of a pair did less of the campaign's work than the other (docs/figures.md, Comparisons)."""
+"""Finds where one run of a pair did less of the campaign's work than the other.
+
+See docs/4-internals/figures.md (Comparisons).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the violations that only repeat a known failure under another name (docs/verdict-details.md).
+"""Finds the violations that only repeat a known failure under another name (docs/4-internals/verdicts.md).
 
 analysis/consequences.py has the possible causes of each violation, and the defects that it shows directly.
 """

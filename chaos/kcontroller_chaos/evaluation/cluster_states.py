@@ -1,4 +1,4 @@
-"""Derives the states that the cluster was in when each fault was injected (docs/reports.md, Coverage)."""
+"""Derives the states that the cluster was in when each fault was injected (docs/3-reference/reports.md, Coverage)."""
 
 from __future__ import annotations
 

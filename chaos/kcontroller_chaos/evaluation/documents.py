@@ -1,4 +1,4 @@
-"""The types of verdicts.json and timeline.json. docs/formats.md describes the files.
+"""The types of verdicts.json and timeline.json. docs/4-internals/formats.md describes the files.
 
 A document that was read from a file holds plain strings in place of `Outcome` members, so compare verdicts with `==`.
 Times are microseconds since the start of the run. A `to_us` of None means until the end of the run.

@@ -1,4 +1,4 @@
-"""Lists the figures of a run, and measures those of a Kafka cluster (docs/figures.md)."""
+"""Lists the figures of a run, and measures those of a Kafka cluster (docs/4-internals/figures.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Measures the balance that a run leaves behind, from ZooKeeper's log up to `run.ended` (docs/figures.md)."""
+"""Measures the balance that a run leaves behind, from ZooKeeper's log up to `run.ended` (docs/4-internals/figures.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Finds what the host did to a run, and which violations that can explain (docs/verdicts.md, Trouble of the host)."""
+"""Finds what the host did to a run, and which violations that can explain.
+
+See docs/4-internals/verdicts.md (Trouble of the host).
+"""
 
 from __future__ import annotations
 

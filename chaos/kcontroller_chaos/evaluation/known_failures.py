@@ -24,7 +24,9 @@ def mark_known(
     history: History | None = None,
     invariants: Sequence[Invariant] = (),
 ) -> None:
-    """Sets `unexpected`, `expected`, `lapsed`, `did_not_come` and each violation's `known` (see docs/formats.md).
+    """Sets `unexpected`, `expected`, `lapsed`, `did_not_come` and each violation's `known`.
+
+    See docs/4-internals/formats.md.
 
     `run` is run.json. A known failure applies if every kind of fault that it names was applied, and if it had not expired on
     the day of the run. `shortfall` explains why too few invariants were exercised; known violations do not hide that.

@@ -1,4 +1,4 @@
-"""Decides each of the five parts of a verdict (docs/verdicts.md). outcome.py combines them."""
+"""Decides each of the five parts of a verdict (docs/4-internals/verdicts.md). outcome.py combines them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Extracts faults, controller elections and recovery times from a finished history (docs/figures.md, Recovery time)."""
+"""Extracts faults, controller elections and recovery times from a finished history.
+
+See docs/4-internals/figures.md (Recovery time).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the time in which a recovery waited for a node that was down (docs/figures.md, Overlapping faults)."""
+"""Finds the time in which a recovery waited for a node that was down (docs/4-internals/figures.md, Overlapping faults)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The figures of a user's service: failovers, client writes and respawns (docs/figures.md)."""
+"""The figures of a user's service: failovers, client writes and respawns (docs/4-internals/figures.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Computes the five-part verdict of a run (docs/verdicts.md). The run directory is enough, even that of a killed run."""
+"""Computes the five-part verdict of a run (docs/1-manual/7-verdicts.md).
+
+The run directory is enough, even that of a killed run.
+"""
 
 from __future__ import annotations
 

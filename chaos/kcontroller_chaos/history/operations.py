@@ -1,4 +1,4 @@
-"""The client operations of a run: `operations.jsonl`, with one line per step (docs/formats.md).
+"""The client operations of a run: `operations.jsonl`, with one line per step (docs/4-internals/formats.md).
 
 As in Jepsen, an operation is an `invoke` step and then at most one completion with the same `id`.
 
@@ -171,7 +171,7 @@ class OperationsFile:
                     if step is None and not line.endswith(b"\n"):
                         return
                     if problem := operation_problem(step):
-                        hint = "restore the file, or correct the line (docs/formats.md)"
+                        hint = "restore the file, or correct the line (docs/4-internals/formats.md)"
                         raise UsageError(f"invalid operation: {problem}", where=f"{self.path}:{number}", hint=hint)
                     yield cast(Operation, step)
         except FileNotFoundError:

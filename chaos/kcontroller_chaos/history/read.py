@@ -48,7 +48,7 @@ class History:
         object.__setattr__(self, "events", tuple(map(with_codes, self.events)))  # for events that a test built
 
     def operations(self) -> Iterator[Operation]:
-        """Yields the steps of the client operations in order, without loading them all (docs/formats.md).
+        """Yields the steps of the client operations in order, without loading them all (docs/4-internals/formats.md).
 
         Raises UsageError, naming the file and line, if a step is damaged.
         """

@@ -1,6 +1,6 @@
 """Run directories, which stay readable even if the writing process is killed.
 
-These keys of run.json (docs/formats.md) need an explanation:
+These keys of run.json (docs/4-internals/formats.md) need an explanation:
 
 - `selectors`, `assignment`: the plugins used, after command-line overrides.
 - `plugin_versions`: for each third-party plugin: distribution and version, else `__version__`, else the file's SHA-256.
@@ -60,7 +60,7 @@ class RunDirectory:
         """Creates `out/<campaign>/<run-id>/` with the campaign file `text` and a run.json whose verdict is `unknown`.
 
         History times count from `times`, which defaults to `start`. `facts` are further keys of run.json
-        (docs/formats.md).
+        (docs/4-internals/formats.md).
         """
         document = new_run_document(campaign, seed, start, backend=backend, times=times, **facts)
         run = cls.reserve(out, document)

@@ -1,4 +1,4 @@
-"""Shard summaries: gzipped JSON lines that stand for the directories of passing runs (docs/formats.md)."""
+"""Shard summaries: gzipped JSON lines that stand for the directories of passing runs (docs/4-internals/formats.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The schema number of stored runs, and the upgrade of older runs to the current format (docs/formats.md).
+"""The schema number of stored runs, and the upgrade of older runs to the current format (docs/4-internals/formats.md).
 
 This is the only module that knows older formats. Readers call it, and everything else sees the current format. Files are
 upgraded in memory and never rewritten.

@@ -73,7 +73,10 @@ class Invariant(ABC):
     needs_controllers: ClassVar[bool] = False
     """Whether the invariant applies only to a cluster with `controllers`. Other runs do not list it."""
     timed: ClassVar[bool] = False
-    """Whether the invariant has deadlines (docs/invariants.md). Runs with timed invariants off do not list it."""
+    """Whether the invariant has deadlines (docs/3-reference/invariants.md).
+
+    Runs with timed invariants off do not list it.
+    """
 
     @abstractmethod
     def check(self, history: History) -> Verdict:
@@ -190,7 +193,7 @@ def _problem(verdict: Any) -> str | None:
 
 
 def _witness_problem(witness: Any) -> str | None:
-    """Describes how a witness departs from docs/formats.md, or returns None."""
+    """Describes how a witness departs from docs/4-internals/formats.md, or returns None."""
     if not isinstance(witness, Mapping):
         return f"the witness {_format(witness)}, which is not a mapping"
     t_us = witness.get("t_us")

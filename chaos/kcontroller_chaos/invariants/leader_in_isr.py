@@ -4,7 +4,8 @@ A replica that is removed from the assignment may leave the ISR in a later write
 
 A new leader must also have been in the previous ISR, unless the config or a request allowed an unclean election. That is
 checked in campaigns on the built-in nodes. A test's clients can send requests that are not recorded, and the default
-differs between Kafka's releases. The rules for lost records (docs/invariants.md) define when an election was allowed.
+differs between Kafka's releases. The rules for lost records (docs/2-other-uses/kafka-records.md) define when an
+election was allowed.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """No built-in node loops without progress. On `sim`, such a run stops early, and the verdict names the loop.
 
 A loop is a step that never returns, or a task, request or ZooKeeper operation that repeats far faster than any timer, and
-more often than faults and clients explain. See Livelocks in docs/invariants.md.
+more often than faults and clients explain. See Livelocks in docs/4-internals/invariants.md.
 """
 
 from __future__ import annotations

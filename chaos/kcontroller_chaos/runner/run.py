@@ -72,7 +72,7 @@ class Options:
     zookeeper_image: str | None = None
     """If set, ZooKeeper runs in a container from this image."""
     backend: str = backends.DEFAULT
-    """The name of the backend (docs/install.md)."""
+    """The name of the backend (docs/1-manual/2-install.md)."""
     kafka_release: str | None = None
     """The release or source of Kafka brokers. Overrides the campaign's. Backends without such brokers ignore it."""
     controllers: int | None = None
@@ -190,7 +190,7 @@ def _check_mutant(plugins: Plugins, name: str | None, where: str) -> None:
     try:
         check_applies(mutant)
     except MutantDoesNotApplyError as error:
-        raise UsageError(str(error), where=where, hint="docs/api/internals.md lists the seams") from None
+        raise UsageError(str(error), where=where, hint="docs/4-internals/seams.md lists the seams") from None
 
 
 def _check_noop(campaign: Campaign, noops: str, where: str) -> None:

@@ -1,4 +1,4 @@
-"""Workloads: clients that use the cluster while the faults run (docs/campaigns.md).
+"""Workloads: clients that use the cluster while the faults run (docs/2-other-uses/kafka-records.md).
 
 The built-in workloads register through the same hook as plugins. Public: `Workload`, `Process`, `Invocation`,
 `parameter`.

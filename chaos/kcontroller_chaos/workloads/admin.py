@@ -1,4 +1,7 @@
-"""The `admin_client` workload, which manages one topic after another and sends invalid requests (docs/campaigns.md)."""
+"""The `admin_client` workload, which manages one topic after another and sends invalid requests.
+
+See docs/2-other-uses/kafka-records.md.
+"""
 
 from __future__ import annotations
 

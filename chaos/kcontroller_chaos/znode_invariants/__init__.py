@@ -77,7 +77,7 @@ _SECONDS = {"ms": 0.001, "s": 1.0, "min": 60.0}
 def one_owner(path: str) -> tuple[ZnodeInvariant, ...]:
     """At most one session owns the znode in ZooKeeper's log, and at most one node claims it in the program's output.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("one_owner", path=path)
 
@@ -85,7 +85,7 @@ def one_owner(path: str) -> tuple[ZnodeInvariant, ...]:
 def only_owner_writes(path: str, written_path: str) -> tuple[ZnodeInvariant, ...]:
     """Only the session that owns `path` writes the znodes that match `written_path`.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("only_owner_writes", path=path, written_path=written_path)
 
@@ -93,7 +93,7 @@ def only_owner_writes(path: str, written_path: str) -> tuple[ZnodeInvariant, ...
 def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant, ...]:
     """The integer in the znode never decreases. If the data is a JSON object, `field` names the integer.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("value_never_decreases", path=path, field=field)
 
@@ -101,7 +101,7 @@ def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant
 def ephemeral_back_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
     """A new session recreates an ephemeral znode after its session ends. `within` is "5s", "500ms" or seconds.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("ephemeral_back_within", path=path, within_s=_seconds(within))
 
@@ -109,7 +109,7 @@ def ephemeral_back_within(path: str, within: str | float) -> tuple[ZnodeInvarian
 def owned_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, ...]:
     """At the end of the run, some session owns the znode and, if the program prints claims, its node claims it.
 
-    At least `count` matches of a pattern must have a leader. The rules are in docs/invariants.md.
+    At least `count` matches of a pattern must have a leader. The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("owned_after_healing", path=path, count=count)
 
@@ -117,7 +117,7 @@ def owned_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, .
 def exists_after_healing(path: str, *, count: int = 1, max_count: int = 0) -> tuple[ZnodeInvariant, ...]:
     """At the end of the run, at least `count` znodes match `path`, and at most `max_count` unless that is 0.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("exists_after_healing", path=path, count=count, max_count=max_count)
 
@@ -125,7 +125,7 @@ def exists_after_healing(path: str, *, count: int = 1, max_count: int = 0) -> tu
 def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
     """Every write that a workload saw acknowledged is in its final read.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("no_lost_writes")
 
@@ -133,7 +133,7 @@ def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
 def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...]:
     """At most one node accepts writes at a time. A node accepts them throughout if it acknowledges two in `max_gap`.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("one_writer", max_gap_s=_seconds(max_gap, "max_gap"))
 
@@ -141,7 +141,7 @@ def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...
 def failover_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
     """Another node leads in time after the owner of the znode is stopped or loses it. `within` is "5s" or seconds.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("failover_within", path=path, within_s=_seconds(within))
 
@@ -149,7 +149,7 @@ def failover_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...
 def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
     """A leader that loses ZooKeeper or the znode stops claiming it, and stops acknowledging writes, in time.
 
-    The rules are in docs/invariants.md.
+    The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("steps_down_within", path=path, within_s=_seconds(within))
 

@@ -3,7 +3,7 @@
 To add a request, write its module, list it in HANDLERS and add its two schemas to wire/schemas. Requests that are
 controller events are in controller/requests instead.
 
-docs/protocols.md lists the supported versions and the differences from Kafka.
+docs/4-internals/protocols.md lists the supported versions and the differences from Kafka.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The files of a partition, named as in Kafka. This format is under the compatibility promise (docs/protocols.md)."""
+"""The files of a partition, named as in Kafka.
+
+This format is under the compatibility promise (docs/4-internals/protocols.md).
+"""
 
 from __future__ import annotations
 

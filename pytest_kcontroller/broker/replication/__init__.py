@@ -11,5 +11,5 @@ A partition is idle on a broker until it has a log there. An idle partition has 
     settings   the static Kafka settings
     handlers/  one module per request
 
-docs/protocols.md describes the protocol.
+docs/4-internals/protocols.md describes the protocol.
 """

@@ -26,7 +26,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "name", metavar="NAME", help="a leader selector, or NAME:KEY=VALUE,...; kcontroller selectors lists them"
     )
     parser.add_argument(
-        "view", metavar="VIEW.json", help="file or JSON text that describes the partition and brokers (docs/cli.md)"
+        "view",
+        metavar="VIEW.json",
+        help="file or JSON text that describes the partition and brokers (docs/3-reference/cli.md)",
     )
     parser.add_argument("--reason", default="offline", help="election reason (default: %(default)s)")
     arguments.add_plugin(parser)

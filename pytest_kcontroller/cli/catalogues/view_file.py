@@ -55,7 +55,7 @@ from pytest_kcontroller.model.shapes import (
 )
 from pytest_kcontroller.model.text_files import parse_json, read_text
 
-_HINT = "docs/cli.md lists the keys of a view file"
+_HINT = "docs/3-reference/cli.md lists the keys of a view file"
 _Count = Annotated[int, integer(0)]
 _CountOrNone = Annotated[int, integer(-1)]
 """-1 stands for none."""
@@ -95,7 +95,10 @@ class _ViewFile:
 
 
 def load_view(path: Path, reason: ElectionReason = ElectionReason.OFFLINE) -> PartitionView:
-    """Returns the view that a selector gets for a view file (docs/cli.md). Raises UsageError naming the invalid key."""
+    """Returns the view that a selector gets for a view file (docs/3-reference/cli.md).
+
+    Raises UsageError naming the invalid key.
+    """
     with file_kinds.expecting(path, "a view file (JSON)"):
         return parse_view(read_text(path), path, reason)
 

@@ -1,6 +1,6 @@
 """Derives the phase of each simulated node's life from the history and from ZooKeeper's log.
 
-docs/faults.md defines the steps and phases. sim/crash_points.py counts them.
+docs/4-internals/scheduling.md defines the steps and phases. sim/crash_points.py counts them.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ class SelectorFailure(NamedTuple):
 
 
 def encode_view(view: PartitionView) -> str:
-    """Returns the JSON of a view file (docs/cli.md)."""
+    """Returns the JSON of a view file (docs/3-reference/cli.md)."""
     table = view.brokers
     brokers = sorted({*table.brokers, *table.racks, *table.leader_counts})
     document: dict[str, object] = {

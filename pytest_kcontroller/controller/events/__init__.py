@@ -2,5 +2,5 @@
 
 `event` has the base classes. `watches` and `responses` map ZooKeeper watches and broker responses to events.
 
-An event skips znode content that it cannot use, and continues with everything else (docs/protocols.md).
+An event skips znode content that it cannot use, and continues with everything else (docs/4-internals/protocols.md).
 """

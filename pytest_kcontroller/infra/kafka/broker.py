@@ -87,7 +87,7 @@ def internal_topic_settings(brokers: int, config: Mapping[str, str]) -> dict[str
 
 
 def defaults_table() -> str:
-    """Returns the Markdown table of docs/kafka.md."""
+    """Returns the Markdown table of docs/2-other-uses/kafka-releases.md."""
     fitted = [
         (name, f"{with_one} with one broker, {with_two} with two", str(with_more), "Fits a small cluster")
         for name, (with_one, with_two, with_more) in _FITTED

@@ -9,5 +9,5 @@
     bodies           decodes JSON as Go does
     api              the HTTP API; `python -m pytest_kcontroller.infra.toxiproxy --port 0`
 
-docs/toxiproxy.md lists the toxics, the options and the differences from Shopify's server.
+docs/3-reference/toxiproxy.md lists the toxics, the options and the differences from Shopify's server.
 """

@@ -4,5 +4,5 @@ Traffic flows from the program through a toxiproxy proxy (which has the faults) 
 sessions) to ZooKeeper. Faults are verified with probes on both sides of the proxy (verification.py) and with
 ZooKeeper's four-letter words.
 
-docs/zookeeper.md lists the evidence of each fault.
+docs/2-other-uses/zookeeper-reference.md lists the evidence of each fault.
 """

@@ -3,7 +3,7 @@
 A program that was given a server's address, or read it from the ensemble's configuration, is unaffected by faults on
 the proxies. The test would then pass without testing anything.
 
-docs/zookeeper.md lists what counts as a bypass.
+docs/2-other-uses/zookeeper-reference.md lists what counts as a bypass.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ MAX_CHECKS = 20
 """ZooKeeper may list a connection briefly after it closed, so a suspected bypass is checked this many times."""
 RECHECK_S = 0.05
 """The pause between those checks."""
-HINT = "give the program only zk_proxy.connect_string; see 'zk_proxy' in docs/zookeeper.md"
+HINT = "give the program only zk_proxy.connect_string; see 'zk_proxy' in docs/2-other-uses/zookeeper-reference.md"
 
 
 @dataclass(slots=True)

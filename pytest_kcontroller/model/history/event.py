@@ -1,7 +1,7 @@
 """The base classes of history events, the registry of kinds, and their JSON encoding.
 
 A kind is a subclass of HistoryEvent decorated with `@event` and named after the kind: `leader.elected` is
-LeaderElected. The class is the only definition of its kind: writers and readers use it, and docs/api/history.md is
+LeaderElected. The class is the only definition of its kind: writers and readers use it, and docs/4-internals/history.md is
 generated from it.
 """
 
@@ -52,7 +52,7 @@ class Rank(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class About:
-    """The description of a field for docs/api/history.md, with its unit if it is a number."""
+    """The description of a field for docs/4-internals/history.md, with its unit if it is a number."""
 
     meaning: str
     unit: str = ""
@@ -76,7 +76,7 @@ NO_FOCUS = Focus({})
 
 @with_former_names
 class HistoryEvent:
-    """Base class of history events. docs/api/history.md lists every `kind` with its fields in order."""
+    """Base class of history events. docs/4-internals/history.md lists every `kind` with its fields in order."""
 
     __slots__ = ()
     kind: ClassVar[str]

@@ -1,4 +1,4 @@
-"""Field types that several event kinds share, with their descriptions for docs/api/history.md."""
+"""Field types that several event kinds share, with their descriptions for docs/4-internals/history.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Events that are recorded only if the timed invariants are on (docs/invariants.md)."""
+"""Events that are recorded only if the timed invariants are on (docs/3-reference/invariants.md)."""
 
 from __future__ import annotations
 

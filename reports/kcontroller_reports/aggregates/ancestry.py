@@ -1,4 +1,4 @@
-"""Which revisions descend from which, and which one was tested last (docs/trends.md, Branches and ancestry).
+"""Which revisions descend from which, and which one was tested last (docs/4-internals/trends.md, Branches and ancestry).
 
 A set of revisions is a bit mask, so that the ancestors of thousands of commits fit in memory.
 """

@@ -1,4 +1,4 @@
-"""Decides which runs continue each other's history (docs/trends.md, Configurations).
+"""Decides which runs continue each other's history (docs/4-internals/trends.md, Configurations).
 
 A *command* is a campaign file with certain flags. If an edit of the file changed a command's setup, all its
 runs are one configuration. The configuration of any other run is its `setup_key`.

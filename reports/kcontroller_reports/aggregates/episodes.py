@@ -1,6 +1,7 @@
 """The episodes of a failure: its first bad and last good commit, and whether it is fixed.
 
-docs/trends.md (Failures over time) defines the evidence, a *reliable* seed, and rules 1 and 2, which end an episode.
+docs/4-internals/trends.md (Failures over time) defines the evidence, a *reliable* seed, and rules 1 and 2, which end an
+episode.
 """
 
 from __future__ import annotations

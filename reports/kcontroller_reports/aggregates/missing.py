@@ -1,6 +1,6 @@
 """Finds the planned runs that neither the report nor the store has.
 
-docs/trends.md (Missing runs) defines a *job*, a *batch* and *skipped* runs.
+docs/4-internals/trends.md (Missing runs) defines a *job*, a *batch* and *skipped* runs.
 """
 
 from __future__ import annotations

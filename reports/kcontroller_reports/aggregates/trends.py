@@ -1,4 +1,4 @@
-"""Trends of recovery time and unavailability by revision, and the rule that flags a change (docs/trends.md)."""
+"""Trends of recovery time and unavailability by revision, and the rule that flags a change (docs/4-internals/trends.md)."""
 
 from __future__ import annotations
 

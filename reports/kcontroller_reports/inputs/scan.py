@@ -1,4 +1,7 @@
-"""Examines local inputs in this process, without Spark. A run directory is one that has a run.json (docs/formats.md)."""
+"""Examines local inputs in this process, without Spark.
+
+A run directory is one that has a run.json (docs/4-internals/formats.md).
+"""
 
 from __future__ import annotations
 

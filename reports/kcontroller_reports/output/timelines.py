@@ -1,4 +1,6 @@
-"""Reads a run's timeline.json (docs/formats.md) for plotting. Invalid content gives a message, never an exception.
+"""Reads a run's timeline.json (docs/4-internals/formats.md) for plotting.
+
+Invalid content gives a message, never an exception.
 
 Only the runs that the page shows are read. No figure in a report depends on this file.
 """

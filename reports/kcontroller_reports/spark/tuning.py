@@ -1,6 +1,6 @@
 """Spark's settings: those for start-up, and those that depend on the number of runs, which is known only later.
 
-docs/reports.md lists the values.
+docs/2-other-uses/spark.md lists the values.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ from tests.docs.pages import ROOT, blocks
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
-STARTER = {block.title: block.text for block in blocks(ROOT / "docs/index.md")}
+STARTER = {block.title: block.text for block in blocks(ROOT / "docs/1-manual/1-getting-started.md")}
 STRICT = ("-o", "kc_strict_plugins=true", "-o", "kc_strict_policies=true")
 ON_SIM = """
 import pytest

@@ -45,7 +45,7 @@ HELD = {"verdict": "held", "detail": ""}
 
 @dataclasses.dataclass(frozen=True)
 class FakeRun:
-    """A run directory in the format of docs/formats.md. By default it is a plain run that held."""
+    """A run directory in the format of docs/4-internals/formats.md. By default it is a plain run that held."""
 
     root: Path
     seed: int

@@ -128,7 +128,7 @@ def test_a_stored_failure_keeps_the_page_red_but_changes_no_verdict(reports):
 
 def test_the_query_of_the_manual_spans_commits(spark, reports):
     tables = reports["broken"].page.parent / "tables"
-    (query,) = (block for block in blocks(ROOT / "docs/reports.md") if block.language == "python")
+    (query,) = (block for block in blocks(ROOT / "docs/3-reference/report-tables.md") if block.language == "python")
     names = {}
     exec(query.text, names)
 

@@ -149,7 +149,9 @@ class Tags(HTMLParser):
 def test_setup_fields_match_documentation(report_dir: Path) -> None:
     page = "".join(Tags((report_dir / "report.html").read_text(encoding="utf-8")).texts)
     (text_found,) = re.findall("never combine runs that differ in (.+): each such setup", page)
-    documented = (Path(__file__).parents[3] / "docs" / "reports.md").read_text(encoding="utf-8").replace("`", "")
+    documented = (
+        (Path(__file__).parents[3] / "docs/3-reference/reports.md").read_text(encoding="utf-8").replace("`", "")
+    )
     assert f"several: {text_found.replace(' or ', ', ')}. No figure" in documented.replace("*", "")
 
 

@@ -96,7 +96,8 @@ def _entries_of(path: str) -> Iterator[str]:
 
 @cache
 def _documented() -> frozenset[str]:
-    text = "\n".join(page.read_text() for page in (ROOT / "README.md", *(ROOT / "docs").glob("*.md")))
+    pages = [ROOT / "README.md", *(ROOT / "docs").glob("[123]-*/*.md")]  # the internals promise no member
+    text = "\n".join(page.read_text() for page in pages)
     return frozenset(re.findall(r"[`.](\w+)", text))
 
 

@@ -1,4 +1,4 @@
-"""The pinned public surface (docs/compatibility.md), and the command that adds to it.
+"""The pinned public surface (docs/3-reference/compatibility.md), and the command that adds to it.
 
     python -m tests.tools.public_surface.snapshot
 
@@ -50,7 +50,9 @@ def extend(path: Path = SNAPSHOT) -> int:
     """Adds what is new, and returns the number of added lines. Exits without writing if a pinned line is broken."""
     pinned = set(read(path))
     if problems := broken(sorted(pinned)):
-        sys.exit("\n".join(["not written: restore these, or add an alias (docs/compatibility.md)", *problems]))
+        sys.exit(
+            "\n".join(["not written: restore these, or add an alias (docs/3-reference/compatibility.md)", *problems])
+        )
     lines = pinned | facts() | {PYTHON + entry for entry in python_api.entries()}
     path.write_text(HEADER + "".join(f"{line}\n" for line in sorted(lines)))
     return len(lines - pinned)

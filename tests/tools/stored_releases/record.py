@@ -3,7 +3,8 @@
     python -m tests.tools.stored_releases.record 0.5.0
     python -m tests.tools.stored_releases.record 0.1.0 docs/mutants.md    # only this campaign file or page, again
 
-The commit comes from the table in docs/compatibility.md. The release runs with the dependencies of this environment.
+The commit comes from the table in docs/3-reference/compatibility.md. The release runs with the dependencies of this
+environment.
 Commands are changed to use the `sim` backend and few seeds. A violation that a generated schedule found is stored as a
 run to replay, because a later release may generate another schedule from the seed. A campaign file that an earlier
 release had with the same contents is not recorded again.

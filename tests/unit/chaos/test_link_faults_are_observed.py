@@ -179,7 +179,7 @@ def possible(fault_class: type[Fault], given: Mapping[str, Any]) -> Fault | None
     except ValueError:
         return None
     if name_of(fault_class) == "latency:zookeeper" and given["delay_ms"] + given["jitter_ms"] > MAX_HANDSHAKE_DELAY_MS:
-        return None  # accepted, but only the sim backend's ZooKeeper waits this long (docs/faults.md)
+        return None  # accepted, but only the sim backend's ZooKeeper waits this long (docs/3-reference/faults.md)
     return fault if check_placement(fault, AT) is None else None
 
 

@@ -1,4 +1,4 @@
-"""docs/cli.md documents every command with an example, and a docstring every key of a view file."""
+"""docs/3-reference/cli.md documents every command with an example, and a docstring every key of a view file."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pytest_kcontroller import cli
 from pytest_kcontroller.cli.catalogues import view_file
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = (DOCS / "cli.md").read_text()
+PAGE = (DOCS / "3-reference/cli.md").read_text()
 
 
 def names(parser: argparse.ArgumentParser) -> Iterator[str]:

@@ -21,7 +21,7 @@ from pytest_kcontroller.seams import Mutant, installed
 from tests.tools.public_surface.facts import json_output
 from tests.tools.public_surface.python_api import resolve
 
-PAGES = [Path(__file__).parents[3] / "docs" / name for name in ("compatibility.md", "api/internals.md")]
+PAGES = [Path(__file__).parents[3] / "docs" / name for name in ("3-reference/compatibility.md", "4-internals/seams.md")]
 
 
 @pytest.mark.parametrize(("former", "current"), [*aliases.MODULES.items(), *aliases.NAMES.items()])

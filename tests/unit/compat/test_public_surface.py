@@ -13,7 +13,7 @@ from tests.tools.public_surface import python_api, snapshot
 def test_nothing_public_is_removed_or_changed_incompatibly():
     pinned = snapshot.read()
     assert len(pinned) > 3000
-    assert snapshot.broken(pinned) == [], "restore these, or add an alias (docs/compatibility.md)"
+    assert snapshot.broken(pinned) == [], "restore these, or add an alias (docs/3-reference/compatibility.md)"
 
 
 @pytest.mark.parametrize("name", python_api.MODULES)
@@ -24,7 +24,7 @@ def test_a_public_module_lists_its_names(name):
 
 
 def test_the_documented_modules_are_the_pinned_ones():
-    page = (python_api.ROOT / "docs/compatibility.md").read_text()
+    page = (python_api.ROOT / "docs/3-reference/compatibility.md").read_text()
     table = page.partition("| Module | Contents |")[2].partition("\n\n")[0]
     documented = {f"{model.__name__}.{name}" for name in model.__all__}
     for cell in re.findall(r"(?m)^\| (`.*?) \|", table):

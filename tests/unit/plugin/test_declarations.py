@@ -162,5 +162,5 @@ def test_known_variables_and_those_of_other_programs_get_no_note():
 
 
 def test_every_documented_variable_is_known():
-    manual = (Path(__file__).parents[3] / "docs/install.md").read_text()
+    manual = (Path(__file__).parents[3] / "docs/3-reference/environment.md").read_text()
     assert set(re.findall(r"\bKC(?:ONTROLLER)?_[A-Z_]+", manual)) == {*KNOWN, *INTERNAL}

@@ -94,7 +94,7 @@ def test_format_1_is_pinned_and_documented(tmp_path: Path) -> None:
     with SummaryWriter(tmp_path / f"a{SUFFIX}") as summary:
         summary.add(line["directory"], line["run"], line["verdicts"])
     assert gzip.decompress(summary.path.read_bytes()).decode() == FORMAT_1
-    assert FORMAT_1 in (Path(__file__).parents[3] / "docs/formats.md").read_text()
+    assert FORMAT_1 in (Path(__file__).parents[3] / "docs/4-internals/formats.md").read_text()
 
 
 def test_interrupted_writer_keeps_its_runs(tmp_path: Path) -> None:

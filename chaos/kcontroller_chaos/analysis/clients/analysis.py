@@ -1,6 +1,6 @@
 """Runs the checks of a data workload once, and sums them up for the record invariants and figures.
 
-The result is the key `records` of verdicts.json, whose counts are listed in docs/api/history.md.
+The result is the key `records` of verdicts.json, whose counts are listed in docs/4-internals/history.md.
 """
 
 from __future__ import annotations

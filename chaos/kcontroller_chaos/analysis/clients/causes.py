@@ -3,7 +3,7 @@
 Only ZooKeeper's log, the settings, the clients' operations and the faults' declared effects are used, so the same rules
 apply to Apache Kafka's brokers.
 
-The causes and their limits are under Lost records in docs/invariants.md.
+The causes and their limits are under Lost records in docs/2-other-uses/kafka-records.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Which records a fault with the effect `DataLoss` can have destroyed on one replica.
 
-With the scope `unflushed`, a record is safe once the broker must have flushed it (docs/invariants.md, Records).
+With the scope `unflushed`, a record is safe once the broker must have flushed it (docs/2-other-uses/kafka-records.md).
 """
 
 from __future__ import annotations

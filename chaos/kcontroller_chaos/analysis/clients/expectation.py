@@ -1,4 +1,7 @@
-"""One entry of a `command` workload's `expect`: which messages must arrive in a topic (docs/services.md)."""
+"""One entry of a `command` workload's `expect`: which messages must arrive in a topic.
+
+See docs/2-other-uses/service-workloads.md.
+"""
 
 from __future__ import annotations
 

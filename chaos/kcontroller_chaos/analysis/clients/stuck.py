@@ -1,4 +1,4 @@
-"""Finds the outages of a user's clients that no successful write ended (docs/figures.md)."""
+"""Finds the outages of a user's clients that no successful write ended (docs/4-internals/figures.md)."""
 
 from __future__ import annotations
 

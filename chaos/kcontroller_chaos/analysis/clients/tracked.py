@@ -1,4 +1,7 @@
-"""Finds and explains what is wrong with the messages of a topic that a test tracks (docs/kafka.md, Check records)."""
+"""Finds and explains what is wrong with the messages of a topic that a test tracks.
+
+See docs/2-other-uses/kafka-records.md (Check records).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""When a node or a link could work, and which fault prevented it otherwise (docs/deadlines.md).
+"""When a node or a link could work, and which fault prevented it otherwise (docs/4-internals/deadlines.md).
 
 `impairments` translates the effects of faults into periods in which one part does not work, and `model` turns those into
 stretches of healthy time, with the allowances of analysis/tolerances.py. `cluster` combines them for built-in nodes, and

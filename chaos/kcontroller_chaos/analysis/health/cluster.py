@@ -3,7 +3,7 @@
 Nothing here depends on what a controller reports about its own progress, so a stuck controller cannot excuse itself.
 The one exception is its wait for log ends, which counts only for a limited time.
 
-docs/deadlines.md defines *connected*, *healthy* and *reachable*, and what each fault excuses.
+docs/4-internals/deadlines.md defines *connected*, *healthy* and *reachable*, and what each fault excuses.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""When the host stalled. That time does not count towards a deadline (docs/verdicts.md, Trouble of the host)."""
+"""When the host stalled. That time does not count towards a deadline (docs/4-internals/verdicts.md, Trouble of the host)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The switch of the timed invariants, and the bound that a run records for them (docs/deadlines.md, The bound)."""
+"""The switch of the timed invariants, and the bound that a run records for them.
+
+See docs/4-internals/deadlines.md (The bound).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds loops by counting, so a seed always gives the same finding (docs/invariants.md, Livelocks)."""
+"""Finds loops by counting, so a seed always gives the same finding (docs/4-internals/invariants.md, Livelocks)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Validates the entries of a `command` workload's key `expect` (docs/services.md)."""
+"""Validates the entries of a `command` workload's key `expect` (docs/2-other-uses/service-workloads.md)."""
 
 from __future__ import annotations
 

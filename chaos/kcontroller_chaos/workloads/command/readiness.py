@@ -1,4 +1,7 @@
-"""Waits until a client meets its `ready`, with the checks of a service's nodes (docs/services.md, Readiness)."""
+"""Waits until a client meets its `ready`, with the checks of a service's nodes.
+
+See docs/2-other-uses/service-nodes.md (Readiness).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Validates the `produce`, `consume` and `expect` steps of a Kafka client (docs/services.md)."""
+"""Validates the `produce`, `consume` and `expect` steps of a Kafka client (docs/2-other-uses/service-workloads.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parses and validates one line of a client's stdout (docs/services.md)."""
+"""Parses and validates one line of a client's stdout (docs/2-other-uses/service-workloads.md)."""
 
 from __future__ import annotations
 

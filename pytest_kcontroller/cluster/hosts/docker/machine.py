@@ -178,7 +178,7 @@ class ContainerMachine(_InContainer):
         if spec.builtin and "the plugin " in log:
             return (
                 f"a container has only the files and variables that you name with {setting}, "
-                'as in "policy.json env:ZONE" (docs/guides/plugins.md, Settings)'
+                'as in "policy.json env:ZONE" (docs/3-reference/plugins.md, Settings)'
             )
         return ""
 

@@ -12,7 +12,7 @@ from the target itself or from a client goes straight to the listen address.
 A connection that its process has already closed has no known source. It is delivered only while no link to the target
 has a fault, so that it cannot pass a cut.
 
-docs/services.md describes dropped connections and the differences from a real network.
+docs/2-other-uses/service-nodes.md describes dropped connections and the differences from a real network.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 A connection whose two ends are attributed to the link's ends is proof, and fails the fault. Anything less is a note. On
 this machine, a closed connection has no process any more, so one that opens and closes between two polls is only a note.
 
-docs/services.md lists what counts as a bypass, and docs/verdict-details.md what goes unnoticed.
+docs/2-other-uses/service-nodes.md lists what counts as a bypass, and docs/4-internals/verdicts.md what goes unnoticed.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The lifecycle of a node that consists of several processes: the main process and everything that it starts.
 
-docs/services.md describes faults on the main process alone, and commands that daemonize.
+docs/2-other-uses/service-nodes.md describes faults on the main process alone, and commands that daemonize.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Checks whether a node that runs a user's program is ready (docs/services.md, Readiness)."""
+"""Checks whether a node that runs a user's program is ready (docs/2-other-uses/service-nodes.md, Readiness)."""
 
 from __future__ import annotations
 

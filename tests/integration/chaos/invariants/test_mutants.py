@@ -160,7 +160,7 @@ def test_a_mutant_that_does_not_apply_fails_before_anything_starts(tmp_path: Pat
 
 
 def test_kafkas_own_bugs_are_documented() -> None:
-    page = (CAMPAIGNS.parents[1] / "docs" / "nodes.md").read_text()
+    page = (CAMPAIGNS.parents[1] / "docs/3-reference/nodes.md").read_text()
     section = page.partition("## Kafka's own bugs")[2].partition("\n#")[0]
     for mutant in MUTANTS.values():
         assert (f"`{mutant.name}`" in section) == mutant.in_kafka
@@ -192,7 +192,7 @@ def test_the_command_shows_the_campaign_and_trigger_of_every_mutant(capsys: pyte
 
 
 def test_the_page_shows_the_output_of_the_command(capsys: pytest.CaptureFixture[str]) -> None:
-    page = (CAMPAIGNS.parents[1] / "docs" / "nodes.md").read_text()
+    page = (CAMPAIGNS.parents[1] / "docs/3-reference/nodes.md").read_text()
     assert main(["mutants", "KAFKA-5083"]) == 0
     entry = capsys.readouterr().out.partition("\n\n")[0]
     assert f"$ kcontroller mutants KAFKA-5083\n{entry}\n...\n" in page

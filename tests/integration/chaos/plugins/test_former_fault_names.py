@@ -1,4 +1,4 @@
-"""A plugin that overrides the former names of `Fault` still takes effect (docs/compatibility.md)."""
+"""A plugin that overrides the former names of `Fault` still takes effect (docs/3-reference/compatibility.md)."""
 
 from __future__ import annotations
 

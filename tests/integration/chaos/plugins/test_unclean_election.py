@@ -1,4 +1,4 @@
-"""The results of docs/guides/comparing.md, on one simulated seed."""
+"""The results of docs/2-other-uses/comparing.md, on one simulated seed."""
 
 from __future__ import annotations
 

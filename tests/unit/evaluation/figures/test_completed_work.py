@@ -1,4 +1,4 @@
-"""The work that `compare` counts for a run (docs/figures.md, Unequal work in a comparison)."""
+"""The work that `compare` counts for a run (docs/4-internals/figures.md, Unequal work in a comparison)."""
 
 import pytest
 

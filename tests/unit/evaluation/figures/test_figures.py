@@ -1,4 +1,4 @@
-"""The figures of small histories, against values that follow from the definitions in docs/figures.md."""
+"""The figures of small histories, against values that follow from the definitions in docs/4-internals/figures.md."""
 
 from __future__ import annotations
 

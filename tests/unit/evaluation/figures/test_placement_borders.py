@@ -1,4 +1,7 @@
-"""What the figures of leaders and replicas count (docs/figures.md). Node 1 leads the only partition until 60 s."""
+"""What the figures of leaders and replicas count (docs/4-internals/figures.md).
+
+Node 1 leads the only partition until 60 s.
+"""
 
 import pytest
 

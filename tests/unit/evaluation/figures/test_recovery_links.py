@@ -1,4 +1,4 @@
-"""Which partitions and latencies change the wait of a recovery (docs/figures.md, Overlapping faults)."""
+"""Which partitions and latencies change the wait of a recovery (docs/4-internals/figures.md, Overlapping faults)."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Where a recovery begins and ends, and which fault it belongs to (docs/figures.md, Recovery time)."""
+"""Where a recovery begins and ends, and which fault it belongs to (docs/4-internals/figures.md, Recovery time)."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Which fault explains the exit before a respawn (docs/figures.md, Respawns). The session timeout is 1 s."""
+"""Which fault explains the exit before a respawn (docs/4-internals/figures.md, Respawns). The session timeout is 1 s."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Failovers, client writes and respawns of small histories, against the definitions in docs/figures.md."""
+"""Failovers, client writes and respawns of small histories, against the definitions in docs/4-internals/figures.md."""
 
 from __future__ import annotations
 

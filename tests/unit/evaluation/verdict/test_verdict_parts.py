@@ -1,4 +1,4 @@
-"""The five parts of a verdict, and how they combine (docs/verdicts.md)."""
+"""The five parts of a verdict, and how they combine (docs/4-internals/verdicts.md)."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Which records a power failure at 50 s can destroy (docs/invariants.md)."""
+"""Which records a power failure at 50 s can destroy (docs/2-other-uses/kafka-records.md)."""
 
 import pytest
 

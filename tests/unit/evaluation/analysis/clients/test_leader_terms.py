@@ -1,4 +1,4 @@
-"""Which missing records the leaders of a partition explain (docs/invariants.md, Lost records)."""
+"""Which missing records the leaders of a partition explain (docs/2-other-uses/kafka-records.md, Lost records)."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""How long producers were not served, and their timeline (docs/figures.md)."""
+"""How long producers were not served, and their timeline (docs/4-internals/figures.md)."""
 
 from kcontroller_chaos.analysis.clients.availability import Availability, client_spans
 from kcontroller_chaos.analysis.clients.stuck import LastOutage

@@ -1,4 +1,4 @@
-"""What the reads of a service's clients show about their writes (docs/figures.md)."""
+"""What the reads of a service's clients show about their writes (docs/4-internals/figures.md)."""
 
 from kcontroller_chaos.analysis.clients.read_anomalies import (
     DUPLICATED,

@@ -1,4 +1,4 @@
-"""Clients that do not recover, against the rules in docs/figures.md. The clients are stopped at 60 s."""
+"""Clients that do not recover, against the rules in docs/4-internals/figures.md. The clients are stopped at 60 s."""
 
 from __future__ import annotations
 

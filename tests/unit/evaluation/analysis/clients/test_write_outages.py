@@ -1,4 +1,4 @@
-"""How long the clients of a service waited for an acknowledgement (docs/figures.md)."""
+"""How long the clients of a service waited for an acknowledgement (docs/4-internals/figures.md)."""
 
 from kcontroller_chaos.analysis.clients.write_availability import write_availability
 from tests.tools.histories.cluster_zxids import engine

@@ -1,4 +1,4 @@
-"""Which work of a cluster a fault suspends, and when (docs/deadlines.md). Node 0 of three is the controller."""
+"""Which work of a cluster a fault suspends, and when (docs/4-internals/deadlines.md). Node 0 of three is the controller."""
 
 from dataclasses import replace
 from itertools import permutations

@@ -1,4 +1,4 @@
-"""The bound and the settings that a run records for its checks (docs/deadlines.md, The bound)."""
+"""The bound and the settings that a run records for its checks (docs/4-internals/deadlines.md, The bound)."""
 
 import pytest
 

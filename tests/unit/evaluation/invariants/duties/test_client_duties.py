@@ -1,4 +1,4 @@
-"""Which missed deadlines the operations of clients reveal (docs/deadlines.md, Due work). The bound is 1 s."""
+"""Which missed deadlines the operations of clients reveal (docs/4-internals/deadlines.md, Due work). The bound is 1 s."""
 
 import pytest
 

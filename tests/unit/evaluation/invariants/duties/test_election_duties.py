@@ -1,4 +1,7 @@
-"""Which deadlines a controller misses if it omits an election (docs/deadlines.md, Due work). The bound is 1 s."""
+"""Which deadlines a controller misses if it omits an election (docs/4-internals/deadlines.md, Due work).
+
+The bound is 1 s.
+"""
 
 import json
 

@@ -1,4 +1,7 @@
-"""Which deadlines a cluster misses if it neglects its replicas (docs/deadlines.md, Due work). The bound is 1 s."""
+"""Which deadlines a cluster misses if it neglects its replicas (docs/4-internals/deadlines.md, Due work).
+
+The bound is 1 s.
+"""
 
 import pytest
 
