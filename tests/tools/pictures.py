@@ -13,6 +13,7 @@ import sys
 import tempfile
 from contextlib import chdir
 from pathlib import Path
+from textwrap import indent
 
 from tests.docs.pages import PAGES, ROOT, blocks, commands
 from tests.tools import leaders_plot
@@ -61,10 +62,11 @@ def take_demo(picture):
 def take_comparison(picture):
     page = page_with(picture)
     kcontroller(*first_command(page, "plugins"))
-    (rank,) = [block.text for block in blocks(page) if block.text.startswith("return ")]
+    rule, rank, *_ = [block.text for block in blocks(page) if block.language == "python" and not block.title]
     with chdir("fewest-leaders"):
         selector = Path("fewest_leaders_selector.py")
-        selector.write_text(re.sub(r"return .*# your rule goes here\n", rank, selector.read_text()))
+        text = re.sub(r"(?s)    def kcontroller_check.*?\n(?=\n\n@)", indent(rule, "    "), selector.read_text())
+        selector.write_text(re.sub(r"return .*# your rule goes here\n", rank, text))
         kcontroller(*first_command(page, "compare"), "--plugin", selector.stem, "--out", "comparison")
         kcontroller("report", "comparison", "-o", "report")
         take_screenshot(picture, down_to=".pairs")
