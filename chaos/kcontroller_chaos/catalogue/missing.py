@@ -28,7 +28,7 @@ class MissingInvariant(Invariant):
     def check(self, history: History) -> NoReturn:
         raise UsageError(
             f"the runner's container lacks the invariant {self.name} of your plugin {self.plugin}",
-            hint="install the plugin with the runner's --image or --requirements, or pass it --allow-missing",
+            hint="install the plugin in the runner's --image (without one, use --requirements), or pass --allow-missing",
         )
 
     evaluate = check

@@ -1,4 +1,4 @@
-# uv.lock must include pytest-kcontroller with its extras. List .venv and secrets in .dockerignore.
+# uv.lock must include pytest-kcontroller with its extras. Add your secrets to .dockerignore.
 ARG BASE=python:3.13-slim
 FROM ${BASE}
 RUN python3 -m pip install --no-cache-dir uv
@@ -6,3 +6,4 @@ ENV UV_PROJECT_ENVIRONMENT=/opt/venv UV_PYTHON=python3 PATH=/opt/venv/bin:$PATH
 WORKDIR /opt/project
 COPY . .
 RUN uv sync --locked --no-cache --compile-bytecode
+ENV UV_NO_SYNC=1

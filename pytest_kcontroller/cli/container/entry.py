@@ -11,6 +11,7 @@ import hashlib
 import importlib.metadata
 import json
 import os
+import runpy
 import shutil
 import signal
 import site
@@ -24,7 +25,7 @@ from typing import Literal, NoReturn, TypedDict
 
 ENVIRONMENT_ERROR = 6
 NOT_FOUND = 127
-PATH_FILE = "kcontroller_runner.pth"
+PATH_FILE = "~kcontroller_runner.pth"  # Python reads it after all others
 INSTALLED = Path(".kcontroller-runner/installed.json")
 """Maps each file that the project's install wrote to its SHA-256."""
 SCRIPT = f"""#!{sys.executable}
@@ -61,6 +62,9 @@ def main() -> NoReturn:
     script.write_text(SCRIPT, encoding="utf-8")
     script.chmod(0o755)
     os.environ["PATH"] = os.pathsep.join([str(script.parent), *os.get_exec_path()])
+    if json.loads(Path(__file__).with_name("lost_tests.json").read_bytes()):
+        others = os.environ.get("PYTEST_PLUGINS", "")
+        os.environ["PYTEST_PLUGINS"] = f"pytest_kcontroller.cli.container.lost_tests,{others}".rstrip(",")
     if setup["kind"] in ("package", "maybe-package"):
         _install(required=setup["kind"] == "package")
     _note_differences(setup, [packages, site.getusersitepackages(), *sys.path])
@@ -76,16 +80,8 @@ def _outrank_image(packages: str) -> None:
     if not any(importlib.metadata.distributions(name="kazoo")):
         hint = "install them in the image, and put their environment first on its PATH"
         _fail(f"{sys.executable} lacks the dependencies of pytest-kcontroller", hint)
-    folders = [Path(packages)]
-    for entry in sys.path:  # /opt/project/lib of an editable install is lib in the copy
-        parts = Path(entry).parts
-        folders += [Path(*parts[start:]) for start in range(1, len(parts))]
-    paths = [str(folder.absolute()) for folder in (*folders, Path("src"), Path()) if folder.is_dir()]
-    installed = site.getsitepackages()[0]
-    line = f"import sys; at = sys.path.index({installed!a}); sys.path[at:at] = {paths!a}"
-    Path(installed, PATH_FILE).write_text(line, encoding="utf-8")
-    if inherited := os.environ.get("PYTHONPATH"):
-        os.environ["PYTHONPATH"] = os.pathsep.join([*paths, inherited])
+    import_path = runpy.run_path(str(Path(__file__).with_name("import_path.py")))
+    import_path["prefer_copy"](packages, Path(site.getsitepackages()[0], PATH_FILE))
 
 
 def _install(*, required: bool) -> None:
@@ -93,23 +89,43 @@ def _install(*, required: bool) -> None:
     pip = [sys.executable, "-P", "-m", "pip", "install", "-q", "--user", "--no-deps", "--no-build-isolation", "-e", "."]
     results = set(filter(_may_be_result, Path().iterdir()))
     with _recording_writes(), ExitStack() as stack:
-        first = subprocess.run(pip, capture_output=True, check=False)
-        failed = first.returncode != 0
-        records = Path(site.getusersitepackages()).glob("*/top_level.txt")
-        found = {name for file in records for name in file.read_text("utf-8").split()}
-        has_only_results = found and found <= {path.stem for path in results}
-        if results and (failed or has_only_results):
-            aside = Path(tempfile.mkdtemp())
-            for path in results:
-                shutil.move(path, aside / path)
-                stack.callback(shutil.move, aside / path, path)
-            failed &= subprocess.run(pip, capture_output=True, check=False).returncode != 0
+        attempt = subprocess.run(pip, capture_output=True, check=False)
+        failed = attempt.returncode != 0
+        while mistaken := _taken_for_packages(results, attempt):
+            results -= mistaken
+            for path in mistaken:
+                stack.enter_context(_hidden(path))
+            attempt = subprocess.run(pip, capture_output=True, check=False)
+            failed &= attempt.returncode != 0
     if failed and required:
-        sys.stderr.buffer.write(first.stderr)
+        sys.stderr.buffer.write(attempt.stderr)
         hint = "use --image; or, for a version from git, pass --env SETUPTOOLS_SCM_PRETEND_VERSION=1.0"
         _fail("`pip install -e .` fails in the copy, which lacks .git and the excluded files", hint)
     if failed:
         print("kcontroller: note: pip cannot install the project, so it runs as plain files", file=sys.stderr)
+
+
+def _taken_for_packages(results: set[Path], attempt: subprocess.CompletedProcess[bytes]) -> set[Path]:
+    """Returns the results that setuptools names in its error, or installs instead of the project."""
+    if attempt.returncode:
+        return {path for path in results if repr(path.stem).encode() in attempt.stderr}
+    records = Path(site.getusersitepackages()).glob("*/top_level.txt")
+    names = {name for file in records for name in file.read_text("utf-8").split()}
+    installed = {path for path in results if path.stem in names}
+    return installed if names == {path.stem for path in installed} else set()
+
+
+@contextmanager
+def _hidden(path: Path) -> Iterator[None]:
+    aside = Path(tempfile.mkdtemp(), path.name)
+    shutil.move(path, aside)
+    try:
+        yield
+    finally:
+        if path.is_dir():  # the build has created it again
+            shutil.copytree(aside, path, symlinks=True, dirs_exist_ok=True)
+        else:
+            shutil.move(aside, path)
 
 
 def _may_be_result(path: Path) -> bool:
@@ -140,6 +156,8 @@ def _note_differences(setup: Setup, path: list[str]) -> None:
     differences = {"lacks": absent, "does not read": setup["unread"]}
     if facts := [f"{verb} {', '.join(names)}" for verb, names in differences.items() if names]:
         hint = "run in your own environment with --image, or list packages in --requirements"
+        if setup["kind"] == "image":
+            hint = "install what you need in your --image"
         print(f"kcontroller: note: the runner {'; it '.join(facts)}\n  -> {hint}", file=sys.stderr)
 
 

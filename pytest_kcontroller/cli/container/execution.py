@@ -20,6 +20,7 @@ from pytest_kcontroller.cli.container.lifetime import Upload, python_container, 
 from pytest_kcontroller.cli.container.plugins import installed_invariants
 from pytest_kcontroller.cli.container.project import STATE, Digests, Project
 from pytest_kcontroller.cli.container.results import apply_results
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION, OWN_PACKAGES, own_files, with_compiled
 
 HOME = Path("/kcontroller-home")
@@ -54,9 +55,9 @@ def run_command(
         **variables,
     }
     invariants = [] if allow_missing else list(installed_invariants())
-    lost = [] if allow_missing else list(lost_tests.lost_patterns(project, copy))
-    if lost:
-        environment["PYTEST_PLUGINS"] = f"{lost_tests.__name__},{variables.get('PYTEST_PLUGINS', '')}".rstrip(",")
+    lost = {} if allow_missing else lost_tests.omitted_paths(project, copy, "testpaths", "kc_campaigns")
+    for path in lost_tests.omitted_paths(project, project.root, "pythonpath"):
+        print_note(f"the runner does not copy {path}, which pytest's pythonpath names\n  -> {lost_tests.REMEDY}")
     files = {  # each module reads the file beside it, which no script can unset as it could a variable
         ENTRY.with_suffix(".json"): json.dumps(setup),
         ENTRY.with_name("lost_tests.json"): json.dumps(lost),

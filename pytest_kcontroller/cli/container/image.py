@@ -58,7 +58,8 @@ def with_layer(client: Any, parent: str, lines: Sequence[str], mapped: Sequence[
     """
     if not lines:
         return parent
-    settings = {"lines": lines, "mapped": {line: name for line in lines if (name := name_in_index(line)) in mapped}}
+    naming = {name: [line for line in lines if name_in_index(line) == name] for name in mapped}
+    settings = {"lines": lines, "mapped": list(naming.items())}
     tag = hashlib.sha256(f"{parent} {settings}".encode()).hexdigest()[:16]
     image = f"{REPOSITORY}:{tag}"
     if not mark_used(client, image):

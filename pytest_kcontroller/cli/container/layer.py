@@ -16,16 +16,22 @@ def main(file: Path) -> int:
     file.unlink()
     os.environ.update(settings["proxies"])
     lines = settings["lines"]
-    forbidden = []
-    for line, name in settings["mapped"].items():
-        if _install([*_private_sources(lines), line], [], "--no-deps", "-qqq"):
-            lines = [other for other in lines if other != line]
-            forbidden.append(f"{name}<0")  # nor may another package fetch it
-    status = _install(lines, forbidden)
+    options = [line for line in lines if line.startswith("-")]
+    urls = [line for line in lines if "/" in line and line not in options]
+    if settings["mapped"] and urls:  # one of them may supply a mapped name
+        _install(options + urls, [], "--no-deps", "-qqq")
+    constraints = []  # so that no other package fetches a mapped name
+    for name, naming in settings["mapped"]:
+        if _install([*_private_sources(lines), *(naming or [name])], [], "--no-deps", "-qqq"):
+            lines = [line for line in lines if line not in naming]
+        supplied = next(iter(importlib.metadata.distributions(name=name)), None)
+        constraints.append(f"{name}=={supplied.version}" if supplied else f"{name}<0")
+    status = _install(lines, constraints)
     for distribution in importlib.metadata.distributions():
-        if "?" in (distribution.read_text("direct_url.json") or ""):  # pip omits a password, but not a query's token
-            (record,) = (path for path in distribution.files or () if path.name == "direct_url.json")
-            Path(record.locate()).unlink()
+        if distribution.read_text("direct_url.json"):  # pip omits a password, but not a token elsewhere in the URL
+            for path in distribution.files or ():
+                if path.match("*.dist-info/direct_url.json"):
+                    Path(path.locate()).unlink()
     return status
 
 

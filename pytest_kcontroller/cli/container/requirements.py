@@ -8,6 +8,8 @@ from __future__ import annotations
 import importlib.metadata
 import re
 import tomllib
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -109,6 +111,15 @@ def _unread(root: Path, tables: dict[str, Any]) -> list[str]:
     found = [name for name in files if (root / name).exists()]
     found += [f"[{name}]" for name in _UNREAD_TABLES if _get(tables, name)]
     return found + [f"dynamic {name}" for name in _get(tables, "project.dynamic") if "dependencies" in name]
+
+
+def unread_files(root: Path, listed: list[str]) -> Iterator[str]:
+    """Yields the requirements files that have more than the `listed` lines."""
+    for file in sorted([*root.glob("*requirements*.txt"), *root.glob("requirements/*.txt")]):
+        with suppress(UsageError):
+            if set(listed_in(file)) <= set(listed):
+                continue
+        yield str(file.relative_to(root))
 
 
 def name_in_index(line: str) -> str:

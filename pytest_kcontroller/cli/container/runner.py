@@ -53,7 +53,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.container.isolation import unprivileged, with_engine
     from pytest_kcontroller.cli.container.plugins import plugin_distributions
     from pytest_kcontroller.cli.container.project import Project
-    from pytest_kcontroller.cli.container.requirements import Package, listed_in, of_extras, of_package
+    from pytest_kcontroller.cli.container.requirements import Package, listed_in, of_extras, of_package, unread_files
     from pytest_kcontroller.cluster.hosts.docker.image import BASE
     from pytest_kcontroller.infra.docker.containers import engine, engine_url
     from pytest_kcontroller.infra.docker.diagnosis import engine_failure
@@ -71,7 +71,8 @@ def run(args: argparse.Namespace) -> int:
     own = [] if args.image else of_extras(",".join(args.extras or ["all"]))
     package = Package("image") if args.image else of_package(project.root)
     expected = sorted({*plugin_distributions(), *package.mapped})
-    setup = Setup(kind=package.kind, expected=expected, unread=[] if args.requirements else package.unread)
+    unread = [] if args.requirements or args.image else [*package.unread, *unread_files(project.root, listed)]
+    setup = Setup(kind=package.kind, expected=expected, unread=unread)
     with engine() as client:
         from docker.errors import DockerException
         from requests import RequestException

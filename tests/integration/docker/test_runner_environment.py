@@ -114,11 +114,13 @@ def test_an_edit_changes_the_verdict_in_the_image_of_the_guide(tmp_path):
     root = create_project("uv", tmp_path)
     files = {"copied.pth": "/opt/copied", "pytest_kcontroller/__init__.py": "raise SystemExit('an older release')"}
     run_uv(root, "add", "--no-sync", write_wheel(root / "_vendor", "locked", files).relative_to(root))
-    append(root / "Dockerfile", (ROOT / "docs/examples/runner/Dockerfile").read_text())
+    for name in ("Dockerfile", ".dockerignore"):
+        append(root / name, (ROOT / "docs/examples/runner" / name).read_text())
+    append(root / ".env", "TOKEN=s3cret")
     with built_image(root, runner_base(LIGHT, *TOOLS["uv"])) as image:
         before = run(root, BAD_CAMPAIGN, "--image", image)
         append(root / "src/acme/__init__.py", 'BANNED = "/topics/other"')
-        after = run(root, f"PYTHONPATH=tests {BAD_CAMPAIGN}", "--image", image)
+        after = run(root, f"test ! -e /opt/project/.env && PYTHONPATH=tests uv run {BAD_CAMPAIGN}", "--image", image)
     assert (before.returncode, after.returncode) == (1, 0), before.stdout + after.stdout
     assert {entries["topic-names"] for entries in verdicts(root / "runs")} == {"violated", "held"}
     assert "building" not in before.stdout + after.stdout
@@ -129,7 +131,10 @@ def incomplete(tmp_path):
     """A project with tests outside it, and the variables of a caller who has installed an invariant."""
     root = tmp_path / "project"
     add_checks(root)
-    append(root / "pytest.ini", "[pytest]\ntestpaths = tests ../shared\naddopts = --kc-backend=sim --tb=line")
+    append(
+        root / "pytest.ini",
+        "[pytest]\ntestpaths = tests ../shared\npythonpath = ../shared\naddopts = --kc-backend=sim --tb=line",
+    )
     append(tmp_path / "shared/test_shared.py", "def test_shared(): assert False")
     files = {"rules.py": RULE, "rules-1.dist-info/entry_points.txt": "[kcontroller]\nrules = rules"}
     wheel = write_wheel(tmp_path, "rules", files)
@@ -140,11 +145,15 @@ def test_only_a_command_that_would_lose_tests_or_invariants_stops(incomplete):
     root, env = incomplete
     commands = [BAD_CAMPAIGN, "kcontroller campaign plan bad.toml", "pytest", "pytest tests -k good -rN"]
     script = "\n".join(f'{command}; echo "STATUS $?"' for command in commands)
-    done = run(root, script, *default_image("setuptools"), env=env)
+    append(root / "own.py", "print('own plugin')")
+    options = ["--env", "PYTEST_PLUGINS=own", "--env", "PYTHONPATH=."]
+    done = run(root, script, *default_image("setuptools"), *options, env=env)
+    assert "own plugin" in done.stdout
     assert outcomes(done) == ["STATUS 2", "STATUS 0", "STATUS 4", "STATUS 1", 0], done.stdout
     campaign, _, all_tests, one_test, _ = done.stdout.split("STATUS")
     assert re.search("note: the runner lacks .*rules", campaign)
     assert "lacks the invariant topic-names" in campaign
+    assert "shared, which pytest's pythonpath names" in campaign
     assert "did not copy ../shared" in all_tests
     assert "lacks the invariant topic-names" in one_test
 
@@ -160,15 +169,18 @@ def test_an_option_accepts_both_differences(incomplete):
 def test_a_mapped_name_comes_from_the_bases_index_and_no_password_stays(tmp_path, monkeypatch):
     wheel = write_wheel(tmp_path / "base/index/supplied", "supplied", {"supplied.py": ""})
     append(wheel.with_name("index.html"), f'<a href="{wheel.name}">wheel</a>')
-    dockerfile = "ARG BASE\nFROM $BASE\nCOPY index /index\nENV PIP_NO_INDEX=0 PIP_INDEX_URL=file:///index"
+    write_wheel(tmp_path / "base/index/t0ken", "direct")
+    dockerfile = "ARG BASE\nFROM $BASE\nCOPY index /index\nENV PIP_RETRIES=0 PIP_NO_INDEX=0 PIP_INDEX_URL=file:///index"
     append(tmp_path / "base/Dockerfile", dockerfile)
     root = tmp_path / "project"
     sources = '[tool.uv.sources]\nsupplied.index = "ours"\nabsent.path = "../absent"'
     append(root / "pyproject.toml", f'{PROJECT}dependencies = ["supplied", "absent"]\n{sources}')
     append(root / "requirements.txt", "--extra-index-url http://me:s3cret@127.0.0.1:1\npytest")
+    append(root / "requirements.txt", "\ndirect @ file:///index/t0ken/direct-1-py3-none-any.whl")
     proxies = {"default": {"httpsProxy": "http://me:s3cret@127.0.0.1:1"}}
     append(tmp_path / "config.json", json.dumps({"proxies": proxies}))
     script = "python3 -c 'import supplied' && ! grep -s 's3cre[t]' /* /tmp/*/*.txt"
+    script += " && python3 -m pip freeze | grep direct==1"
     with built_image(tmp_path / "base", runner_base(LIGHT, "setuptools")) as base, engine() as client:
         monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
         done = run(root, script, "--base", base, "--extras", LIGHT)

@@ -16,12 +16,12 @@ from kcontroller_chaos.catalogue import load_catalogue, missing
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cli.container.entry import INSTALLED
+from pytest_kcontroller.cli.container.entry import INSTALLED, _hidden, _taken_for_packages
 from pytest_kcontroller.cli.container.layer import _private_sources
 from pytest_kcontroller.cli.container.lifetime import Upload
-from pytest_kcontroller.cli.container.lost_tests import lost_patterns
+from pytest_kcontroller.cli.container.lost_tests import omitted_paths, would_collect
 from pytest_kcontroller.cli.container.project import STATE, Project
-from pytest_kcontroller.cli.container.requirements import listed_in, name_in_index, of_package
+from pytest_kcontroller.cli.container.requirements import listed_in, name_in_index, of_package, unread_files
 from pytest_kcontroller.cli.container.results import apply_results
 from pytest_kcontroller.cli.container.runner import passed_variables
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
@@ -196,7 +196,41 @@ def test_a_configured_path_is_lost_only_if_the_caller_has_it(tmp_path, name, tex
     files = ["shared/test_a.py", "app/tests/test_a.py", "app/tests/__pycache__/a.pyc", "app/slow/test_a.py"]
     write(tmp_path, dict.fromkeys(files, "") | {f"app/{name}": text})
     project = Project(tmp_path / "app", [], ["slow"])
-    assert list(lost_patterns(project, Path("/in/copy"))) == ["/in/sha*", "/in/copy/slow"]
+    assert list(omitted_paths(project, Path("/in/copy"), "testpaths")) == ["/in/sha*", "/in/copy/slow"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "option"),
+    [
+        ("conf.py", "-q"),
+        ("conf.py", "--doctest-modules"),
+        ("a.rst", "--doctest-glob=*.rst"),
+        ("old/test_a.py", "--ignore=docs"),
+        ("old/test_a.py", "--ignore=docs/old"),
+    ],
+)
+def test_an_omitted_file_counts_only_if_pytest_collects_it(pytester, monkeypatch, name, option):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    text = '"""\n>>> 1\n1\n"""\ndef test_a(): pass'
+    write(pytester.path, {"pytest.ini": "[pytest]\ntestpaths = docs", f"docs/{name}": text})
+    items, _ = pytester.inline_genitems(option)
+    assert would_collect(pytester.parseconfig(option), pytester.path / "docs", name) == bool(items)
+
+
+def test_a_requirements_file_is_named_if_it_has_other_lines(tmp_path):
+    write(tmp_path, {"requirements/base.txt": "a", "requirements/ci.txt": "-e .[ci]", "requirements-dev.txt": "a\nb"})
+    assert list(unread_files(tmp_path, ["a"])) == ["requirements/ci.txt", "requirements-dev.txt"]
+
+
+def test_the_install_hides_only_what_setuptools_names_and_restores_it(tmp_path):
+    write(tmp_path, {"runs/mine": "mine", "requirements/base.txt": ""})
+    error = b"requirements to build\nMultiple top-level packages discovered in a flat-layout: ['runs', 'acme']."
+    (runs,) = _taken_for_packages(set(tmp_path.iterdir()), subprocess.CompletedProcess([], 1, stderr=error))
+    with _hidden(runs):
+        assert not runs.exists()
+        write(runs, {"built": "new"})
+    assert read(runs) == {"mine": "mine", "built": "new"}
 
 
 def test_a_missing_invariant_stops_only_the_runs_that_it_applies_to(monkeypatch):

@@ -1,0 +1,41 @@
+"""What Python imports under `kcontroller runner --image`. A virtual environment serves as the image."""
+
+import json
+import subprocess
+import venv
+
+import pytest
+
+from pytest_kcontroller.cli.container import import_path
+from pytest_kcontroller.cli.container.entry import PATH_FILE
+from tests.tools.runner_projects import PROJECT, append
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("editable", [True, False])
+def test_the_copy_replaces_the_project_and_nothing_else(tmp_path, editable):
+    copy = tmp_path / "copy"
+    venv.create(tmp_path / "venv", symlinks=True)
+    (site,) = tmp_path.glob("venv/lib/*/site-packages")
+    append(copy / "pyproject.toml", PROJECT)
+    for name in ("src/acme.py", "libs/rules/rules.py", "helpers.py", "docker.py"):
+        append(copy / name, "print('copy')")
+    for name in ("acme", "rules", "docker"):
+        append(site / f"{name}.py", "print('image')")
+        append(site / f"{name}-1.dist-info/METADATA", f"Name: {name}")
+        append(site / f"{name}-1.dist-info/RECORD", f"{name}.py,,")
+    append(site / "rules-1.dist-info/direct_url.json", json.dumps({"url": "file:///app/libs/rules", "dir_info": {}}))
+    if editable:
+        append(tmp_path / "app/src/deleted.py", "print('image')")
+        (site / "acme.py").rename(tmp_path / "app/src/acme.py")
+        append(site / "project.pth", str(tmp_path / "app/src"))
+
+    def output(program):
+        command = [tmp_path / "venv/bin/python", "-I", "-c", program]
+        return subprocess.run(command, cwd=copy, stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
+
+    module = f"runpy.run_path({import_path.__file__!r})"
+    output(f"import pathlib, runpy; {module}['prefer_copy']('/absent', pathlib.Path({str(site / PATH_FILE)!r}))")
+    expected = {"acme": "copy", "rules": "copy", "docker": "image", "helpers": "", "deleted": ""}
+    assert {name: output(f"import {name}") for name in expected} == expected
