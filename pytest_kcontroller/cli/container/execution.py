@@ -56,8 +56,8 @@ def run_command(
     }
     invariants = [] if allow_missing else list(installed_invariants())
     lost = {} if allow_missing else lost_tests.omitted_paths(project, copy, "testpaths", "kc_campaigns")
-    for path in lost_tests.omitted_paths(project, project.root, "pythonpath"):
-        print_note(f"the runner does not copy {path}, which pytest's pythonpath names\n  -> {lost_tests.REMEDY}")
+    for folder in lost_tests.omitted_paths(project, project.root, "pythonpath"):
+        print_note(f"the runner does not copy {folder}, which pytest's pythonpath names\n  -> {lost_tests.REMEDY}")
     files = {  # each module reads the file beside it, which no script can unset as it could a variable
         ENTRY.with_suffix(".json"): json.dumps(setup),
         ENTRY.with_name("lost_tests.json"): json.dumps(lost),

@@ -27,11 +27,15 @@ def prefer_copy(packages: str, path_file: Path) -> None:
         names = set((distribution.read_text("top_level.txt") or "").split()) or installed
         roots = _candidates(Path(unquote(urlsplit(origin.get("url", "/")).path)))
         folder = _best_match([root / part for root in roots for part in ("src", ".")], names)
-        if folder and origin.get("dir_info", {}).get("editable"):
+        is_editable = origin.get("dir_info", {}).get("editable")
+        if folder and is_editable:
             last.append(folder)
             finders += [name for name in installed if name.startswith("__editable__")]
         elif folder:
             first.append(folder)
+        elif _is_project(distribution) and not (is_editable and replaced):
+            fact = f"the runner finds no module of {distribution.name} in . or src, so it keeps the image's"
+            print(f"kcontroller: note: {fact}\n  -> rebuild the image after each edit", file=sys.stderr)
     statements = [
         "import sys",
         f"at = sys.path.index({str(path_file.parent)!a})",

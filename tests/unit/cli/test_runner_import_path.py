@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import sysconfig
 import venv
 
 import pytest
@@ -39,3 +40,18 @@ def test_the_copy_replaces_the_project_and_nothing_else(tmp_path, editable):
     output(f"import pathlib, runpy; {module}['prefer_copy']('/absent', pathlib.Path({str(site / PATH_FILE)!r}))")
     expected = {"acme": "copy", "rules": "copy", "docker": "image", "helpers": "", "deleted": ""}
     assert {name: output(f"import {name}") for name in expected} == expected
+
+
+@pytest.mark.parametrize(("folder", "has_note"), [("src", False), ("lib", True)])
+def test_a_project_that_the_copy_cannot_replace_gets_a_note(tmp_path, monkeypatch, capsys, folder, has_note):
+    site = tmp_path / "site"
+    append(site / "acme-1.dist-info/METADATA", "Name: acme")
+    append(site / "acme-1.dist-info/top_level.txt", "acme")
+    append(tmp_path / "copy/pyproject.toml", PROJECT)
+    append(tmp_path / "copy" / folder / "acme.py", "")
+    monkeypatch.chdir(tmp_path / "copy")
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    with monkeypatch.context() as patch:
+        patch.setattr("sys.path", [str(site), sysconfig.get_path("stdlib")])
+        import_path.prefer_copy("/absent", site / PATH_FILE)
+    assert ("no module of acme" in capsys.readouterr().err) == has_note
