@@ -51,6 +51,17 @@ SWITCHES = {
 }
 """A value that is listed twice is drawn twice as often."""
 
+SUCCESSIONS = {
+    "queue": ("sequence", "lock"),
+    "queue and leader znode": ("published",),
+    "race": ("znode",),
+    "claims only": ("claims-only",),
+}
+"""The recipes for each way to choose a successor."""
+SLOW_S = 5
+TAKEOVERS_S = (0, 1.5, SLOW_S, SLOW_S)
+"""How long a successor prepares. The limit allows for each value but SLOW_S."""
+
 
 @dataclass(frozen=True)
 class Bug:
@@ -86,7 +97,16 @@ class Scenario:
 
     @property
     def fault_names(self) -> list[str]:
-        return [":".join(filter(None, (fault["kind"], fault.get("mode")))) for fault in self.faults]
+        return [fault_name(fault) for fault in self.faults]
+
+    @property
+    def successor_is_visible(self) -> bool:
+        return self.design["prepares"] == "as-owner" and self.design["recipe"] != "claims-only"
+
+    @property
+    def takeover_s(self) -> float | None:
+        """Set in a scenario with faults inside a failover."""
+        return float(self.design["takeover_s"]) if "takeover_s" in self.design else None
 
     def invariants(self) -> list[Table]:
         """Returns what the design promises. `limits` and `may_claim_twice` are the exceptions."""
@@ -98,7 +118,8 @@ class Scenario:
         for kind, within_s in (promised | self.limits).items():
             path = MEMBERS if kind == "ephemeral_back_within" else PATH
             entries.append({"kind": kind, "path": path, "within_s": within_s})
-        if self.design["recipe"] != "znode":  # a write cannot check whose znode it is if all leaders use one name
+        # A write can check whose znode it is only if each leader has another one below PATH.
+        if self.design["recipe"] not in ("znode", "published", "claims-only"):
             entries.append({"kind": "only_owner_writes", "written_path": f"{DATA}/*"})
         return [{"path": PATH} | entry for entry in entries]
 
@@ -119,6 +140,8 @@ class Scenario:
             "env": {name.upper(): value for name, value in switches.items()},
             "respawn": exits and self.bug != "not-respawned",
         }
+        if self.design.get("joins") == "in-order":
+            system["ready"] = "log:joined"
         duration_s = round(max(fault["at_s"] + fault["duration_s"] for fault in self.faults) + 3, 1)
         document = {
             "campaign": {"name": "reference", "duration_s": duration_s, "overtime_s": 120, "seeds": f"{self.seed}"},
@@ -131,6 +154,10 @@ class Scenario:
         file = directory / "campaign.toml"
         file.write_text("\n".join(document_lines(document)).lstrip() + "\n")
         return file
+
+
+def fault_name(fault: Table) -> str:
+    return ":".join(filter(None, (fault["kind"], fault.get("mode"))))
 
 
 def write_scenario(seed: int, directory: Path) -> tuple[Scenario, Path]:
@@ -148,6 +175,62 @@ def write_scenario(seed: int, directory: Path) -> tuple[Scenario, Path]:
 
 
 def draw_scenario(seed: int) -> Scenario:
+    """Four of five seeds have faults inside a failover."""
+    if seed % 5:
+        return draw_failover_scenario(seed)
+    return replace(draw_general_scenario(seed // 5), seed=seed)
+
+
+def draw_failover_scenario(seed: int) -> Scenario:
+    """Deposes node 0, and starts up to three further faults before a successor is due."""
+    draw = Random(seed)
+    takeover_s = draw.choice(TAKEOVERS_S)
+    recipes = list(SUCCESSIONS.values())[seed % 5 - 1]
+    design = draw_failover_design(draw, draw.choice(recipes), takeover_s)
+    kinds = (("pause", "kill"), (*DEPOSING, "reset:zookeeper"), list(FAULTS))
+    names = [draw.choice(draw.choice(kinds)) for _ in range(draw.choice((0, 1, 1, 1, 2, 2, 2, 3, 3, 3)))]
+    timeout_s = 3 if "bounce" in names else draw.choice((2, 2, 3))
+
+    deposing = draw.choice((*DEPOSING, "kill", "kill", "graceful_stop"))
+    expiry_s = 0 if deposing in ("session_expiry:server", "restart", "graceful_stop") else timeout_s
+    failover_s = expiry_s + takeover_s
+    first = draw_fault(draw, deposing, "node:0")
+    first |= {"at_s": 0.7, "duration_s": draw.choice((expiry_s + 1, failover_s + 2))}
+    faults = [first]
+    delays_s = sorted(draw.uniform(0.3, failover_s) for _ in names)
+    for name, delay_s in zip(names, delays_s, strict=True):
+        fault = draw_fault(draw, name, f"node:{draw.choice((0, 1, 1, 1, 1, 1, 2, 2, 2))}")
+        fault["at_s"] = round(first["at_s"] + delay_s, 2)
+        # An optional fault waits for conflicting ones, so it may miss the failover.
+        conflicts = any(earlier.get("target") in (None, fault.get("target")) for earlier in faults)
+        fault["if_possible"] = conflicts or name == WIPE or PEERS in FAULTS[name].needs
+        fault["duration_s"] = round(timeout_s * draw.choice((0.1, 0.1, 0.4, 0.8, 1.3, 2.5)), 1)
+        faults.append(fault)
+
+    limit_s = max(failover_s - 3, timeout_s + 1) if takeover_s == SLOW_S else timeout_s + takeover_s + 1.2
+    cluster = {"session_timeout_ms": timeout_s * 1000, "zookeeper": 3 if set(names) & set(BETWEEN_SERVERS) else 1}
+    return Scenario(seed, design, None, cluster, faults, {"failover_within": limit_s})
+
+
+def draw_failover_design(draw: Random, recipe: str, takeover_s: float) -> dict[str, str]:
+    """A successor prepares first and then creates the leader's znode, or as the owner, which only claims can show."""
+    prepares = draw.choice(("first", "first", "as-owner")) if recipe in ("znode", "published") else "as-owner"
+    return {
+        "recipe": recipe,
+        "takeover_s": f"{takeover_s}",
+        "prepares": prepares,
+        "on_loss": draw.choice(SWITCHES["on_loss"]),
+        "claims": draw.choice(SWITCHES["claims"]) if prepares == "first" else "yes",
+        "epochs": "yes",
+        "sessions": "1",
+        "first_leader": "stays",
+        "rejoins": "promptly",
+        "joins": "in-order",
+        "member_name": "session",
+    }
+
+
+def draw_general_scenario(seed: int) -> Scenario:
     """Of four consecutive seeds, the first tests deadlines, and the second has a fault between ZooKeeper's servers."""
     draw = Random(seed)
     design = {name: draw.choice(values) for name, values in SWITCHES.items()}

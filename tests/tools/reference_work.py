@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 OVERLAP = "unfenced overlap"
@@ -33,6 +33,14 @@ class Record:
     registered: bool = True
     """Whether that poll found the node's member znode."""
     exits: bool = False
+    member: str | None = None
+    """The name of the node's member znode."""
+    members: list[str] = field(default_factory=list, hash=False)
+    """The member znodes that the last poll found."""
+    connected_s: float = 0
+    """When the node last opened a connection to ZooKeeper."""
+    next_since_s: float | None = None
+    """Set while the node prepares to lead: when it found itself next in line."""
 
     @property
     def connected(self) -> bool:

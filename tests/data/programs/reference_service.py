@@ -18,7 +18,7 @@ import uuid
 from pathlib import Path
 
 from kazoo.client import KazooClient, KazooState
-from kazoo.exceptions import KazooException
+from kazoo.exceptions import KazooException, NoNodeError
 from kazoo.recipe import election, lock
 from kazoo.retry import KazooRetry
 
@@ -30,11 +30,17 @@ ON_LOSS = os.environ["ON_LOSS"]
 CLAIMS = os.environ["CLAIMS"]
 FIRST_LEADER = os.environ["FIRST_LEADER"]
 REJOINS = os.environ["REJOINS"]
+TAKEOVER_S = float(os.environ.get("TAKEOVER_S", "0"))
+PREPARES = os.environ.get("PREPARES", "as-owner")
+JOINS = os.environ.get("JOINS", "at-once")
+MEMBER_NAME = os.environ.get("MEMBER_NAME", "node")
 BUG = os.environ["BUG"]
 WORK = os.environ["WORK"]
 PATH = "/app/leader"
 DATA = "/app/data"
-MEMBER = f"/app/members/{NODE}"
+QUEUE = "/app/queue" if RECIPE in ("published", "claims-only") else PATH
+MEMBERS = "/app/members"
+HAD_LEADER = Path(WORK).with_name("had-leader")
 EXIT_AFTER_S = 2
 SLOW_REJOIN_S = 2
 STEP_S = 0.1
@@ -54,11 +60,16 @@ class Role:
         self.contact_s = 0
         self.registered = False
         self.was_registered = False
+        self.member = None
+        self.members = []
+        self.connected_s = 0
+        self.next_since_s = None
         self.file = os.open(WORK, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 
     def lead(self, znode, czxid):
         if self.term is None:
             self.term = uuid.uuid4().hex[:8]
+            HAD_LEADER.touch()
             self.znode = znode
             self.leads_since_s = time.monotonic()
             self.contact_s = self.leads_since_s
@@ -67,13 +78,23 @@ class Role:
             self.work()
 
     def follow(self):
+        self.next_since_s = None
         if self.term is not None and BUG != "never-steps-down":
             self.work()
             self.term = self.epoch = self.znode = None
             self.say(follows=PATH)
 
     def work(self):
-        self.record(term=self.term, epoch=self.epoch, contact_s=self.contact_s, registered=self.registered)
+        self.record(
+            term=self.term,
+            epoch=self.epoch,
+            contact_s=self.contact_s,
+            registered=self.registered,
+            member=self.member,
+            members=self.members,
+            connected_s=self.connected_s,
+            next_since_s=self.next_since_s,
+        )
 
     def exit(self):
         """Exits like a crash: the node prints nothing, and leaves its sessions to expire."""
@@ -110,6 +131,7 @@ class Candidate:
         self.role, self.name = role, uuid.uuid4().hex
         self.closed = self.expired = False
         self.losses = 0
+        self.interruptions = 0
         self.lost_at = {}
         self.writing = None
         self.clients = [self.new_client() for _ in range(int(SESSIONS))]
@@ -126,6 +148,7 @@ class Candidate:
         with self.role.mutex:
             if state == KazooState.CONNECTED:
                 self.lost_at.pop(client, None)
+                self.role.connected_s = time.monotonic()
                 return
             self.lost_at.setdefault(client, time.monotonic())
             if client is not self.client or self.closed:
@@ -133,6 +156,7 @@ class Candidate:
             self.losses += 1
             self.expired |= state == KazooState.LOST
             if ON_LOSS != "wait" or state == KazooState.LOST:
+                self.interruptions += 1
                 self.role.follow()
             if ON_LOSS == "exit":
                 self.role.exit()
@@ -152,11 +176,27 @@ class Candidate:
         for client in self.clients:
             client.start_async().wait()
         in_background(self.stay_registered)
+        if JOINS == "in-order":
+            self.wait_for_turn()
+        set_up_session = None
         while not self.closed and not (BUG == "stands-once" and self.expired):
             with contextlib.suppress(KazooException):
-                self.client.ensure_path(DATA)
-                getattr(self, f"stand_with_{RECIPE}")()
+                if (session := self.client.client_id) != set_up_session:
+                    self.client.ensure_path(DATA)
+                    set_up_session = session
+                getattr(self, f"stand_with_{RECIPE.replace('-', '_')}")()
             time.sleep(STEP_S)
+
+    def wait_for_turn(self):
+        """At first, node 0 leads and node 1 is next in line. The printed time relates the work file to the run's clock."""
+        joined = Path(WORK).with_name(f"joined-{NODE}")
+        while NODE != "0" and not joined.exists() and not self.closed:
+            with contextlib.suppress(KazooException):
+                if HAD_LEADER.exists() and (RECIPE == "znode" or len(self.client.get_children(QUEUE)) >= int(NODE)):
+                    joined.touch()
+            time.sleep(STEP_S)
+        with self.role.mutex:
+            print(json.dumps({"joined": True, "at_ns": time.monotonic_ns()}), flush=True)
 
     def stay_registered(self):
         """Polls the node's member znode, and creates it if it is missing."""
@@ -164,20 +204,52 @@ class Candidate:
         while not self.closed:
             with contextlib.suppress(KazooException):
                 sent_s = time.monotonic()
-                registered = self.client.exists(MEMBER) is not None
+                members = self.list_children(MEMBERS)
+                session, _ = self.client.client_id or (None, None)
+                if session is None:
+                    continue
+                member = NODE if MEMBER_NAME == "node" else f"{NODE}-{session:x}"
+                registered = member in members
                 with self.role.mutex:
+                    self.role.member = member
+                    self.role.members = members
                     self.role.contact_s = sent_s
                     self.role.registered = registered
                     self.role.was_registered |= registered
                 missing_since_s = None if registered else missing_since_s or sent_s
                 delay_s = SLOW_REJOIN_S if REJOINS == "slowly" and self.role.was_registered else 0
                 if missing_since_s and sent_s - missing_since_s >= delay_s:
-                    self.client.create(MEMBER, ephemeral=True, makepath=True)
+                    self.client.create(f"{MEMBERS}/{member}", ephemeral=True, makepath=True)
             time.sleep(STEP_S)
+
+    def list_children(self, path):
+        try:
+            return self.client.get_children(path)
+        except NoNodeError:
+            return []
+
+    def prepare(self):
+        """Spends TAKEOVER_S of running time as the next in line. Returns False if a loss made the node abandon that."""
+        if not HAD_LEADER.exists():
+            return True
+        interruptions = self.interruptions
+        with self.role.mutex:
+            self.role.next_since_s = time.monotonic()
+            self.role.work()
+        for _ in range(round(TAKEOVER_S / STEP_S)):
+            time.sleep(STEP_S)
+            if self.closed or interruptions != self.interruptions:
+                return False
+        with self.role.mutex:
+            self.role.work()
+            self.role.next_since_s = None
+        return True
 
     def stand_with_znode(self):
         stat = self.client.exists(PATH)
         if stat is None:
+            if PREPARES == "first" and not self.prepare():
+                return
             self.client.create(PATH, ephemeral=BUG != "persistent-znode")
         elif BUG == "deletes-the-leader" and self.losses:
             self.losses = 0
@@ -200,22 +272,42 @@ class Candidate:
             self.hold(recipe.create_path)
 
     def stand_with_sequence(self):
-        """The name finds a znode whose create lost its response."""
-        self.client.ensure_path(PATH)
-        line = sorted(self.client.get_children(PATH), key=lambda name: name[-10:])
+        if znode := self.queue_up():
+            self.hold(znode)
+
+    stand_with_claims_only = stand_with_sequence
+
+    def stand_with_published(self):
+        """The first in the queue creates a separate leader znode."""
+        znode = self.queue_up()
+        if znode is None:
+            return
+        if not self.client.exists(PATH):
+            if PREPARES == "first" and not self.prepare():
+                return
+            transaction = self.client.transaction()
+            transaction.check(znode, 0)
+            transaction.create(PATH, ephemeral=True)
+            transaction.commit()
+        self.hold(PATH)
+
+    def queue_up(self):
+        """Returns the node's znode if its turn has come. The name finds a znode whose create lost its response."""
+        line = sorted(self.list_children(QUEUE), key=lambda name: name[-10:])
         place = next((index for index, name in enumerate(line) if name.startswith(self.name)), None)
         if place is None:
-            self.client.create(f"{PATH}/{self.name}-", ephemeral=True, sequence=True)
-            return
+            self.client.create(f"{QUEUE}/{self.name}-", ephemeral=True, sequence=True, makepath=True)
+            return None
         if place > 0 and BUG != "hasty":
-            return
-        while place > 0 and self.client.exists(f"{PATH}/{line[place - 1]}"):
+            return None
+        while place > 0 and self.client.exists(f"{QUEUE}/{line[place - 1]}"):
             time.sleep(STEP_S)
-        self.hold(f"{PATH}/{line[place]}")
+        return f"{QUEUE}/{line[place]}"
 
     def hold(self, znode):
         """Leads while ZooKeeper confirms that this session owns the znode. No recipe of kazoo notices its loss."""
         first_losses = self.losses
+        prepared = PREPARES == "first"
         while not self.closed:
             losses, session = self.losses, self.client.client_id
             if BUG == "leaks-its-znode" and losses > first_losses:
@@ -224,11 +316,15 @@ class Candidate:
             with contextlib.suppress(KazooException):
                 stat = self.client.exists(znode)
                 with self.role.mutex:
-                    if session and losses == self.losses and not self.closed:
-                        if stat is None or stat.ephemeralOwner not in (session[0], 0):
-                            self.role.follow()
-                            return
+                    current = session and losses == self.losses and not self.closed
+                    if current and (stat is None or stat.ephemeralOwner not in (session[0], 0)):
+                        self.role.follow()
+                        return
+                    if current and prepared:
                         self.role.lead(znode, stat.czxid)
+                if current and not prepared:
+                    prepared = self.prepare()
+                    continue
             time.sleep(STEP_S)
 
     def write(self):

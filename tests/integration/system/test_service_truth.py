@@ -9,13 +9,13 @@ from tests.tools.reference_work import NO_WORK, OVERLAP, Delay
 from tests.tools.service_truth import Result, run_seed
 from tests.tools.tiers import exhaustive_except
 
-SEEDS = {24: None, 196: None, 17689: None, 210: "leaks-its-znode", 206: "same-epoch"}
+SEEDS = {120: None, 980: None, 88445: None, 1050: "leaks-its-znode", 1030: "same-epoch"}
 """The bug of each tested seed. Their sessions last 3 s. Choose again if a new fault or switch changes the draw."""
 
 
 @pytest.mark.slow
 @pytest.mark.fixed_times("the truth is measured, so any order of events is a valid test")
-@pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 24, 210))
+@pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 120, 1050))
 def test_the_verdict_is_right(seed, tmp_path):
     result = run_seed(seed, tmp_path / "run")
     assert not result.wrong, str(result)
@@ -38,12 +38,12 @@ def test_the_fixed_seeds_have_their_bugs_designs_and_faults():
 
 @pytest.mark.simulated
 def test_the_seeds_cover_every_fault_design_and_bug(tmp_path):
-    valid = [write_scenario(seed, tmp_path)[0] for seed in range(len(FAULTS) * 4 // 3 + 2)]
+    valid = [write_scenario(seed, tmp_path)[0] for seed in range(0, len(FAULTS) * 7, 5)]
     assert {name for scenario in valid for name in scenario.fault_names} == set(FAULTS)
     assert {scenario.cluster["zookeeper"] for scenario in valid} == {1, 3}
     assert any("if_possible" in fault for scenario in valid for fault in scenario.faults), "faults overlap"
 
-    drawn = [draw_scenario(seed) for seed in range(300)]
+    drawn = [draw_scenario(seed) for seed in range(0, 1500, 5)]
     assert {scenario.bug for scenario in drawn} == {None, *BUGS}
     for switch, values in SWITCHES.items():
         assert {scenario.design[switch] for scenario in drawn if not scenario.bug} == set(values)

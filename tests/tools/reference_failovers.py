@@ -1,0 +1,125 @@
+"""Bounds the part of a failover that is the reference service's own, when further faults occur inside it.
+
+The work file shows what each node waited for. Of the harness's records, only the times and targets of the faults are used.
+The names of the member znodes must contain the session.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from tests.tools.reference_work import RESOLUTION_S, Delay, Record
+
+
+@dataclass(frozen=True)
+class Fault:
+    """The times are on the clock of the work file. `node` is None for a fault on ZooKeeper or between nodes."""
+
+    node: int | None
+    from_s: float
+    to_s: float
+
+
+@dataclass(frozen=True)
+class Moment:
+    """The time from one record to the next. `latest` has each node's last record, and `faults` the active faults."""
+
+    record: Record
+    length_s: float
+    latest: dict[int, Record]
+    faults: list[Fault]
+
+    @property
+    def members(self) -> set[str]:
+        """The live sessions, according to the newest poll."""
+        return set(max(self.latest.values(), key=lambda record: record.contact_s).members)
+
+    @property
+    def preparing(self) -> list[Record]:
+        return [record for record in self.latest.values() if record.next_since_s and record.member in self.members]
+
+    def runs(self, node: int) -> bool:
+        return self.record.time_s + self.length_s - self.latest[node].time_s < RESOLUTION_S
+
+    def has_fault(self, node: int) -> bool:
+        return any(fault.node in (None, node) for fault in self.faults)
+
+    def is_healthy(self, member: str) -> bool:
+        record = self.latest[node_of(member)]
+        return (
+            record.member == member and record.connected and self.runs(record.node) and not self.has_fault(record.node)
+        )
+
+
+def node_of(member: str) -> int:
+    return int(member.partition("-")[0])
+
+
+def measure_own_delay(records: list[Record], faults: list[Fault], *, successor_is_visible: bool) -> Delay:
+    """`successor_is_visible` is whether a node already owns the leader's path while it prepares."""
+    moments = list(replay(records, faults))
+    without_work = find_gaps(moments, lambda record: bool(record.term))
+    without_connected_work = find_gaps(moments, lambda record: bool(record.term) and record.connected)
+    least_s = max((measure_undisturbed(gap, successor_is_visible) for gap in without_work), default=0)
+    most_s = max(map(measure_without_faults, without_connected_work), default=0)
+    return Delay(max(least_s - RESOLUTION_S, 0), most_s + RESOLUTION_S)
+
+
+def replay(records: list[Record], faults: list[Fault]) -> Iterator[Moment]:
+    latest: dict[int, Record] = {}
+    for record, following in itertools.pairwise(records):
+        latest = latest | {record.node: record}
+        active = [fault for fault in faults if fault.from_s < following.time_s and record.time_s < fault.to_s]
+        yield Moment(record, following.time_s - record.time_s, latest, active)
+
+
+def find_gaps(moments: list[Moment], leads: Callable[[Record], bool]) -> list[list[Moment]]:
+    """Returns the moments from each record of a leader to the next one."""
+    starts = [index for index, moment in enumerate(moments) if leads(moment.record)]
+    return [moments[start:end] for start, end in itertools.pairwise((*starts, len(moments)))]
+
+
+def measure_without_faults(gap: list[Moment]) -> float:
+    """Returns how long the failover would have taken without further faults.
+
+    That is the wait for the leader's session, one preparation, and any time in which healthy nodes did nothing.
+    """
+    leader = gap[0].record
+    waited_s = leader.time_s - leader.contact_s
+    prepared_s: Counter[float | None] = Counter()
+    for moment in gap:
+        if leader.member in moment.members:
+            waited_s += moment.length_s
+        elif moment.preparing:
+            for record in moment.preparing:
+                if moment.runs(record.node) or not moment.has_fault(record.node):
+                    prepared_s[record.next_since_s] += moment.length_s
+        elif moment.members and all(map(moment.is_healthy, moment.members)):
+            waited_s += moment.length_s
+    return waited_s + max(prepared_s.values(), default=0)
+
+
+def measure_undisturbed(gap: list[Moment], successor_is_visible: bool) -> float:
+    """Returns the longest time that the possible successors spent healthy, without losing a connection or session.
+
+    Unless the successor is visible, an observer cannot rule out that the others waited for any one of the live sessions.
+    """
+    leader = gap[0].record
+    longest_s = 0.0
+    healthy_s = 0.0
+    for moment, following in itertools.pairwise(gap):
+        successors = moment.members - {leader.member}
+        if successor_is_visible and moment.preparing:
+            successors = {record.member for record in moment.preparing}
+        if successors and all(map(moment.is_healthy, successors)):
+            healthy_s += moment.length_s
+        longest_s = max(longest_s, healthy_s)
+        reconnected = any(
+            moment.latest[node].connected_s != following.latest[node].connected_s for node in map(node_of, successors)
+        )
+        if reconnected or successors - following.members:
+            healthy_s = 0
+    return longest_s
