@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -179,19 +179,12 @@ class EphemeralBackWithin(ZnodeInvariant):
         lost_at = {znode: znode.to_us for znode in matching if znode.to_us is not None and znode.end != DELETED}
         affected = dict.fromkeys(nodes.get(znode.session) for znode in lost_at)
         by_node = {node: _able(history, node) for node in affected}
-        renamed = _first_of_their_name(matching)
+        lost = sorted(lost_at, key=lambda znode: lost_at[znode])
+        replacements = _replacements(history, lost, matching, by_node)
 
-        for znode in sorted(lost_at, key=lambda znode: lost_at[znode]):
-            node = nodes.get(znode.session)
-            healthy = by_node[node]
-            new = next((other for other in matching if other.path == znode.path and _outlives(other, znode)), None)
-            if new is None and node is not None:  # the node may have come back under a new name
-                own = (other for other in renamed if nodes.get(other.session) == node and _outlives(other, znode))
-                disruptions = _disruptions(history, node, healthy)
-                new = next((other for other in own if _succeeds(other, znode, disruptions)), None)
-                if new is not None and znode.sequence is None:  # a retry can leave a session two sequential znodes
-                    renamed.remove(new)
-
+        for znode in lost:
+            healthy = by_node[nodes.get(znode.session)]
+            new = replacements.get(znode)
             lost_us = lost_at[znode]
             back_us = None if new is None else max(new.from_us, lost_us)
             span = (lost_us, back_us or FOREVER)
@@ -235,6 +228,35 @@ def _able(history: History, node: int | None) -> Stretches:
     healthy = ALWAYS if node is None else able(history, node)
     suspects = [fault for fault in fault_periods(history) if node is None or not fault.declared]
     return healthy.blocked(Block(*fault.possible, fault.name) for fault in suspects)
+
+
+def _replacements(
+    history: History, lost: Sequence[Lifetime], matching: Sequence[Lifetime], healthy: Mapping[int | None, Stretches]
+) -> dict[Lifetime, Lifetime]:
+    """Maps lost znodes to new ones: with the same path, or else with a new name from the same node.
+
+    A new name replaces one znode, or the sequential ones of one directory, because a retry can leave two there.
+    """
+    result: dict[Lifetime, Lifetime] = {}
+    options: list[tuple[Lifetime, Lifetime]] = []
+    nodes = nodes_of_sessions(history)
+    renamed = _first_of_their_name(matching)
+    for old in lost:
+        node = nodes.get(old.session)
+        if same := next((new for new in matching if new.path == old.path and _outlives(new, old)), None):
+            result[old] = same
+        elif node is not None:
+            own = (new for new in renamed if nodes.get(new.session) == node and _outlives(new, old))
+            disruptions = _disruptions(history, node, healthy[node])
+            options += [(old, new) for new in own if _succeeds(new, old, disruptions)]
+
+    # In order of creation, each new znode goes to its own directory if that still lacks one.
+    replaced: dict[Lifetime, str] = {}
+    options.sort(key=lambda pair: (pair[1].from_zxid, pair[0].lock != pair[1].lock))
+    for old, new in options:
+        if old not in result and replaced.setdefault(new, old.lock) == old.lock:
+            result[old] = new
+    return result
 
 
 def _first_of_their_name(znodes: Sequence[Lifetime]) -> list[Lifetime]:

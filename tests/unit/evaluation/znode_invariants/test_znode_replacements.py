@@ -66,6 +66,19 @@ def test_replacements(events, verdict):
     assert evaluate(*events)["verdict"] == verdict
 
 
+@pytest.mark.parametrize(
+    ("rejoined", "missing"), [("ab", ""), ("ba", ""), ("cd", ""), ("ca", ""), ("a", "b"), ("b", "a"), ("c", "b")]
+)
+def test_a_new_candidate_replaces_those_of_one_directory(rejoined, missing):
+    old = [candidate(1 + number, "0xa", number, f"/my/{name}") for number, name in enumerate("aab")]
+    new = [candidate(6 + number, "0xc", 3 + number, f"/my/{name}") for number, name in enumerate(rejoined)]
+    (invariant,) = ephemeral_back_within("/my/*/*", "3s")
+    result = invariant.evaluate(run_of(*old, expired(5, "0xa"), granted(5.5, 0, "0xc"), *new))
+    assert result["verdict"] == (VIOLATED if missing else HELD)
+    if missing:
+        assert result["witness"]["path"].startswith(f"/my/{missing}/")
+
+
 def test_a_late_znode_is_reported_with_its_times():
     result = evaluate(*LOST, *fault(6, 7, "pause"), create(10, "0xc", LEADER))
     assert "ended at 5.000 s, was recreated after 4.000 s without faults" in result["seen"]
