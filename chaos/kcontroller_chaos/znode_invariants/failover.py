@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from kcontroller_chaos.analysis.faults import describe_faults
+from kcontroller_chaos.analysis.faults import describe_faults, fault_periods
 from kcontroller_chaos.analysis.intervals import FOREVER, end_us, seconds
 from kcontroller_chaos.analysis.judge import Obligation, Ruling, count, decide, worst
 from kcontroller_chaos.analysis.ownership.owners import unowned_znodes
@@ -25,6 +25,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
     unknown_layout,
 )
 from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH
+from pytest_kcontroller.model.wording import abridge
 
 
 @dataclass(kw_only=True, eq=False)
@@ -32,8 +33,7 @@ class FailoverWithin(ZnodeInvariant):
     """After the leader is stopped by a fault, exits, steps down or loses its znode, another node leads in time.
 
     A node leads when it owns the znode and, if the program prints claims, claims it. Without a znode, the claim is
-    enough. The limit applies to a stretch in which ZooKeeper is up and some other node runs without a fault that stops
-    it.
+    enough. A fault on a node that may be next in line subtracts the delay that it can have caused, or restarts the time.
     """
 
     rule = "failover-within"
@@ -46,7 +46,7 @@ class FailoverWithin(ZnodeInvariant):
     def check(self, history: History) -> Verdict:
         found = self._vacancies(history)
         by_failover = defaultdict[tuple[Term, int], list[Ruling]](list)
-        for vacancy in found:
+        for vacancy in _strictest_first(found):
             by_failover[vacancy.term, vacancy.to_us].append(self._ruling(vacancy))
         return replace(self._verdict(history, found), obligations=count(map(worst, by_failover.values())))
 
@@ -95,14 +95,27 @@ class FailoverWithin(ZnodeInvariant):
                 return Verdict.unknown(f"{lock} had several owners at once, so it has no single leader to replace")
 
         if found:
-            why = "the same node led again, no other node could lead, or the run ended too early"
-            if any(map(_was_cut_short, found)):
-                why = f"the run ended before a failover finished or reached the limit: {RUN_LONGER}"
-            checked = {term.timeline.lock for term in timely}
-            return unchecked(Verdict.of(len(timely), why), why, vacated - checked)
+            return self._without_violation(found, timely)
         if any(terms(timeline) for timeline in by_lock.values()):
             return Verdict.of(0, f"the owner of {self.path} was never stopped and never lost it")
         return Verdict.of(0, f"no node owned {self.path}")
+
+    def _without_violation(self, found: Sequence[Vacancy], timely: Collection[Term]) -> Verdict:
+        excused: dict[tuple[str, int], str] = {}
+        for vacancy in _strictest_first(found):
+            if cause := self._ruling(vacancy).fault:
+                excused.setdefault((vacancy.term.timeline.lock, vacancy.to_us), _describe_excuse(vacancy, cause))
+
+        why = "the same node led again, no other node could lead, or the run ended too early"
+        reasons = list(excused.values())
+        if any(map(_was_cut_short, found)):
+            why = f"the run ended before a failover finished or reached the limit: {RUN_LONGER}"
+            reasons.append(why)
+        if not timely:
+            return Verdict.of(0, "; ".join(reasons) or why)
+        vacated = {vacancy.term.timeline.lock for vacancy in found}
+        covered = {term.timeline.lock for term in timely} | {lock for lock, _ in excused}
+        return unchecked(Verdict.of(len(timely)), why, vacated - covered).except_for(excused.values())
 
     def _violation(self, history: History, checks: int, late: Vacancy) -> Verdict:
         node = late.term.node
@@ -128,6 +141,11 @@ class FailoverWithin(ZnodeInvariant):
         return Verdict.violated(checks, seen=seen, where=f"{seconds(t_us)} into the run, {lock}", witness=witness)
 
 
+def _strictest_first(found: Sequence[Vacancy]) -> list[Vacancy]:
+    """Of one failover's vacancies, the first is one that the fault on the old leader does not excuse."""
+    return sorted(found, key=lambda vacancy: (vacancy.stepped_down, vacancy.from_us))
+
+
 def _is_open(vacancy: Vacancy) -> bool:
     return not vacancy.filled and vacancy.to_us >= end_us(vacancy.term.timeline.history)
 
@@ -135,6 +153,19 @@ def _is_open(vacancy: Vacancy) -> bool:
 def _was_cut_short(vacancy: Vacancy) -> bool:
     """Whether a longer run would have decided it, unlike a vacancy in which no other node could lead."""
     return _is_open(vacancy) and (vacancy.best_chance.node is not None or vacancy.from_us == vacancy.to_us)
+
+
+def _describe_excuse(vacancy: Vacancy, main_cause: str) -> str:
+    timeline = vacancy.term.timeline
+    stretch = vacancy.best_chance.stretch
+    causes = {block.cause for block in stretch.blocks if block.reaches(vacancy.from_us, vacancy.to_us)}
+    causes |= {slowdown.cause for slowdown in stretch.slowdowns}
+    begun = (fault for fault in fault_periods(timeline.history) if fault.asked_us <= vacancy.to_us)
+    faults = [str(fault) for fault in begun if fault.name in causes]
+    period = f"{timeline.lock} had no leader from {seconds(vacancy.from_us)} to {seconds(vacancy.to_us)}"
+    if not faults and not stretch.spans:
+        return f"{period}, when no other node could lead"
+    return f"{period}, excused by {abridge(faults or [main_cause], ' and ', limit=3)}"
 
 
 def _describe_end(vacancy: Vacancy) -> str:

@@ -1,65 +1,95 @@
-"""How a fault on another node can delay a failover if the lock has no znode, so that any node may be the next in line."""
+"""What a fault on a node that may be next in line excuses of a failover.
+
+It subtracts the delay that it can have caused: its own length or, after a lost connection, the takeover so far. The time
+restarts only if the node lost its process or session, or ZooKeeper itself failed.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
-from kcontroller_chaos.analysis.intervals import FOREVER, Span
-from kcontroller_chaos.analysis.ownership.sessions import Session, sessions
-from kcontroller_chaos.analysis.ownership.terms import Term
-from kcontroller_chaos.effects import Exit, SessionEnd
+from kcontroller_chaos.analysis.intervals import FOREVER, Block, end_us
+from kcontroller_chaos.analysis.ownership.sessions import Session, expiring_sessions, sessions, sessions_at
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, REACTION_US
+from kcontroller_chaos.effects import CONTROL, DATA, LinkEffect, Pause, Starvation, ZooKeeperDown
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import SessionGranted
+from pytest_kcontroller.model.history import SessionGranted, SessionMoved, ZkState
+
+
+class Turn(NamedTuple):
+    """A period in which `node` may be next in line. If that is `certain`, no other node can take over."""
+
+    node: int
+    from_us: int
+    to_us: int
+    certain: bool
 
 
 class Interruption(NamedTuple):
-    fault: FaultPeriod
-    delay: Span | None
-    """The period that the fault can have cost. None if the whole failover may have had to start again."""
+    """From `begun_us` on, a fault explains the period `excused`. The time either `restarts` after it, or goes on."""
+
+    begun_us: int
+    excused: Block
+    restarts: bool
 
 
-def interruptions(term: Term) -> Iterator[Interruption]:
-    if term.owned is not None:
-        return
-    for fault in fault_periods(term.timeline.history):
-        for node in fault.nodes:
-            if node != term.node and fault.stops(node):
-                yield Interruption(fault, _delay(term, fault, node))
+def interruptions(history: History, turn: Turn, block: Block, takeover_us: int) -> Iterator[Interruption]:
+    """Yields what one block of the node excuses, if its takeover can have begun at `takeover_us`."""
+    held = sessions_at(history, turn.node, block.start_us)
+    begun = (fault for fault in reversed(fault_periods(history)) if fault.asked_us <= block.start_us)
+    fault = next((fault for fault in begun if fault.name == block.cause), None)
+    lost = [session for session in held if _was_lost(history, turn, block, session)]
+    reconnects_us = [
+        t_us for session in held if session not in lost for t_us in _reconnects_us(history, block, session)
+    ]
+    from_us = block.start_us
+    to_us = max([block.end_us, *reconnects_us])
+
+    if fault and held and not lost and _only_delays(history, fault, held, reconnected=bool(reconnects_us)):
+        # The connections between nodes are not recorded.
+        if reconnects_us or any(effect.link in (CONTROL, DATA) for effect in fault.effects_of(LinkEffect)):
+            from_us = min(from_us, takeover_us)
+            backoff_us = min(block.end_us - block.start_us, REACTION_US)
+            to_us = max(to_us, block.end_us + backoff_us)
+        excused = Block(max(from_us, turn.from_us), min(to_us, turn.to_us), block.cause)
+        if excused.start_us < excused.end_us:
+            yield Interruption(block.start_us, excused, restarts=False)
+    elif to_us > turn.from_us or any((session.to_us or FOREVER) > turn.from_us for session in lost):
+        if not turn.certain and not reconnects_us:
+            # The limit covers a session timeout, so the time restarts when the node fell silent.
+            silences_us = [session.to_us - session.timeout_us for session in lost if session.to_us]
+            to_us = min(to_us, max([from_us, fault.applied_us if fault else from_us, *silences_us]))
+        yield Interruption(from_us, Block(from_us, min(to_us, turn.to_us), block.cause), restarts=True)
 
 
-def _delay(term: Term, fault: FaultPeriod, node: int) -> Span | None:
-    """A node that lost its connection may abandon its takeover, which began when the leader's session ended."""
-    history = term.timeline.history
-    held = _sessions_at(history, node, fault.asked_us)
-    if not held or fault.has(Exit, SessionEnd) or any(_may_have_ended(term, fault, session) for session in held):
-        return None
-    reconnects_us = [t_us for session in held for t_us in _reconnects_us(history, fault, session)]
-    if not reconnects_us:
-        return fault.possible
-
-    ends_us = [session.to_us or FOREVER for session in _sessions_at(history, term.node, term.from_us)]
-    released_us = min(ends_us, default=FOREVER)
-    if released_us > fault.asked_us:
-        return None
-    return released_us, max(fault.to_us, *reconnects_us)
-
-
-def _sessions_at(history: History, node: int, t_us: int) -> list[Session]:
-    own = [session for session in sessions(history).values() if session.node == node]
-    return [session for session in own if session.from_us <= t_us <= (session.to_us or FOREVER)]
-
-
-def _may_have_ended(term: Term, fault: FaultPeriod, session: Session) -> bool:
-    """Whether the others may have had to wait for the end of this session, because of the fault."""
-    if fault.to_us - fault.asked_us >= session.timeout_us:
-        return True
-    if session.to_us is None or (term.successor is not None and session.to_us > term.successor.leads_us):
+def _only_delays(history: History, fault: FaultPeriod, held: Sequence[Session], *, reconnected: bool) -> bool:
+    """Whether the fault by itself leaves the node's process, and the timeouts of all sessions, running."""
+    if fault.has(ZooKeeperDown):
+        return bool(history.of(SessionMoved)) and not reconnected
+    outlasts = any(fault.stops(session.node) and fault.to_us - fault.asked_us >= session.timeout_us for session in held)
+    if outlasts or not fault.effects:
         return False
-    return fault.reaches(session.to_us, session.timeout_us)
+    return all(isinstance(effect, Pause | Starvation | LinkEffect) for effect in fault.effects)
 
 
-def _reconnects_us(history: History, fault: FaultPeriod, session: Session) -> list[int]:
-    grants_us = [int(grant["t_us"]) for grant in history.of(SessionGranted) if grant["session"] == session.id]
-    return [t_us for t_us in grants_us if fault.asked_us <= t_us <= fault.to_us + session.timeout_us]
+def _was_lost(history: History, turn: Turn, block: Block, session: Session) -> bool:
+    """Whether the block can have cost the session, and it ended or was replaced by the end of the turn."""
+    ended_us = session.to_us or end_us(history)
+    if ended_us > block.end_us + AFTERMATH_TIMEOUTS * session.timeout_us:
+        return False
+    if session.to_us is None and session.id not in expiring_sessions(history, possibly=False):
+        return False
+    opened_us = (other.from_us for other in sessions(history).values() if other.node == turn.node)
+    return any(block.start_us <= t_us <= turn.to_us for t_us in (ended_us, *opened_us))
+
+
+def _reconnects_us(history: History, block: Block, session: Session) -> list[int]:
+    """Returns the times at which the session was connected again in or soon after the block."""
+    until_us = block.end_us + session.timeout_us
+    events = (
+        event for event in history.of(SessionGranted, SessionMoved, ZkState) if event.get("session") == session.id
+    )
+    connections = (event for event in events if event["kind"] != SessionMoved.kind or event["server"] is not None)
+    return [event["t_us"] for event in connections if block.start_us <= event["t_us"] <= until_us]

@@ -56,6 +56,11 @@ def sessions(history: History) -> Mapping[str, Session]:
     return result
 
 
+def sessions_at(history: History, node: int, t_us: int) -> list[Session]:
+    own = [session for session in sessions(history).values() if session.node == node]
+    return [session for session in own if session.from_us <= t_us <= (session.to_us or t_us)]
+
+
 def expiring_sessions(history: History, *, possibly: bool) -> set[str]:
     """Returns the sessions that exist at the end, although their process has exited or their connection is lost.
 

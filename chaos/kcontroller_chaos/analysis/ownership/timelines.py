@@ -1,4 +1,19 @@
-"""One timeline for each lock: who owned it, who claimed it, and who led, that is, did both."""
+"""One timeline for each lock: who owned it, who claimed it, and who led, that is, did both.
+
+In this queue, sessions time out after 4 s:
+
+    time   event                       owner   claim   leader
+     1 s   nodes 0, 1 and 2 queue      0
+     2 s   node 0 prints `leads`       0       0       0
+     3 s   node 0 is killed            0
+     7 s   its session expires         1
+     8 s   node 1 is paused for 1 s    1
+    10 s   node 1 prints `leads`       1       1       1
+
+Node 0 has an `Ownership` and a `Term` from 1 s to 7 s, and a `Claim` and a `Lead` from 2 s to 3 s. Its `Departure` at
+3 s begins a `Vacancy`, which ends at 10 s. Node 1 has its `Turn` from 7 s, so its pause is an `Interruption`, and 6 s
+count against `failover_within`. A pause of node 2 would excuse nothing.
+"""
 
 from __future__ import annotations
 

@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import zip_longest
 from typing import NamedTuple
 
-from kcontroller_chaos.analysis.faults import FaultPeriod
+from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.programs import unprovoked_exits_us
 from kcontroller_chaos.analysis.health.recoveries import expiry_waits
-from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches, end_us, merged
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches, end_us
 from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on, isolates
-from kcontroller_chaos.analysis.ownership.interruptions import interruptions
+from kcontroller_chaos.analysis.ownership.interruptions import Interruption, Turn, interruptions
 from kcontroller_chaos.analysis.ownership.owners import Ownership
-from kcontroller_chaos.analysis.ownership.terms import Term, exit_before_turn_us
-from kcontroller_chaos.analysis.ownership.znodes import DELETED
+from kcontroller_chaos.analysis.ownership.sessions import sessions_at
+from kcontroller_chaos.analysis.ownership.terms import Term
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, lifetimes
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import Exit
+from pytest_kcontroller.model.history import SessionGranted
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER
 
 
 class Chance(NamedTuple):
-    """One stretch in which `node` could have led. `free_us` is its length without the delay of slow links."""
+    """One stretch in which `node` could have led. `free_us` is its length without the delays of faults."""
 
     node: int | None
     stretch: Stretches
@@ -46,92 +50,125 @@ class Vacancy:
     @cached_property
     def best_chance(self) -> Chance:
         timeline = self.term.timeline
-        obstacles = self._obstacles()
-        standstills = self._standstills()
-        chances = []
-        blocks = list(obstacles.blocks)
         candidates = set(nodes_of_sessions(timeline.history).values())
         if timeline.lock == CONTROLLER and timeline.history.controllers:
             candidates = set(timeline.history.controllers)
+        line = list(self._line())
+        waits = list(self._waits())
+        shared = [found for turn in line for found in self._interruptions(turn, self._excusable(turn))]
+
+        chances = []
+        blocks = list(waits)
         for node in sorted(candidates - {self.term.node}):
-            able = timeline.able(node).blocked(obstacles.blocks).within([(self.from_us, self.to_us)])
-            blocks += able.blocks
-            for start, end in able.spans:
-                delay_us = max(obstacles.delay_us(self.from_us, self.to_us), able.delay_us(start, end))
-                delay_us += standstills.delay_us(start, end)
-                slowdown = Slowdown(start, end, delay_us, (able & obstacles & standstills).hindrance(start, end))
-                stretch = Stretches(((start, end),), (slowdown,), able.blocks)
-                chances.append(Chance(node, stretch, stretch.free_us(start, end)))
-        if not chances:
-            return Chance(None, Stretches(blocks=tuple(blocks)), 0)
-        return max(chances, key=lambda chance: chance.free_us)
+            own = Turn(node, self.from_us, self.to_us, certain=True)
+            found = [*shared, *self._interruptions(own, timeline.able(node).blocks)]
+            restarts = (*waits, *(each.excused for each in found if each.restarts))
+            blocks += restarts
+            for start, end in ALWAYS.blocked(restarts).within([(self.from_us, self.to_us)]).spans:
+                # A fault does not excuse a limit that had passed before it began.
+                for until in (end, *(each.begun_us for each in found if start < each.begun_us < end)):
+                    slowdowns = (*_standstills(found, start, until), *self._slow_links([own, *line], start, until))
+                    stretch = Stretches(((start, until),), slowdowns, (*waits, *(each.excused for each in found)))
+                    chances.append(Chance(node, stretch, stretch.free_us(start, until)))
+        return max(chances, key=lambda chance: chance.free_us, default=Chance(None, Stretches(blocks=tuple(blocks)), 0))
 
-    def _obstacles(self) -> Stretches:
-        """While a node that holds the lock is hindered, no other node can take over. Its own crash is no excuse."""
-        blocks = [*self._further_failures(), *self._expiry_waits()]
-        slowdowns = []
-        for node, since_us, until_us in self._holders():
-            if node is None:
-                blocks.append(Block(since_us, until_us, "an owner that is no node"))
-                continue
-            able = self.term.timeline.able(node)
-            crashes_us = unprovoked_exits_us(self.term.timeline.history, node)
-            for block in able.blocks:
-                if block.start_us in crashes_us:
-                    continue
-                if block.end_us > since_us and block.start_us <= until_us:
-                    blocks.append(Block(max(block.start_us, since_us), min(block.end_us, until_us), block.cause))
-            for slow in able.slowdowns:
-                slowdowns.append(
-                    slow._replace(start_us=max(slow.start_us, since_us), end_us=min(slow.end_us, until_us))
-                )
-        return Stretches(ALWAYS.spans, tuple(slowdowns), tuple(blocks))
-
-    def _holders(self) -> Iterator[tuple[int | None, int, int]]:
-        """Yields each node that the others have to wait for, with the start and the end of that period."""
+    def _line(self) -> Iterator[Turn]:
+        """Yields the nodes that the others may have to wait for. Without a znode, that is any node."""
         term = self.term
+        history = term.timeline.history
+        nodes = nodes_of_sessions(history)
         if self.stepped_down:
             released_us = term.owned.to_us if term.owned else None
-            yield term.node, term.from_us, min(self.to_us, released_us or self.to_us)
-        for owned in self._later_owners():
-            yield owned.node, owned.from_us, min(self.to_us, owned.to_us or self.to_us)
+            yield Turn(term.node, term.from_us, min(self.to_us, released_us or FOREVER), certain=True)
+        for owned in self._owners[1:]:
+            if owned.node is not None:
+                yield Turn(owned.node, owned.from_us, min(self.to_us, owned.to_us or FOREVER), certain=True)
+        for session, from_us, to_us in dict.fromkeys(self._queued_elsewhere()):
+            yield Turn(nodes[session], from_us, to_us, certain=False)
+        if term.owned is None:
+            targets = (node for fault in fault_periods(history) for node in fault.nodes)
+            for node in sorted({*nodes.values(), *targets}):
+                yield Turn(node, self.from_us, self.to_us, certain=False)
 
-    def _later_owners(self) -> list[Ownership]:
+    @cached_property
+    def _owners(self) -> list[Ownership]:
+        """The leader's ownership, and the later ones that began by the end."""
         if self.term.owned is None:
             return []
         owners = self.term.timeline.owners
-        later = owners[owners.index(self.term.owned) + 1 :]
-        return [owned for owned in later if owned.from_us < self.to_us]
+        return [owned for owned in owners[owners.index(self.term.owned) :] if owned.from_us <= self.to_us]
 
-    def _expiry_waits(self) -> Iterator[Block]:
-        """A holder may give up its session in an outage of ZooKeeper. Without a znode, any session may hold the lock."""
+    def _queued_elsewhere(self) -> Iterator[tuple[str, int, int]]:
+        """Yields sessions and periods. While the lock has no owner, any ephemeral znode may be a place in a queue."""
         history = self.term.timeline.history
-        if self.term.owned is None:
-            awaited = list(nodes_of_sessions(history))
-        else:
-            awaited = [owned.session for owned in (self.term.owned, *self._later_owners())]
-        for session in awaited:
+        nodes = nodes_of_sessions(history)
+        places = [znode for znode in lifetimes(history) if znode.ephemeral and znode.session in nodes]
+        for former, following in zip_longest(self._owners, self._owners[1:]):
+            taken_us = following.from_us if following else self.to_us
+            for znode in places:
+                left_us = znode.to_us or FOREVER
+                overtaken = following and following.node != nodes[znode.session] and left_us > taken_us
+                from_us = max(znode.from_us, former.to_us or FOREVER)
+                to_us = min(left_us, taken_us)
+                if from_us < to_us and not overtaken:
+                    yield znode.session, from_us, to_us
+
+    def _waits(self) -> Iterator[Block]:
+        """Yields the waits for sessions that no node uses: of another client, or given up in an outage of ZooKeeper."""
+        history = self.term.timeline.history
+        awaited = {owned.session for owned in self._owners if owned.from_us < self.to_us}
+        awaited |= {session for session, _, _ in self._queued_elsewhere()}
+        for session in sorted(awaited if self.term.owned else nodes_of_sessions(history)):
             yield from expiry_waits(history, session)
+        for owned in self._owners:
+            if owned.node is None:
+                yield Block(owned.from_us, owned.to_us or FOREVER, "an owner that is no node")
 
-    def _further_failures(self) -> Iterator[Block]:
-        """The time restarts if a fault ends the next in line too, because its session has to expire as well."""
+    def _excusable(self, turn: Turn) -> list[Block]:
+        """A node's own crash excuses no other node. Nor does the old leader, until it is back in line."""
         history = self.term.timeline.history
-        for owned in self._later_owners():
-            exited_us = exit_before_turn_us(history, owned)
-            if owned.node is None or exited_us is None:
-                continue
-            if exited_us not in unprovoked_exits_us(history, owned.node):
-                yield Block(exited_us, exited_us, f"the exit of node {owned.node}")
-        for fault, delay in interruptions(self.term):
-            if delay is None:
-                yield Block(fault.asked_us, fault.applied_us, fault.name)
+        since_us = -FOREVER
+        if turn.node == self.term.node and not turn.certain:
+            grants_us = (grant["t_us"] for grant in history.of(SessionGranted) if grant["node"] == turn.node)
+            since_us = min((t_us for t_us in grants_us if t_us > self.from_us), default=FOREVER)
+        crashes_us = unprovoked_exits_us(history, turn.node)
+        blocks = self.term.timeline.able(turn.node).blocks
+        return [block for block in blocks if block.start_us > since_us and block.start_us not in crashes_us]
 
-    def _standstills(self) -> Stretches:
-        """The delays that faults on other nodes can have caused. Those that overlap count once."""
-        causes = {delay: fault.name for fault, delay in interruptions(self.term) if delay is not None}
-        by_start = {start: cause for (start, _), cause in causes.items()}
-        slowdowns = [Slowdown(start, end, FOREVER, by_start[start]) for start, end in merged(causes)]
-        return Stretches(ALWAYS.spans, tuple(slowdowns))
+    def _interruptions(self, turn: Turn, blocks: Iterable[Block]) -> Iterator[Interruption]:
+        for block in blocks:
+            if block.start_us <= turn.to_us and turn.from_us < turn.to_us:
+                yield from interruptions(self.term.timeline.history, turn, block, self._released_us)
+
+    @cached_property
+    def _released_us(self) -> int:
+        """When a takeover can have begun: at the end of the leader's znode or session, or else at once."""
+        term = self.term
+        held = sessions_at(term.timeline.history, term.node, term.from_us)
+        ends_us = [term.owned.to_us] if term.owned else [session.to_us for session in held]
+        return min((t_us for t_us in ends_us if t_us and t_us <= self.to_us), default=self.from_us)
+
+    def _slow_links(self, turns: Iterable[Turn], from_us: int, to_us: int) -> list[Slowdown]:
+        """A fault that slows several nodes counts once."""
+        longest = Counter[str]()
+        for turn in turns:
+            if turn.node == self.term.node and not turn.certain:
+                continue
+            delays = Counter[str]()
+            for slow in self.term.timeline.able(turn.node).slowdowns:
+                alone = Stretches(slowdowns=(slow,))
+                delays[slow.cause] += alone.delay_us(max(from_us, turn.from_us), min(to_us, turn.to_us))
+            longest |= delays
+        return [Slowdown(from_us, to_us, delay_us, cause) for cause, delay_us in longest.items()]
+
+
+def _standstills(found: Iterable[Interruption], from_us: int, to_us: int) -> Iterator[Slowdown]:
+    """Yields the delays of the faults that began before `to_us`. Those that overlap count once."""
+    for delay in sorted(each.excused for each in found if not each.restarts and each.begun_us < to_us):
+        from_us = max(from_us, delay.start_us)
+        if from_us < delay.end_us:
+            yield Slowdown(from_us, delay.end_us, FOREVER, delay.cause)
+            from_us = delay.end_us
 
 
 def vacancies(term: Term, limit_us: int) -> Iterator[Vacancy]:

@@ -210,9 +210,13 @@ def test_failover(script: list[Step]) -> None:
     owners = World.of(script).owners  # a pause of the owner would start the failover earlier
     world = World.of([("wait", *s[1:]) if s[:2] == ("pause", owners[t].get("a")) else s for t, s in enumerate(script)])
     paused = {(t, node) for t, node, _, _ in world.did("pause")}
-    assert world.violates(*failover_within("/owners/a", LIMIT + 0.5)) == any(
-        longest_run((t, 1 - owner) not in paused for t in seconds) > LIMIT for owner, seconds in world.vacancies("a")
-    )
+    free = [[(t, 1 - owner) not in paused for t in seconds] for owner, seconds in world.vacancies("a")]
+    violated = world.violates(*failover_within("/owners/a", LIMIT + 0.5))
+    late = any(sum(flags) > LIMIT for flags in free)
+    if world.did("expire"):  # a pause that can have cost a session restarts the time
+        assert any(longest_run(flags) > LIMIT for flags in free) <= violated <= late
+    else:
+        assert violated == late
 
 
 @pytest.mark.slow

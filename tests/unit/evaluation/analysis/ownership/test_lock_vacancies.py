@@ -73,12 +73,13 @@ def test_without_a_znode_a_step_down_is_the_only_start():
     assert vacancy.stepped_down
 
 
-SILENT_HOLDER = [granted(0.1, 2, "0xd"), OWNS, leads(0, 1), *moves(2, 6), expired(10, "0xb")]
+SILENT_HOLDER = [granted(0.1, 2, "0xd"), OWNS, leads(0, 1), *moves(2, 6), delete(10, "0xb", LEADER)]
 """Node 1 owns the vacant lock from 6 s to 10 s without claiming it. Node 2 is healthy throughout."""
 HINDRANCES = {
     "none": ([], 18),
     "before its turn": (fault(3, 6, "pause", node=1), 18),
-    "in its turn": (fault(7, 8, "pause", node=1), 12),
+    "in its turn": (fault(7, 8, "pause", node=1), 17),
+    "with the loss of its session": ([*fault(7, 8, "pause", node=1), expired(9, "0xb")], 12),
     "beyond its turn": (fault(7, 15, "pause", node=1), 10),
     "after its turn": (fault(11, 15, "pause", node=1), 18),
 }

@@ -1,0 +1,114 @@
+"""What further faults excuse of a failover, in each design of an election.
+
+Node 0 is killed at 2 s, and its session expires at 6 s. Node 1 is next in line, and node 2 is last.
+"""
+
+import pytest
+
+from kcontroller_chaos.znode_invariants import failover_within
+from tests.tools.histories.events import HELD, IDLE, VIOLATED
+from tests.tools.histories.servers import move
+from tests.tools.histories.service_events import (
+    ELECTION,
+    LEADER,
+    OWNS,
+    candidate,
+    create,
+    exited,
+    expired,
+    fault,
+    granted,
+    leads,
+    run_of,
+)
+
+DESIGNS = ("queue", "leader znode", "race", "claims")
+SESSIONS = ("0xa", "0xb", "0xd")
+
+
+def killed(t_s, node):
+    return [*fault(t_s, 19, "kill", node=node), exited(t_s, node), expired(t_s + 4, SESSIONS[node])]
+
+
+def paused(from_s, to_s, node):
+    return fault(from_s, to_s, "pause", node=node)
+
+
+def cut(t_s, node):
+    """The node reconnects one second after the start of a short cut."""
+    return [*fault(t_s, t_s + 0.2, "partition:zookeeper", node=node), granted(t_s + 1, node, SESSIONS[node])]
+
+
+def failover(design, successor, further):
+    """The successor leads at 14 s."""
+    events = [granted(0.1, 2, "0xd"), leads(0, 1.5), *killed(2, 0), *further, leads(successor, 14)]
+    if design != "race":
+        lock = LEADER if design == "queue" else ELECTION
+        events += [candidate(0.5 + node / 10, session, node, lock) for node, session in enumerate(SESSIONS)]
+    if design in ("leader znode", "race"):
+        events += [OWNS, create(14, SESSIONS[successor], LEADER)]
+    return run_of(*events)
+
+
+def evaluate(run, limit_s):
+    (invariant,) = failover_within(LEADER, limit_s)
+    return invariant.evaluate(run)
+
+
+CONNECTED = [{"writer": "engine", "seq": 0, **move(0.2, node, 1, session)} for node, session in enumerate(SESSIONS)]
+OUTAGE = fault(7, 8, "zookeeper_pause", node=None)
+SLOW_LINK = fault(1, 19, "latency:zookeeper", node=1, delay_ms=50, jitter_ms=0)
+COUNTED = {
+    # The further events, the successor, and the seconds that count in each design.
+    "nothing": ([], 1, (12, 12, 12, 12)),
+    "a pause of the successor": (paused(8, 9, 1), 1, (11, 11, 12, 11)),
+    "a pause of the last": (paused(8, 9, 2), 1, (12, 12, 12, 11)),
+    "a pause before the expiry": (paused(4, 5, 1), 1, (12, 12, 12, 11)),
+    "a pause across the expiry": (paused(5, 7, 1), 1, (11, 11, 12, 10)),
+    "a pause after the failover": (paused(15, 16, 1), 1, (12, 12, 12, 12)),
+    "three pauses": ([*paused(7, 9, 1), *paused(8, 10, 2), *paused(11, 12, 1)], 1, (9, 9, 10, 8)),
+    "a slow link": (SLOW_LINK, 1, (10, 10, 12, 10)),
+    "a cut that keeps the connection": (fault(8, 9, "partition:zookeeper", node=1), 1, (11, 11, 12, 11)),
+    "a reconnection": (cut(8, 1), 1, (9, 9, 12, 9)),
+    "a reconnection of the last": (cut(8, 2), 1, (12, 12, 12, 9)),
+    "a reconnection before the expiry": (cut(3, 1), 1, (12, 12, 12, 11)),
+    "a reconnection after the limit": (cut(12, 1), 1, (10, 10, 12, 10)),
+    "a cut between nodes": (fault(7, 8, "partition:control", node=1), 1, (9, 9, 12, 9)),
+    "a cut from clients": (fault(7, 8, "partition:client", node=1), 1, (12, 12, 12, 12)),
+    "a kill before the expiry": (killed(5, 1), 2, (5, 9, 12, 9)),
+    "a kill in the takeover": (killed(7, 1), 2, (7, 7, 12, 7)),
+    "a kill, and a pause of the last": ([*killed(5, 1), *paused(10, 11, 2)], 2, (4, 8, 11, 8)),
+    "a kill of the last, which is overtaken": (killed(11, 2), 1, (12, 12, 12, 9)),
+    "a pause that costs the session": ([*paused(5, 8.5, 1), expired(8, "0xb")], 2, (6, 9, 12, 9)),
+    "a crash": ([exited(5, 1), expired(9, "0xb")], 2, (12, 12, 12, 12)),
+    "faults without a node": (
+        [*fault(7, 8, "kill", node=None), *fault(9, 10, "pause", node=None)],
+        1,
+        (12, 12, 12, 12),
+    ),
+    "ZooKeeper keeps its clients": ([*CONNECTED, *OUTAGE], 1, (11, 11, 11, 11)),
+    "ZooKeeper drops its clients": ([*CONNECTED, *OUTAGE, granted(8, 1, "0xb"), granted(8, 2, "0xd")], 1, (6, 6, 6, 6)),
+    "an outage without recorded connections": (OUTAGE, 1, (6, 6, 6, 6)),
+}
+
+
+@pytest.mark.parametrize("design", DESIGNS)
+@pytest.mark.parametrize(("further", "successor", "counted"), COUNTED.values(), ids=COUNTED)
+def test_the_time_that_counts(design, further, successor, counted):
+    run = failover(design, successor, further)
+    counted_s = counted[DESIGNS.index(design)]
+    assert evaluate(run, counted_s - 0.01)["verdict"] == VIOLATED
+    assert evaluate(run, counted_s)["verdict"] in (HELD, IDLE)
+
+
+def test_an_excused_failover_names_only_the_faults_that_excuse_it():
+    result = evaluate(failover("queue", 1, [*paused(8, 9, 1), *paused(10, 11, 2)]), 11)
+    assert result["seen"].endswith("to 14.000 s, excused by fault f8 (pause on node 1), 8.000 s to 9.000 s")
+    assert result["obligations"]["waived"] == {"f8 (pause)": 1}
+
+
+def test_a_verdict_of_held_names_the_fault_too():
+    result = evaluate(failover("queue", 2, killed(5, 1)), 6)
+    assert result["verdict"] == HELD
+    (note,) = result["unchecked"]
+    assert "excused by fault f5 (kill on node 1)" in note
