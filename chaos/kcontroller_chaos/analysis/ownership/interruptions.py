@@ -12,9 +12,9 @@ from typing import NamedTuple
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.intervals import FOREVER, Block, end_us
 from kcontroller_chaos.analysis.ownership.sessions import Session, expiring_sessions, sessions, sessions_at
-from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, REACTION_US
-from kcontroller_chaos.effects import CONTROL, DATA, LinkEffect, Pause, Starvation, ZooKeeperDown
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, HARMFUL_STALL_SHARE, REACTION_US
+from kcontroller_chaos.effects import CONTROL, DATA, LinkCut, LinkEffect, LinkReset, Pause, Starvation, ZooKeeperDown
+from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import SessionGranted, SessionMoved, ZkState
 
 
@@ -40,10 +40,10 @@ def interruptions(history: History, turn: Turn, block: Block, takeover_us: int) 
     held = sessions_at(history, turn.node, block.start_us)
     begun = (fault for fault in reversed(fault_periods(history)) if fault.asked_us <= block.start_us)
     fault = next((fault for fault in begun if fault.name == block.cause), None)
-    lost = [session for session in held if _was_lost(history, turn, block, session)]
-    reconnects_us = [
-        t_us for session in held if session not in lost for t_us in _reconnects_us(history, block, session)
-    ]
+    exposed = [session for session in held if not (fault and _went_unnoticed(history, fault, session))]
+    lost = [session for session in exposed if _was_lost(history, turn, block, session)]
+    kept = [session for session in exposed if session not in lost]
+    reconnects_us = [t_us for session in kept for t_us in _reconnects_us(history, block, session)]
     from_us = block.start_us
     to_us = max([block.end_us, *reconnects_us])
 
@@ -74,6 +74,17 @@ def _only_delays(history: History, fault: FaultPeriod, held: Sequence[Session], 
     return all(isinstance(effect, Pause | Starvation | LinkEffect) for effect in fault.effects)
 
 
+def _went_unnoticed(history: History, fault: FaultPeriod, session: Session) -> bool:
+    """Whether a short fault left the session connected until the next fault, which then explains any loss."""
+    if not fault.has(Pause, LinkCut) or fault.to_us - fault.asked_us >= HARMFUL_STALL_SHARE * session.timeout_us:
+        return False
+    later = (other for other in fault_periods(history) if other.asked_us > fault.to_us)
+    harmful = (other for other in later if other.stops(session.node) or other.has(ZooKeeperDown, LinkReset))
+    next_us = next((other.asked_us for other in harmful if session.node in other.nodes or not other.nodes), FOREVER)
+    changes_us = [session.to_us or FOREVER, *(event["t_us"] for event in _connection_events(history, session))]
+    return not any(fault.asked_us <= t_us <= next_us for t_us in changes_us)
+
+
 def _was_lost(history: History, turn: Turn, block: Block, session: Session) -> bool:
     """Whether the block can have cost the session, and it ended or was replaced by the end of the turn."""
     ended_us = session.to_us or end_us(history)
@@ -88,8 +99,10 @@ def _was_lost(history: History, turn: Turn, block: Block, session: Session) -> b
 def _reconnects_us(history: History, block: Block, session: Session) -> list[int]:
     """Returns the times at which the session was connected again in or soon after the block."""
     until_us = block.end_us + session.timeout_us
-    events = (
-        event for event in history.of(SessionGranted, SessionMoved, ZkState) if event.get("session") == session.id
-    )
+    events = _connection_events(history, session)
     connections = (event for event in events if event["kind"] != SessionMoved.kind or event["server"] is not None)
     return [event["t_us"] for event in connections if block.start_us <= event["t_us"] <= until_us]
+
+
+def _connection_events(history: History, session: Session) -> list[Event]:
+    return [event for event in history.of(SessionGranted, SessionMoved, ZkState) if event.get("session") == session.id]

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import zip_longest
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
@@ -103,7 +102,7 @@ class Vacancy:
         history = self.term.timeline.history
         nodes = nodes_of_sessions(history)
         places = [znode for znode in lifetimes(history) if znode.ephemeral and znode.session in nodes]
-        for former, following in zip_longest(self._owners, self._owners[1:]):
+        for former, following in zip(self._owners, [*self._owners[1:], None], strict=False):
             taken_us = following.from_us if following else self.to_us
             for znode in places:
                 left_us = znode.to_us or FOREVER

@@ -73,6 +73,8 @@ COUNTED = {
     "a reconnection of the last": (cut(8, 2), 1, (12, 12, 12, 9)),
     "a reconnection before the expiry": (cut(3, 1), 1, (12, 12, 12, 11)),
     "a reconnection after the limit": (cut(12, 1), 1, (10, 10, 12, 10)),
+    "a short pause before a reconnection": ([*paused(9, 10, 1), *cut(12, 1)], 1, (9, 9, 12, 9)),
+    "a longer pause can have caused it": ([*paused(9, 11, 1), *cut(12, 1)], 1, (7, 7, 12, 7)),
     "a cut between nodes": (fault(7, 8, "partition:control", node=1), 1, (9, 9, 12, 9)),
     "a cut from clients": (fault(7, 8, "partition:client", node=1), 1, (12, 12, 12, 12)),
     "a kill before the expiry": (killed(5, 1), 2, (5, 9, 12, 9)),
