@@ -20,6 +20,8 @@ class Fault:
 
     node: int | None
     from_s: float
+    applied_s: float
+    """The fault took effect between `from_s` and this time. On a busy machine, the two are seconds apart."""
     to_s: float
 
 
@@ -46,6 +48,9 @@ class Moment:
 
     def has_fault(self, node: int) -> bool:
         return any(fault.node in (None, node) for fault in self.faults)
+
+    def injections(self, node: int) -> list[Fault]:
+        return [fault for fault in self.faults if fault.node == node and self.record.time_s < fault.applied_s]
 
     def is_healthy(self, member: str) -> bool:
         record = self.latest[node_of(member)]
@@ -88,7 +93,8 @@ def measure_without_faults(gap: list[Moment]) -> float:
     That is the wait for the leader's session, one preparation, and any time in which healthy nodes did nothing.
     """
     leader = gap[0].record
-    waited_s = leader.time_s - leader.contact_s
+    start_s = min([leader.contact_s, *(fault.from_s for fault in gap[0].injections(leader.node))])
+    waited_s = leader.time_s - start_s
     prepared_s: Counter[float | None] = Counter()
     for moment in gap:
         if leader.member in moment.members:
@@ -114,7 +120,8 @@ def measure_undisturbed(gap: list[Moment], successor_is_visible: bool) -> float:
         successors = moment.members - {leader.member}
         if successor_is_visible and moment.preparing:
             successors = {record.member for record in moment.preparing}
-        if successors and all(map(moment.is_healthy, successors)):
+        deposing = leader.member in moment.members and moment.injections(leader.node)
+        if successors and all(map(moment.is_healthy, successors)) and not deposing:
             healthy_s += moment.length_s
         longest_s = max(longest_s, healthy_s)
         reconnected = any(

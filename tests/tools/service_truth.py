@@ -170,7 +170,8 @@ def read_faults(verdicts: Verdicts, start_s: float) -> Iterator[Fault]:
         if entry["applied_us"] is not None:
             fault = FAULTS[fault_name(entry)]
             node = None if fault.on_zookeeper or PEERS in fault.needs else entry["node"]
-            yield Fault(node, start_s + entry["asked_us"] / 1e6, start_s + (entry["healed_us"] or math.inf) / 1e6)
+            times_us = (entry["asked_us"], entry["applied_us"], entry["healed_us"] or math.inf)
+            yield Fault(node, *(start_s + time_us / 1e6 for time_us in times_us))
 
 
 def try_limits(history: History, delay: Delay) -> Iterator[str]:
