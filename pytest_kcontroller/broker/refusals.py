@@ -19,13 +19,13 @@ class Refusals:
         """Whether `add` would record this reason."""
         return why not in self._recorded and len(self._recorded) < MAX_REASONS
 
-    def add(self, why: str) -> None:
+    def add(self, why: str, *, needs_kafka: bool = False) -> None:
         if self.is_new(why):
             self._recorded.add(why)
-            self._record(NodeRefusedRequest(why=why))
+            self._record(NodeRefusedRequest(why=why, needs_kafka=needs_kafka))
             if len(self._recorded) == MAX_REASONS:
                 self._record(NodeRefusedRequest(why=f"the node has recorded {MAX_REASONS} reasons, and omits new ones"))
 
     def add_unsupported(self, what: str) -> None:
         """Records something that only Kafka supports, with the remedy."""
-        self.add(f"{what}: {USE_KAFKA}")
+        self.add(f"{what}: {USE_KAFKA}", needs_kafka=True)

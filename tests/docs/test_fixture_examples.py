@@ -109,6 +109,22 @@ def test_the_kafka_guide_finds_other_bugs(docs_project, correct, bug, check):
     assert ran.stdout.count("\nE   violated: ") == 0, ran.stdout
 
 
+@pytest.mark.exhaustive
+@pytest.mark.jvm
+def test_the_kafka_guides_campaign_finds_the_early_commit(docs_project):
+    project = docs_project([block for block in KAFKA_GUIDE if block.title])
+    arguments = ["campaign", "run", "shipping.toml", "--backend", "kafka", "--seeds", "1"]
+    ran = project.kcontroller(*arguments)
+    assert ran.returncode == 1, ran.stdout + ran.stderr
+    assert re.search(r"never processed it: .*kill on workload:command-0", " ".join(ran.stdout.split())), ran.stdout
+
+    program = project.path / "shipping.py"
+    *start, commit, ship = program.read_text().splitlines()
+    program.write_text("\n".join([*start, ship, commit]))
+    ran = project.kcontroller(*arguments)
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
 def fixed_billing() -> str:
     """The service of the Kafka guide, after the guide's diff."""
     (service,) = (block.text for block in KAFKA_GUIDE if block.title == "billing.py")

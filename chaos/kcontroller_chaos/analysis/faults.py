@@ -1,6 +1,7 @@
 """When each fault and each disruptive action of a test was active, and with which effects.
 
-Checks take their excuses from these periods, and select them by their effects, not by a fault's name.
+Checks take their excuses from these periods, and select them by their effects, not by a fault's name. A fault on a
+workload excuses nothing about the cluster, so `attempts` and its subsets leave it out.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ from pytest_kcontroller.model.history import (
     TestAction,
 )
 from pytest_kcontroller.model.wording import abridge, inflect
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 E = TypeVar("E", bound=Effect)
 
@@ -67,6 +69,14 @@ class FaultPeriod:
     def fault(self) -> str | None:
         """The id of a fault, or None for a test action."""
         return self.request.get("fault")
+
+    @property
+    def target(self) -> str | None:
+        return self.request.get("target")
+
+    @property
+    def on_workload(self) -> bool:
+        return is_workload_target(self.target)
 
     @property
     def asked_us(self) -> int:
@@ -129,6 +139,8 @@ class FaultPeriod:
         else:
             nodes = ", ".join(map(str, self.nodes))
             target = f" on {inflect(len(self.nodes), 'node')} {nodes}" if nodes else ""
+            if self.on_workload:
+                target = f" on {self.target}"
             main_only = (self.request.get("parameters") or {}).get("processes") == "main"
             name = f"fault {self.fault} ({self.kind}{target}{', main process only' if main_only else ''})"
         if self.request.get("ends_process"):  # its healing is recorded only when the restarted node is ready
@@ -150,6 +162,23 @@ def applied_faults(history: History) -> list[FaultPeriod]:
 @lru_cache(maxsize=1)  # every invariant reads the same history
 def attempts(history: History) -> tuple[FaultPeriod, ...]:
     """Like `fault_periods`, with the faults that did not fire. A failed injection may have had a part of its effect."""
+    return tuple(period for period in all_attempts(history) if not period.on_workload)
+
+
+@lru_cache(maxsize=1)
+def workload_faults(history: History) -> tuple[FaultPeriod, ...]:
+    """Returns the faults that took effect on a workload."""
+    return tuple(period for period in all_fault_periods(history) if period.on_workload)
+
+
+def all_fault_periods(history: History) -> list[FaultPeriod]:
+    """Like `fault_periods`, with the faults on workloads."""
+    return [period for period in all_attempts(history) if period.fired]
+
+
+@lru_cache(maxsize=1)
+def all_attempts(history: History) -> tuple[FaultPeriod, ...]:
+    """Like `attempts`, with the faults on workloads."""
     last_us = end_us(history)
     actions = (_of_action(action, last_us) for action in disruptive_actions(history.of(TestAction)))
     faults = (_of_fault(steps, last_us) for steps in _lifecycles(history))
@@ -161,7 +190,7 @@ def describe_faults(history: History, from_us: int, to_us: int, since_us: int = 
 
     Those that began before `since_us` belong to earlier tests of a shared cluster, and are left out.
     """
-    begun = [fault for fault in fault_periods(history) if fault.asked_us <= to_us]
+    begun = [fault for fault in all_fault_periods(history) if fault.asked_us <= to_us]
     of_this_test = [fault for fault in begun if fault.asked_us >= since_us]
     if not of_this_test:
         return "before any fault of this test" if begun else "before any fault"

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, replace
 from functools import partial
+from itertools import filterfalse
 
 from kcontroller_chaos.admin.reassign import replicas_hint
 from kcontroller_chaos.campaign import keys
@@ -44,6 +45,7 @@ from pytest_kcontroller.infra.limits import MAX_NODES
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 MAX_NAME_LENGTH = 200
 """The maximum length of a name. It is part of a directory name, and file systems allow 255 bytes."""
@@ -213,7 +215,12 @@ def check_fault(
     for key, trigger in (("when", spec.when), ("until", spec.until)):
         if trigger is not None and (problem := _trigger_problem(spec, key, trigger, kinds)):
             raise invalid(*problem)
-    if mismatch := check_target_kind(spec.fault, spec.target) or check_target_syntax(spec.target, programs=programs):
+    if mismatch := check_target_kind(spec.fault, spec.target):
+        raise invalid("target", *mismatch)
+    if is_workload_target(spec.target):
+        if at_point:
+            raise invalid("when", "a workload has no crash points", "use `at_s` or another trigger")
+    elif mismatch := check_target_syntax(spec.target, programs=programs):
         raise invalid("target", *mismatch)
     name, _, node = node_target(spec.target).partition(":")
     if name == "node" and int(node) not in at.all_ids:
@@ -304,7 +311,7 @@ def check_generator(spec: GeneratorSpec, duration_s: float, at: Placement, *, ha
     for key, names in (("faults", spec.faults), ("targets", spec.targets)):
         if not names:
             raise invalid(key, f"`{key}` is empty", "name at least one, or remove [generator]")
-    for target in spec.targets:
+    for target in filterfalse(is_workload_target, spec.targets):
         if target not in keys.GENERATOR_TARGETS and not target.startswith(("owner-of:", "rack:")):
             known = (*(("random",) if programs else keys.GENERATOR_TARGETS), "owner-of:/a/znode")
             raise invalid("targets", f"{target!r} is not known", nearest(target, known, before=":"))

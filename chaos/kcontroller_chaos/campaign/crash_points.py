@@ -14,6 +14,7 @@ from kcontroller_chaos.faults._stopping import fits_stopping_node
 from kcontroller_chaos.faults.drop_reply import DropReply
 from kcontroller_chaos.faults.hold_request import HoldRequest
 from kcontroller_chaos.faults.session_expiry import SessionExpiry
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 AT_PHASE_SHARE = 0.7
 """The share of follow-ups that wait for a crash point, if the campaign has crash points. The others wait for a time."""
@@ -71,7 +72,7 @@ def at_crash_point(action: Action, end_us: int, draw: random.Random) -> Action:
 
 def needs_recovery(action: Action) -> bool:
     """Whether the fault sends a node through a phase that a follow-up can hit."""
-    return bool(_phases_after(action))
+    return not is_workload_target(action.target) and bool(_phases_after(action))
 
 
 def follow_up(

@@ -33,7 +33,7 @@ from kcontroller_chaos.campaign.specs import (
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row, read_tables
 from kcontroller_chaos.campaign.variations import Variations
-from kcontroller_chaos.campaign.workloads import check_commands, workload_specs
+from kcontroller_chaos.campaign.workloads import check_commands, check_workload_targets, workload_specs
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS, limits_in
 from kcontroller_chaos.compat.names import with_current_expected
@@ -163,6 +163,7 @@ def _check_new_input(campaign: Campaign, rows: Mapping[str, list[Row]]) -> None:
     if campaign.generator is not None:
         checks.check_generator(campaign.generator, duration_s, at, has_topics=bool(rows["topics"]), programs=programs)
     _check_partition_targets(campaign)
+    check_workload_targets(campaign)
     check_records_stay(
         campaign.cluster.config,
         campaign.topics,

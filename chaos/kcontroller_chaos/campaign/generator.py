@@ -26,13 +26,14 @@ from kcontroller_chaos.campaign.operation_episodes import generate_operation_epi
 from kcontroller_chaos.campaign.replication_episodes import ReplicationEpisodes
 from kcontroller_chaos.campaign.roles import with_fitting_target
 from kcontroller_chaos.campaign.specs import GeneratorSpec
-from kcontroller_chaos.catalogue.placement import default_target
+from kcontroller_chaos.catalogue.placement import WORKLOAD_FAULTS, default_target
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._replacing import replaces_builtin
 from kcontroller_chaos.workloads.produce import Produce
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.runtime.loading import load_with_timeout
 from pytest_kcontroller.runtime.rng import NamedRng
@@ -285,6 +286,13 @@ class _EpisodeGenerator:
         return episode
 
 
+def _fitting_targets(spec: GeneratorSpec, fault: type[Fault]) -> Sequence[str]:
+    if fault in WORKLOAD_FAULTS:
+        return spec.targets
+    nodes = [target for target in spec.targets if not is_workload_target(target)]
+    return nodes or ["random"]  # a swarm may have kept only workloads
+
+
 def _fault(
     campaign: Campaign,
     spec: GeneratorSpec,
@@ -295,7 +303,7 @@ def _fault(
     end_us: int,
     draw: random.Random,
 ) -> Action:
-    target = draw.choice(spec.targets)
+    target = draw.choice(_fitting_targets(spec, campaign.catalogue.named(name)))
     if target == "leader" and spec.episodes and (used := _with_records(campaign)) and draw.random() < WITH_RECORDS:
         target = f"leader-of:{draw.choice(used)}"
     elif target == "leader":

@@ -22,6 +22,7 @@ from pytest_kcontroller.cluster.capabilities import (
 )
 from pytest_kcontroller.cluster.process_choice import MAIN, NOT_IN_CONTAINERS, NOT_IN_CONTAINERS_HINT
 from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS, PEERS_HINT, Program
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 Capabilities = tuple[Capability[object], ...]
 
@@ -97,7 +98,7 @@ def _check_fault(where: tuple[str, int, str], fault: type[Fault], catalogue: Cat
 
 
 def _check_target(where: tuple[str, int, str], target: str, table: Mapping[str, Any], hint: str) -> None:
-    if not is_program_target(target):
+    if not is_program_target(target) and not is_workload_target(target):
         key = where[2]
         what = f"the target {target!r} needs built-in nodes" if key in table else f"the key `{key}` is missing"
         raise InvalidEntryError(*where, what, hint)

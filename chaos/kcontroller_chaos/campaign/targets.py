@@ -8,6 +8,7 @@ from kcontroller_chaos.analysis.ownership.znodes import path_error
 from kcontroller_chaos.catalogue.placement import SERVER_OF, TARGETS, ZOOKEEPER, node_target
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 PROGRAM_TARGETS = ("owner-of:/a/znode", "random", "node:N")
 """The targets that work with a user's program. `zookeeper`, which is implicit, and `rack:NAME` also do."""
@@ -42,6 +43,8 @@ def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | Non
         if is_group(inner) or inner in ("", "any", ZOOKEEPER) or inner.startswith(SERVER_OF):
             return f"{target!r} does not name one node", f"write {SERVER_OF}node:N or {SERVER_OF}owner-of:/a/znode"
         target = inner
+    if is_workload_target(target):
+        return f"{target!r} is not a node", "only a campaign's kill, graceful_stop and pause can target a workload"
     name, colon, argument = target.partition(":")
     if name == "owner-of" and colon:
         why = owner_path_problem(argument)

@@ -7,14 +7,18 @@ from functools import partial
 from typing import Any
 
 from kcontroller_chaos import workloads
-from kcontroller_chaos.campaign.specs import WorkloadSpec
+from kcontroller_chaos.campaign.definition import Campaign
+from kcontroller_chaos.campaign.specs import GeneratorSpec, WorkloadSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.key import InvalidKeyError
+from kcontroller_chaos.catalogue.placement import WORKLOAD_FAULTS
 from kcontroller_chaos.catalogue.workloads import WorkloadKind
 from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads.command.workload import Command
 from pytest_kcontroller.cluster.program import Program
+from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.workload_target import is_workload_target, targets_of_copy
 
 MAX_PROCESSES = 200
 """The limit for one workload. Each process has its own connections to the nodes."""
@@ -48,6 +52,36 @@ def check_commands(rows: Sequence[Row], program: Program | None) -> None:
     for index, row in enumerate(rows):
         if isinstance(workload := row.get("clients"), Command) and (problem := workload.check_with(program)):
             raise InvalidEntryError("workload", index, *problem)
+
+
+def check_workload_targets(campaign: Campaign) -> None:
+    """Checks that each `workload:` target exists, and that the generator has faults for it. Raises InvalidEntryError."""
+    known: list[str] = []
+    for spec in campaign.client_workloads:
+        if isinstance(spec.workload, Command):
+            for copy in range(spec.processes):
+                known += targets_of_copy(spec.id, copy)
+
+    generator = campaign.generator
+    used = [("faults", index, "target", fault.target) for index, fault in enumerate(campaign.faults)]
+    if generator is not None:
+        used += [("generator", 0, "targets", target) for target in generator.targets]
+    for section, index, key, target in used:
+        if is_workload_target(target) and target not in known:
+            hint = nearest(target, dict.fromkeys(known)) if known else 'add a [[workload]] with kind = "command"'
+            raise InvalidEntryError(section, index, key, f"{target!r} names no `command` workload or copy", hint)
+    if generator is not None and any(map(is_workload_target, generator.targets)):
+        _check_generated_faults(generator, campaign.catalogue)
+
+
+def _check_generated_faults(generator: GeneratorSpec, catalogue: Catalogue) -> None:
+    invalid = partial(InvalidEntryError, "generator", 0, "faults")
+    others = [fault for fault in map(catalogue.named, generator.faults) if fault not in WORKLOAD_FAULTS]
+    if len(others) == len(generator.faults):
+        raise invalid("none of these faults can target a workload", "add kill, graceful_stop or pause")
+    for fault in others:
+        if not fault.on_zookeeper and all(map(is_workload_target, generator.targets)):
+            raise invalid(f"{fault.kind} cannot target a workload", "remove it, or add `random` to `targets`")
 
 
 def command_spec(number: int, keys: Mapping[str, Any], program: Program | None) -> WorkloadSpec:

@@ -7,10 +7,14 @@ from typing import Any
 from kcontroller_chaos.catalogue.key import REQUIRED, Key
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._zookeeper import FOLLOWER, RoleFault
+from kcontroller_chaos.faults.graceful_stop import GracefulStop
+from kcontroller_chaos.faults.kill import Kill
+from kcontroller_chaos.faults.pause import Pause
 from kcontroller_chaos.injection import KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import ENSEMBLE_LINK_CAPABILITIES
 from pytest_kcontroller.model.history import LeaderElected
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.runtime.loading import load_with_timeout
 
@@ -33,7 +37,9 @@ _NODES = (
     "owner-of:PATH",
     "rack:NAME",
 )
-TARGETS = (*_NODES, ZOOKEEPER, f"{SERVER_OF}TARGET")
+TARGETS = (*_NODES, ZOOKEEPER, f"{SERVER_OF}TARGET", "workload:ID")
+WORKLOAD_FAULTS = (Kill, GracefulStop, Pause)
+"""The faults that can target a `command` workload. A plugin's subclass cannot, because its steps need a node."""
 STEP_POINTS = ("step", "startup", "catch-up", "failover", "resignation", "reconnection", "shutdown")
 """Crash points that count kinds of step: in any phase of a node's life, or in the named one."""
 DATA_POINTS = ("append", "acknowledgement", "truncation", "checkpoint", "isr-change")
@@ -62,7 +68,7 @@ FAULT_KEYS = (
         "target",
         "string",
         f"the node to affect: {', '.join(_NODES)}; faults on ZooKeeper's servers have the target {ZOOKEEPER}, "
-        f"or {SERVER_OF}TARGET for the server that holds a node's session",
+        f"or {SERVER_OF}TARGET for the server that holds a node's session; workload:ID is a `command` workload",
         "controller",
     ),
     Key("mode", "string", "the variant, for kinds that have modes; default: the kind's first mode"),
@@ -108,7 +114,13 @@ def default_target(fault: Fault | type[Fault]) -> str:
 
 
 def check_target_kind(fault: Fault, target: str) -> tuple[str, str] | None:
-    """Returns a message and a hint if a node fault targets ZooKeeper, or a ZooKeeper fault targets a node."""
+    """Returns a message and a hint if the fault cannot affect this kind of target: a node, ZooKeeper or a workload."""
+    if is_workload_target(target):
+        if type(fault) not in WORKLOAD_FAULTS:
+            return f"{fault.kind} cannot target a workload", "use the built-in kill, graceful_stop or pause"
+        if "processes" in fault.parameters:
+            return "a fault on a workload signals all its processes", "remove the fault's `processes`"
+        return None
     if target.startswith(SERVER_OF):
         if not isinstance(fault, RoleFault):
             return (

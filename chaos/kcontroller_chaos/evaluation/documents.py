@@ -39,6 +39,11 @@ class FaultSpan(TypedDict):
     healed_us: int | None
 
 
+class TimelineFault(FaultSpan):
+    workload: NotRequired[str]
+    """The target of a fault on a workload."""
+
+
 class FaultEntry(FaultSpan):
     target: str | None
     evidence: dict[str, Any] | None
@@ -256,7 +261,7 @@ class Timeline(TypedDict):
     owners: list[OwnerSpan]
     leaders: list[LeaderSpan]
     sessions: list[SessionSpan]
-    faults: list[FaultSpan]
+    faults: list[TimelineFault]
     windows: list[FailureWindow]
     clients: NotRequired[list[ClientSpan]]
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from kcontroller_chaos.analysis.clients.exited_consumers import exited_consumer
 from kcontroller_chaos.analysis.clients.write_availability import stuck_clients
-from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.faults import all_attempts
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import OK, Plan, choice_shortfall, fault_shortfall, operation_shortfall
 from kcontroller_chaos.evaluation.documents import Operation, Part
@@ -50,7 +51,7 @@ def operations_part(
     if not detail and read_failure:  # so an `[[expected]]` violation does not pass either
         detail = f"no final read: {read_failure}"
     if not detail:
-        detail = stuck_clients(history)
+        detail = stuck_clients(history) or exited_consumer(history)
     if not detail and plan is not None:
         detail = choice_shortfall(history, plan)
 
@@ -123,7 +124,7 @@ def _only_unstarted_faults_failed(history: History, faults: Sequence[FaultRecord
     """Whether each fault that was not applied lacked its target or trigger, and so did nothing to the cluster."""
     idle = {
         attempt.fault
-        for attempt in attempts(history)
+        for attempt in all_attempts(history)
         if attempt.declared and not (attempt.fired or attempt.nodes or attempt.effects)
     }
     failed = {fault.id for fault in faults if fault.applied_us is None and fault.status != SKIPPED}

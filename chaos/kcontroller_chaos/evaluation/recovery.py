@@ -21,6 +21,7 @@ from kcontroller_chaos.evaluation.leader_changes import LeaderChange, leader_cha
 from kcontroller_chaos.evaluation.recovery_waits import Waits, waited_us
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 SKIPPED = "skipped"
 """The status of an optional fault that found no target or never triggered. It counts as neither applied nor failed."""
@@ -116,11 +117,12 @@ def elections(history: History) -> list[Election]:
 def recoveries(
     history: History, faults: Sequence[FaultRecord], elected: Sequence[Election], *, converged: bool
 ) -> list[Recovery]:
-    """Returns one entry per observed fault, ordered by the time of its effect.
+    """Returns one entry per observed fault on the cluster, ordered by the time of its effect.
 
     A new controller or partition leader is attributed to the fault effect that removed the former one. Recovery time counts
     from that effect. If the cluster `converged`, a fault that caused no election had nothing to recover from.
     """
+    faults = [fault for fault in faults if not is_workload_target(fault.target)]
     closes = {txn["session"]: txn for txn in history.txns if txn["type"] == "close-session"}
     effects = sorted(_effects(history, faults, closes))
     end_us = min((event["t_us"] for event in history.of(RunEnded)), default=inf)  # then the harness stops the nodes

@@ -1,4 +1,4 @@
-"""Lists the requests that nodes rejected, for a run's notes and a failed test's output. No verdict depends on them."""
+"""Lists the requests that nodes rejected, for a run's notes and a failed test's output."""
 
 from __future__ import annotations
 

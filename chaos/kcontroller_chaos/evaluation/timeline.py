@@ -21,12 +21,13 @@ from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.checking import controller_id, node_of
 from kcontroller_chaos.evaluation.documents import (
     ControllerSpan,
-    FaultSpan,
+    FaultEntry,
     Findings,
     LeaderSpan,
     OwnerSpan,
     SessionSpan,
     Timeline,
+    TimelineFault,
 )
 from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
@@ -43,6 +44,7 @@ from pytest_kcontroller.model.history import (
     RunStarted,
     ZkState,
 )
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 
 def timeline(history: History, findings: Findings) -> Timeline:
@@ -198,10 +200,14 @@ def _end_us(history: History, event: Event, enders: Iterable[Event]) -> int | No
     return min((int(other["t_us"]) for other in ends), default=None)
 
 
-def _fault_span(fault: FaultSpan) -> FaultSpan:
-    """Returns a fault's entry without its target and evidence."""
-    return FaultSpan(
+def _fault_span(fault: FaultEntry) -> TimelineFault:
+    """Returns a fault's entry without its evidence."""
+    span = TimelineFault(
         id=fault["id"], kind=fault["kind"], mode=fault["mode"], node=fault["node"], status=fault["status"],
         why=fault["why"], asked_us=fault["asked_us"], applied_us=fault["applied_us"],
         observed_us=fault["observed_us"], healed_us=fault["healed_us"],
     )  # fmt: skip
+    target = fault.get("target") or ""
+    if is_workload_target(target):
+        span["workload"] = target
+    return span

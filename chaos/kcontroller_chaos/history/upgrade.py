@@ -4,7 +4,7 @@ This is the only module that knows older formats. Readers call it, and everythin
 upgraded in memory and never rewritten.
 
 Schema 1 covers two formats. Release 0.2.0 wrote what is now schema 2. Release 0.1.0 wrote the *legacy* format, which
-is recognised by the keys that it lacks. Schemas 3 to 13 only add keys and events. The functions here accept damaged input
+is recognised by the keys that it lacks. Schemas 3 to 14 only add keys and events. The functions here accept damaged input
 and leave it to their callers to reject.
 
 Schema 7 records a reason code beside each message on which a verdict depends. An event without its code gets it from
@@ -37,7 +37,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history.codes import Activity, Unfinished
 from pytest_kcontroller.model.text import json_or_none
 
-SCHEMA = 13
+SCHEMA = 14
 
 Json = dict[str, Any]
 E = TypeVar("E", bound=Mapping[str, Any])
@@ -140,11 +140,12 @@ _CODES: Mapping[str, Callable[[Mapping[str, Any]], Json]] = {
     "controller.resigned": lambda event: {"failover_error": _group("its failover failed: (.+)", event.get("reason"))},
     "node.internal-error": lambda event: {"code": _activity(str(event.get("doing")))},
     "node.ready": lambda event: {"exited": event.get("why") == "its process has ended by itself"},
+    "node.refused-request": lambda event: {"needs_kafka": "--backend kafka" in str(event.get("why"))},
     "run.failed": lambda event: {"of_workload": str(event.get("error")).startswith("the workload ")},
     "run.recovery": lambda event: {"codes": _unfinished(event.get("unfinished"))},
     "test.action": lambda event: _arguments(str(event.get("arguments", ""))),
 }
-"""Kind -> its fields of schema 7, derived from the messages as earlier schemas worded them. Never reword these."""
+"""Kind -> its reason codes, derived from the messages as earlier schemas worded them. Never reword these."""
 
 
 class NewerSchemaError(UsageError):

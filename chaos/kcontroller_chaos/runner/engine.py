@@ -17,7 +17,7 @@ from kcontroller_chaos.catalogue.placement import CONVERGED, interrupts, is_cras
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.operations import OperationLog
-from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
+from kcontroller_chaos.injection import NO_NODE, NO_SESSION, PROGRAM_READY_TIMEOUT_S, Injection, asked_event
 from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.final_wait import wait_until_decided
@@ -26,6 +26,7 @@ from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import POLL_US, Order
 from kcontroller_chaos.runner.rest import record_recovery
 from kcontroller_chaos.runner.triggers import wait_for
+from kcontroller_chaos.runner.workload_faults import WorkloadAdmission
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
 from kcontroller_chaos.runner.znode_triggers import explain_missed
 from kcontroller_chaos.workloads.process import OperationRecorder
@@ -52,6 +53,7 @@ from pytest_kcontroller.model.history import (
     ScheduleDelayed,
     TriggerMissed,
 )
+from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
@@ -89,6 +91,7 @@ class Engine:
     """The number of actions that have not ended, other than plans."""
     _order: Order = field(init=False)
     _admission: Admission = field(init=False)
+    _workload_admission: WorkloadAdmission = field(init=False)
 
     async def run(self, schedule: Schedule) -> None:
         """Runs each action in its own task, then records the final state. If cancelled, heals all faults first."""
@@ -106,6 +109,7 @@ class Engine:
 
             self._order = Order(schedule, self.clock)
             self._admission = Admission(self.cluster, self.feed, self.clock, schedule, self._order)
+            self._workload_admission = WorkloadAdmission(workloads, self._order, self.clock)
             self._unfinished = sum(not isinstance(action.definition, ExecutePlan) for action in schedule.actions)
             running = [tasks.start(self._run_action(action), name=f"action {action.id}") for action in schedule.actions]
             for action, task in zip(schedule.actions, running, strict=True):
@@ -206,6 +210,8 @@ class Engine:
             if why := await self._wait_for_start(action, since):
                 return why
             await self.clock.sleep_us(action.after_us)
+        if is_workload_target(action.target):
+            return await self._run_on_workload(action, fault)
 
         try:
             if at_point:
@@ -215,6 +221,40 @@ class Engine:
         except KControllerError as error:
             return str(error)
         await self._inject(action, fault, members, at_point=at_point)
+        return None
+
+    async def _run_on_workload(self, action: Action, fault: Fault) -> str | None:
+        try:
+            steps = await self._workload_admission.admit(action, fault)
+        except KControllerError as error:
+            return str(error)
+        self._begin(action)
+        self.feed.poll()
+        on = Injection(
+            cluster=self.cluster,
+            feed=self.feed,
+            clock=self.clock,
+            fault=action.id,
+            node=NO_NODE,
+            session=NO_SESSION,
+            since=self.feed.position,
+            target=str(action.target),
+        )
+        runner = FaultRunner(
+            self._record_step,
+            fault,
+            [on],
+            action.target,
+            noop=self._is_noop(action),
+            if_possible=action.if_possible,
+            wrapper=steps,
+            restart_s=steps.command.ready_s,
+        )
+        runner.announce()
+        try:
+            await runner.run(self._end_condition(action))
+        finally:
+            self._workload_admission.release(action)
         return None
 
     async def _reach_crash_point(self, action: Action, fault: Fault) -> list[Injection]:
@@ -261,21 +301,26 @@ class Engine:
                 if self._admission.interruptible[earlier].interrupt(node, action.id, fault):
                     self._admission.claims.release_node(earlier, node)
 
-    async def _inject(self, action: Action, fault: Fault, members: list[Injection], *, at_point: bool) -> None:
+    def _begin(self, action: Action) -> None:
         if late_us := self._order.begin(action):
             self.record(ScheduleDelayed(action=action.id, waited_s=round(late_us / 1e6, 3)))
 
+    def _is_noop(self, action: Action) -> bool:
+        noops = (self.noop or "").split(",")
+        return action.kind in noops or f"{action.kind}:{action.mode}" in noops
+
+    async def _inject(self, action: Action, fault: Fault, members: list[Injection], *, at_point: bool) -> None:
+        self._begin(action)
         actions = self._admission.schedule.actions
         may_be_interrupted = fault.interruptible and any(interrupts(other.when) for other in actions)
         wrapper = Interruptible(fault) if may_be_interrupted else None
-        noops = (self.noop or "").split(",")
         runner = FaultRunner(
             self._record_step,
             fault,
             members,
             action.target,
             pause_us=action.pause_us if at_point else None,
-            noop=action.kind in noops or f"{action.kind}:{action.mode}" in noops,
+            noop=self._is_noop(action),
             if_possible=action.if_possible,
             wrapper=wrapper,
         )

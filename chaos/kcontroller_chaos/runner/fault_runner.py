@@ -73,7 +73,7 @@ class FaultRunner:
 
     `pause_us` is None unless the node is paused at a crash point. `noop` omits the injection. With `if_possible`, a fault
     that cannot be injected or misses its event (`Fault.may_miss`) is skipped instead of failed. `wrapper`, if given, runs
-    the fault's steps on each node.
+    the fault's steps on each node. `restart_s` is the time that healing gets for each restart.
 
     If nodes connect around a link that the fault has changed, it is not observed, even if it had been observed before.
     """
@@ -89,6 +89,7 @@ class FaultRunner:
         noop: bool = False,
         if_possible: bool = False,
         wrapper: Injectable | None = None,
+        restart_s: float = RESTART_TIMEOUT_S,
     ) -> None:
         self._write = record
         self._members = members
@@ -102,7 +103,7 @@ class FaultRunner:
         self.nodes = tuple(member.node for member in members if member.node != NO_NODE)
         self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
         restarts = fault.on_zookeeper or self.exit_statuses is not None
-        self._heal_s = HEAL_TIMEOUT_S + (RESTART_TIMEOUT_S * len(members) if restarts else 0)
+        self._heal_s = HEAL_TIMEOUT_S + (restart_s * len(members) if restarts else 0)
 
         self._fault: Injectable = wrapper or fault
         if pause_us is not None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.history.operations import CATCH_UP, EXITED
 from kcontroller_chaos.runner.fault_runner import describe_exception
+from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
@@ -18,7 +19,8 @@ from kcontroller_chaos.workloads.workload import Workload, recorded_keys
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.history import Record, WorkloadStarted, WorkloadStopping
+from pytest_kcontroller.model.history import Record, WorkloadExited, WorkloadStarted, WorkloadStopping
+from pytest_kcontroller.model.workload_target import targets_of_copy
 from pytest_kcontroller.runtime.nursery import Nursery, wait_done
 from pytest_kcontroller.runtime.plugin_guard import (
     CANCEL_GRACE_S,
@@ -71,6 +73,8 @@ class WorkloadRunner:
         self._ids: list[str] = []
         """The workloads that this runner started. In a test, several runners share the recorder."""
         self._final: list[tuple[WorkloadSpec, Process]] = []
+        self.targets: dict[str, tuple[Command, list[Copy]]] = {}
+        """The workload and the copies that each `workload:` target names."""
 
     def start(self, specs: Sequence[WorkloadSpec], seed: int) -> None:
         commands = {spec.id: spec.workload for spec in specs if isinstance(spec.workload, Command)}
@@ -93,12 +97,27 @@ class WorkloadRunner:
             running = group.running.setdefault(spec.id, [])
             for number in range(spec.processes):
                 process = self._process(spec, seed, number)
-                if isinstance(spec.workload, Command) and spec.workload.ready:
-                    self._ready.append(process._ready)
-                work = _call(spec, "run", spec.workload.run, process)
+                if isinstance(spec.workload, Command):
+                    self._add_copy(spec.workload, process)
+                work = self._run(spec, process)
                 running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
             if type(spec.workload).final_read is not Workload.final_read:
                 self._final.append((spec, self._process(spec, seed, 0, final=True)))
+
+    def _add_copy(self, command: Command, process: Process) -> None:
+        if command.ready:
+            self._ready.append(process._copy.ready)
+        for target in targets_of_copy(process.workload, process.number):
+            _, copies = self.targets.setdefault(target, (command, []))
+            copies.append(process._copy)
+
+    async def _run(self, spec: WorkloadSpec, process: Process) -> None:
+        try:
+            await _call(spec, "run", spec.workload.run, process)
+        finally:
+            process._copy.finished = True
+        if isinstance(spec.workload, Command) and process.running:
+            self._record(WorkloadExited(workload=spec.id, copy=process.number))
 
     async def wait_until_ready(self) -> None:
         """Waits for every client that has `ready`. One that does not get ready raises in its own task."""

@@ -43,6 +43,7 @@ from pytest_kcontroller.model.shapes import (
 )
 from pytest_kcontroller.model.text import printable_lines
 from pytest_kcontroller.model.text_files import read_bytes, read_text, stored_size
+from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.plugin.options import decode_choice, with_exact_keys
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
@@ -354,5 +355,7 @@ def _decisions(verdicts: Mapping[str, Any]) -> list[str]:
     for fault in verdicts.get("faults", ()):
         if fault["asked_us"] is not None:
             target = "no node" if fault["node"] is None else f"node {fault['node']}"
+            if is_workload_target(fault.get("target")):
+                target = fault["target"]
             timed.append((fault["asked_us"], f"{plain_name(fault['id'])} is on {target}"))
     return [text for _, text in sorted(timed)]

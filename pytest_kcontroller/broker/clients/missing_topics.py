@@ -71,7 +71,7 @@ async def _record_missing(context: ClientContext, names: Sequence[str]) -> None:
                 if await context.session_store().exists(topic_path(name)) is not None:
                     del reasons[name]
     for why in reasons.values():
-        refusals.add(why)
+        refusals.add(why, needs_kafka=AUTO_CREATE_TOPICS.name not in context.config)  # Kafka's default is true
 
 
 def _describe_missing(name: str) -> str:

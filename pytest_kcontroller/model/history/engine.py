@@ -308,6 +308,16 @@ class WorkloadStarted(EngineEvent):
 
 
 @event
+class WorkloadExited(EngineEvent):
+    """A client exited by itself, with status 0."""
+
+    kind = "workload.exited"
+    text = "copy {copy} of the workload {workload} has exited"
+    workload: Annotated[str, About("the workload's id")]
+    copy: Annotated[int, About("the copy's number")]
+
+
+@event
 class WorkloadStopping(EngineEvent):
     """The harness begins to stop the clients of a `command` workload."""
 

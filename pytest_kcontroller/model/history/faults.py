@@ -9,6 +9,7 @@ from typing import Annotated, Any, ClassVar
 from pytest_kcontroller.model.history.engine import EngineEvent
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, event
 from pytest_kcontroller.model.history.fields import Fault, MaybeSession, Mode, Node, Why
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 FaultKind = Annotated[str, About("the fault kind, such as kill or partition")]
 Target = Annotated[str | None, About("the target as written in the campaign")]
@@ -29,6 +30,8 @@ class FaultEvent(EngineEvent):
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         name = f"{self.fault} ({self.fault_kind}{f':{self.mode}' if self.mode else ''}"
+        if is_workload_target(self.target):
+            name += f" on {self.target}"
         name += f" on node {self.node})" if self.node is not None else ")"
         why = getattr(self, "why", None)
         return f"fault {name}: {self.stage}" + (f", {why}" if why else "")

@@ -53,6 +53,7 @@ class NodeRefusedRequest(HistoryEvent):
     kind = "node.refused-request"
     text = "rejected a request: {why}"
     why: Why
+    needs_kafka: Annotated[bool, About("whether only Kafka supports it")] = False
 
 
 @event

@@ -40,6 +40,7 @@ from kcontroller_reports.aggregates.totals import count_runs
 from kcontroller_reports.columns import VERDICTS
 from kcontroller_reports.tables import fault_table, figure_table, invariant_table
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 _EXAMPLE = f"struct({', '.join(RUN_FIELDS)})"
 
@@ -173,7 +174,7 @@ def _failure(row: Row) -> Failure:
     first, *rest = [entry.asDict() for entry in row["violations"] or ()] or [{}]
     until = first.get("began_us")
     applied = sorted(
-        (fault.applied_us, fault.fault, fault.name if fault.node is None else f"{fault.name} (node {fault.node})")
+        (fault.applied_us, fault.fault, _fault_label(fault))
         for fault in _example_faults(row)
         if fault.applied_us is not None and (until is None or fault.applied_us <= until)
     )
@@ -197,6 +198,12 @@ def _failure(row: Row) -> Failure:
 
 _CONSEQUENCE = ("kind", "seen", "where", "began_us", "witness")
 _FAULT = ("target", "node", "status", "why", "asked_us", "applied_us", "observed_us", "healed_us")
+
+
+def _fault_label(fault: Fault) -> str:
+    if is_workload_target(fault.target):
+        return f"{fault.name} ({fault.target})"
+    return fault.name if fault.node is None else f"{fault.name} (node {fault.node})"
 
 
 def _example_faults(row: Row) -> tuple[Fault, ...]:

@@ -192,6 +192,8 @@ class _Gantt(FaultLayout):
 def fault_label(fault: Fault) -> str:
     kind = f"{fault.kind}:{fault.mode}" if fault.mode else fault.kind
     name = kind if fault.id in (fault.kind, kind) else f"{shorten(plain_name(fault.id), 24)}, {kind}"
+    if fault.workload:
+        name += f" ({fault.workload})"
     return shorten(name if fault.node is None else f"{name} (node {fault.node})", 48)
 
 

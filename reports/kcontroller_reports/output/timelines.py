@@ -79,6 +79,7 @@ class Fault(Span):
     node: int | None
     status: str
     observed_us: int | None
+    workload: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -244,6 +245,7 @@ def _fault(row: Mapping[str, Any], last: int) -> Fault | None:
         _optional_int(row["node"]),
         _text(row["status"]),
         _optional_int(row["observed_us"]),
+        _text(row.get("workload")),
     )
 
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from functools import cache, lru_cache
 from typing import NotRequired, TypedDict
 
-from kcontroller_chaos.analysis.clients.applications import Application, applications
+from kcontroller_chaos.analysis.clients.applications import Application, applications, missing_feature
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.completed import Completed
 from kcontroller_chaos.analysis.clients.consumers import Consumers
@@ -23,7 +23,7 @@ from kcontroller_chaos.analysis.clients.ledger import COMPACTION, RECORD_OPERATI
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stuck import producer_outages
 from kcontroller_chaos.analysis.clients.tally import Tally
-from kcontroller_chaos.analysis.faults import applied_faults
+from kcontroller_chaos.analysis.faults import applied_faults, workload_faults
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
@@ -93,6 +93,7 @@ class Analysis:
         consumers = Consumers(history, ledger, causes)
         self.consumers = consumers.tally
         self._idle = not ledger.partitions
+        self._missing_feature = missing_feature(history) if commands else ""
 
         logs = FinalLogs(history, ledger, causes, is_kafka=is_kafka)
         self.order = ledger.order
@@ -132,7 +133,8 @@ class Analysis:
             return Verdict.of(0, "the run has no data workload")
         if tally.first is None and not self.counts["acknowledged"]:
             kept = " in a topic that was not deleted" if TOPIC_DELETED in self.survival.skipped else ""
-            return Verdict.unknown(f"{UNACKNOWLEDGED}{kept}")
+            rejection = f"; {self._missing_feature}" if self._missing_feature else ""
+            return Verdict.unknown(f"{UNACKNOWLEDGED}{kept}{rejection}")
         return tally.verdict(idle)
 
     def _count(
@@ -143,14 +145,16 @@ class Analysis:
         measured = outcomes[OK] > 0 and not self.survival.undecided
         has_reads = any(partition.reads for partition in logs.partitions.values())
 
-        faults = applied_faults(history)
+        faults = [*applied_faults(history), *workload_faults(history)]
         during_faults = 0
         for message in produced:
             if message.outcome == OK and any(fault.applied_us <= message.t_us < fault.end_us for fault in faults):
                 during_faults += 1
 
-        unavailable_s = ledger.availability.unavailable_s(producer_outages(history))
+        unavailable_s = ledger.availability.unavailable_s(history, producer_outages(history))
         if self._unobserved and not unavailable_s:  # an outage would have gone unnoticed
+            unavailable_s = None
+        if self._missing_feature and not outcomes[OK]:
             unavailable_s = None
 
         return RecordCounts(

@@ -18,7 +18,7 @@ from kcontroller_chaos.history.operations import (
     Operation,
 )
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import WorkloadStarted
+from pytest_kcontroller.model.history import NodeRefusedRequest, WorkloadStarted
 
 
 @dataclass(slots=True)
@@ -28,6 +28,7 @@ class Application:
     consumes: tuple[str, ...]
     expect: Sequence[Mapping[str, Any]] = ()
     has_ready: bool = False
+    copies: int = 1
     processed: defaultdict[tuple[str, str | None], list[int]] = field(default_factory=lambda: defaultdict(list))
     """When it processed each topic and value."""
     catch_up: list[Operation] = field(default_factory=list)
@@ -35,6 +36,14 @@ class Application:
     announces: dict[str, bool] = field(default_factory=dict)
     """For each topic that it produced to, whether it printed an `invoke` for every record."""
     has_other_steps: bool = False
+
+    @property
+    def inputs(self) -> set[str]:
+        return {*self.consumes, *(entry["source"] for entry in self.expect if entry.get("source"))}
+
+    @property
+    def outputs(self) -> set[str]:
+        return {topic for entry in self.expect for topic in (entry["topic"], *entry.get("alternatives", ()))}
 
     def add(self, step: Operation) -> None:
         if step["f"] == CLIENT_PRODUCE:
@@ -53,6 +62,14 @@ class Application:
         return self.has_other_steps or not self.announces.get(topic, topic in self.consumes)
 
 
+def missing_feature(history: History) -> str:
+    """Returns why built-in nodes first rejected a request that needs Kafka, with the remedy. Empty if they did not.
+
+    Some clients work despite a rejection, so it explains only an application that delivered nothing.
+    """
+    return next((event["why"] for event in history.of(NodeRefusedRequest) if event.get("needs_kafka")), "")
+
+
 def applications(history: History) -> dict[str, Application]:
     """Returns an entry without steps for each `command` workload."""
     commands = {}
@@ -60,6 +77,9 @@ def applications(history: History) -> dict[str, Application]:
         if event["name"] == COMMAND:
             arguments = event["arguments"]
             commands[event["workload"]] = Application(
-                tuple(arguments.get("consumes", ())), arguments.get("expect", ()), bool(arguments.get("ready"))
+                tuple(arguments.get("consumes", ())),
+                arguments.get("expect", ()),
+                bool(arguments.get("ready")),
+                arguments.get("processes", 1),
             )
     return commands

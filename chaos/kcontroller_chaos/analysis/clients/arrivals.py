@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.alternatives import route
-from kcontroller_chaos.analysis.clients.applications import applications
+from kcontroller_chaos.analysis.clients.applications import applications, missing_feature
 from kcontroller_chaos.analysis.clients.expectation import Expectation, as_bytes, records_of
 from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
@@ -57,6 +57,7 @@ class Arrivals:
     def __init__(self, history: History) -> None:
         self._history = history
         self._applications = applications(history)
+        self._missing_feature = missing_feature(history)
         self._logs: dict[str, dict[int, Log]] = {}
         self._due_ends: dict[str, dict[int, int]] = {}
         self._printed = defaultdict[str, list[object]](list)
@@ -115,7 +116,12 @@ class Arrivals:
             why = f"{entry.source!r} has no message" if entry.source else "the client printed no `expect` step"
             yield _doubt(NOTHING_LOST, f"nothing was expected in {entry.topic!r}, because {why}")
             return
+        if expected and self._missing_feature and self._delivered_nothing(entry):
+            yield _doubt(NOTHING_LOST, f"nothing arrived in {entry.topic!r}, and {self._missing_feature}")
+            return
         for topic in topics:
+            if expected and self._missing_feature:
+                yield from self._drop_idle_consumers(topic)
             if _has_equal_values(topic) and topic.consumers:
                 topic.consumers = {}
                 yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {topic.name!r}")
@@ -132,6 +138,22 @@ class Arrivals:
             yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
         if entry.final_values and not any(check.final_keys for check in checks):
             yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
+
+    def _delivered_nothing(self, entry: Expectation) -> bool:
+        """Whether all outputs are empty, of each application that must write to the entry's topic."""
+        writers = [application for application in self._applications.values() if entry.topic in application.outputs]
+        outputs = [self._logs.get(name, {}) for writer in writers for name in writer.outputs]
+        return not any(log.end for logs in outputs for log in logs.values())
+
+    def _drop_idle_consumers(self, topic: Topic) -> Iterator[Finding]:
+        """Leaves the consumers that processed nothing in any topic out of the checks, and yields a doubt for each."""
+        if not any(log.records for log in topic.logs.values()):
+            return
+        working = {name for (name, _), reports in self._processed.items() if reports}
+        for name in topic.consumers:
+            if name not in working:
+                yield _doubt(NOTHING_LOST, f"the consumer {name} processed nothing, and {self._missing_feature}")
+        topic.consumers = {name: reports for name, reports in topic.consumers.items() if name in working}
 
     def _check_topic(self, entry: Expectation, topic: Topic, check: TopicCheck) -> Iterator[Finding]:
         optional = {NO_DUPLICATES: entry.no_duplicates, IN_ORDER: entry.in_order, FINAL_VALUES: entry.final_values}

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from statistics import median_low
 from typing import TypedDict
 
+from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
 from kcontroller_chaos.analysis.clients.stuck import LastOutage
 from kcontroller_chaos.analysis.intervals import Span
 from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
 from kcontroller_chaos.history.operations import INVOKE, OK, Operation
+from kcontroller_chaos.history.read import History
 
 MAX_BUCKETS = 200
 MIN_BUCKET_US = 100_000
@@ -34,11 +36,19 @@ class _Wait:
 
     from_us: int
     to_us: int
+    senders: Collection[Sender] = ()
     failed: bool = False
 
     @property
     def is_outage(self) -> bool:
         return self.failed or self.to_us - self.from_us > SLOW_ACK_US
+
+    def outages(self, history: History) -> list[_Wait]:
+        """A fault on the producer splits the wait, and may have caused its error. Only long parts count then."""
+        span = self.from_us, self.to_us
+        parts = without_downtime(history, span, self.senders)
+        waits = [self] if parts == [span] else [_Wait(*part) for part in parts]
+        return [wait for wait in waits if wait.is_outage]
 
 
 class Availability:
@@ -56,7 +66,7 @@ class Availability:
     def add(self, step: Operation, invoked_us: int) -> None:
         key = (step["workload"], step["process"], step["topic"], step["partition"])
         t_us = step["t_us"]
-        wait = self._waits.setdefault(key, _Wait(invoked_us, t_us))
+        wait = self._waits.setdefault(key, _Wait(invoked_us, t_us, [(step["workload"], step["process"])]))
         wait.to_us = t_us
         if step["type"] != INVOKE:
             self._observed.append((invoked_us, t_us))
@@ -68,16 +78,14 @@ class Availability:
             self._errors_us.append(t_us)
             wait.failed = True
 
-    def unavailable_s(self, last_outages: Sequence[LastOutage]) -> float | None:
+    def unavailable_s(self, history: History, last_outages: Sequence[LastOutage]) -> float | None:
         """Returns the length of the union of all outages, or None if no operation completed."""
         if not self._latencies and not self._errors_us and not any(last.doubt for last in last_outages):
             return None
 
-        outages = [*self._outages, *(wait for wait in self._waits.values() if wait.is_outage)]
-        for last in last_outages:
-            wait = _Wait(*last.span)
-            if wait.is_outage:
-                outages.append(wait)
+        waits = [*self._outages, *self._waits.values()]
+        waits += [_Wait(*last.span, last.senders) for last in last_outages]
+        outages = [outage for wait in waits for outage in wait.outages(history)]
 
         total_us = 0
         covered_us = 0

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.clients.applications import Application
+from kcontroller_chaos.analysis.clients.applications import Application, missing_feature
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.entries import (
     PartitionLedger,
@@ -100,7 +100,9 @@ class Consumers:
                 self.tally.violate(tp, offset, f"{seen}: {skip.describe(self._history)}", **witness)
             else:
                 behind.append(f"{value!r} at offset {offset}")
-        if behind:
+        if behind and not application.processed and (why := missing_feature(self._history)):
+            self.tally.doubt(f"the consumer {name} processed nothing, and {why}")
+        elif behind:
             end = "it exited" if ended.get("error") == EXITED else "its `catch_up_s` had passed"
             self.tally.doubt(
                 f"the consumer {name} was still behind in {tp} when {end}: it lacks {abridge(behind, limit=1)}"

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from kcontroller_chaos.analysis.clients.applications import Application
-from kcontroller_chaos.analysis.faults import applied_faults
+from kcontroller_chaos.analysis.faults import applied_faults, workload_faults
 from kcontroller_chaos.history.read import History
 
 
 def late_start_notes(history: History, commands: Mapping[str, Application], empty: Collection[str]) -> Iterator[str]:
     """`empty` has the topics that had no record at that time."""
-    healed_us = max((fault.to_us for fault in applied_faults(history)), default=None)
+    faults = [*applied_faults(history), *workload_faults(history)]
+    healed_us = max((fault.to_us for fault in faults), default=None)
     if healed_us is None:
         return
     for name, command in commands.items():

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 from statistics import median_low
 
+from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
 from kcontroller_chaos.analysis.clients.writes import Call, calls
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.latency import is_slight_latency
@@ -27,6 +28,7 @@ class LastOutage:
     span: Span
     doubt: str
     """Describes the client if it had the time to recover. Empty if it may have been stopped too early for that."""
+    senders: Collection[Sender] = ()
 
 
 def last_outage(history: History, who: str, sends: Sequence[Call], *, exit_gives_up: bool = False) -> LastOutage | None:
@@ -69,9 +71,11 @@ def last_outage(history: History, who: str, sends: Sequence[Call], *, exit_gives
     if not any(send.implied for send in failed):  # it was not even trying, so no fault kept it from writing
         chances.append((last_us, stop_us))
 
+    senders = {(send.workload, send.process) for send in failed}
+    chances = [part for chance in chances for part in without_downtime(history, chance, senders)]
     is_stuck = _had_time_to_recover(history, acks, chances)
     doubt = f"{who} did not recover: no write succeeded from {seconds(from_us)} until the stop at {seconds(stop_us)}"
-    return LastOutage((from_us, to_us), doubt if is_stuck or gave_up else "")
+    return LastOutage((from_us, to_us), doubt if is_stuck or gave_up else "", senders)
 
 
 def _periods_without(faults: Sequence[FaultPeriod], from_us: int, to_us: int) -> list[Span]:

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from statistics import median
 
 from kcontroller_chaos.analysis.clients.availability import ClientSpan, client_spans
+from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
 from kcontroller_chaos.analysis.clients.stuck import last_outage, producer_outages
 from kcontroller_chaos.analysis.clients.writes import Call, write_analysis
 from kcontroller_chaos.analysis.faults import fault_periods
@@ -46,6 +47,7 @@ def write_availability(history: History) -> WriteAvailability | None:
     # Gap n is the time before acknowledgement n. The last gap ends with the last step, or with the last outage.
     ends_us = [*acks_us, max(attempt.end_us for attempt in attempts)]
     waits_from_us = list(ends_us)
+    senders: list[set[Sender]] = [set() for _ in ends_us]
     errors_us: list[int] = []
 
     for attempt in attempts:
@@ -53,6 +55,7 @@ def write_availability(history: History) -> WriteAvailability | None:
         last_gap = bisect_left(acks_us, attempt.end_us)
         for gap in range(first_gap, last_gap + 1):
             if _shows_waiting(attempt, acks, gap):
+                senders[gap].add((attempt.workload, attempt.process))
                 gap_start_us = acks_us[gap - 1] if gap else 0
                 waits_from_us[gap] = min(waits_from_us[gap], max(attempt.start_us, gap_start_us))
         if attempt.outcome != OK and _shows_waiting(attempt, acks, last_gap):
@@ -65,7 +68,9 @@ def write_availability(history: History) -> WriteAvailability | None:
         waits_from_us[-1] = min(waits_from_us[-1], start)
         ends_us[-1] = max(ends_us[-1], end)
 
-    waits = list(zip(waits_from_us, ends_us, strict=True))
+    waits: list[Span] = []
+    for gap, end_us in enumerate(ends_us):
+        waits += without_downtime(history, (waits_from_us[gap], end_us), senders[gap])
     latencies = [(ack.end_us, ack.end_us - ack.start_us) for ack in acks]
     observed = waits + [(attempt.start_us, attempt.end_us) for attempt in attempts]
     return WriteAvailability(

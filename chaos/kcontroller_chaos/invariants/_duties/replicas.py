@@ -21,6 +21,7 @@ from pytest_kcontroller.model.history import (
     TestAction,
     WorkloadStarted,
 )
+from pytest_kcontroller.model.workload_target import is_workload_target
 
 INTERRUPTIONS = (FaultAsked, HoldReached, AnswerLost, TestAction)
 
@@ -128,8 +129,8 @@ def controlled_shutdowns(facts: Facts) -> Iterator[Due]:
 
 def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bool:
     """Whether a shutdown had no interruption and one controller, which was healthy or was the stopping node itself."""
-    for kind in INTERRUPTIONS:
-        if any(began_us < event["t_us"] <= ended_us for event in facts.history.of(kind)):
+    for event in facts.history.of(*INTERRUPTIONS):
+        if began_us < event["t_us"] <= ended_us and not is_workload_target(event.get("target")):
             return False
     for term in facts.health.terms:
         if term.start_us <= began_us and ended_us <= term.end_us:

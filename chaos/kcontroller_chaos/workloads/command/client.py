@@ -6,6 +6,8 @@ Like a node, the client writes to files, so the harness never blocks it and its 
 from __future__ import annotations
 
 import asyncio
+import signal
+import sys
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
@@ -17,10 +19,17 @@ from pytest_kcontroller.cluster.nodes.program.json_lines import Line, LineReader
 from pytest_kcontroller.cluster.nodes.program.output import MAX_OUTPUT_BYTES, POLL_S, last_lines, shorten
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import Supervised
-from pytest_kcontroller.runtime.nursery import shielded
+from pytest_kcontroller.infra.supervision.signalling import combined_state, freeze, send, state_of_threads
+from pytest_kcontroller.infra.supervision.tree import descendants
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime.nursery import Nursery, shielded
 from pytest_kcontroller.runtime.ports import Clock
 
 MAX_LINE_BYTES = 1 << 24
+PAUSE_S = 2.0
+"""The time for all processes of a client to stop after SIGSTOP, before KC_TIMEOUT_SCALE."""
+_ADOPTS_ORPHANS = sys.platform == "linux"
+"""Whether the supervisor can keep track of all processes of a client."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,25 +73,75 @@ class Client:
         self.steps = 0
         self.stopped = False
         """True if the client was still running when `stop` was called."""
+        self.interrupted = False
+        """True once a fault has called `kill` or `terminate`."""
+        self.status: int | None = None
+        """The exit status of the main process, once all processes have exited."""
+
+    @property
+    def is_running(self) -> bool:
+        return self._process.state() is not None
+
+    @property
+    def is_paused(self) -> bool:
+        return combined_state(map(state_of_threads, self._pids())) == "T"
+
+    def kill(self) -> None:
+        """Sends SIGKILL to all processes, without waiting."""
+        self.interrupted = True
+        self._process.request_kill()
+
+    async def terminate(self, grace_s: float) -> None:
+        """Sends SIGTERM to all processes, because a shell does not forward it. SIGKILL follows after `grace_s`."""
+        try:
+            await self.pause()  # so the signal misses no fork, and spares what the handlers start
+            self.interrupted = True
+            asyncio.get_running_loop().call_later(grace_s, self._process.request_kill)
+            send(signal.SIGTERM, self._pids())
+        finally:
+            self.resume()
+
+    async def pause(self) -> None:
+        if not _ADOPTS_ORPHANS:
+            raise EnvironmentFailure("stopping or pausing a workload needs Linux", hint="use `kcontroller runner`")
+        await freeze(self._pids, scaled(PAUSE_S))
+
+    def resume(self) -> None:
+        send(signal.SIGCONT, reversed(self._pids()))
+
+    def _pids(self) -> list[int]:
+        root = self._process.root_pid
+        return [] if root is None else descendants(root)
 
     async def stop(self, grace_s: float) -> None:
         """Sends SIGTERM, and SIGKILL after `grace_s`."""
-        self.stopped = self._process.state() is not None
+        self.stopped = self.is_running
         await self._process.stop(grace_s)
 
     async def follow(self, on_step: Callable[[Step], None]) -> int:
         """Returns the exit status once all output is read. Raises EnvironmentFailure for invalid or too much output."""
         try:
-            while (status := self._process.returncode) is None:
-                await self._read(on_step)
-                await asyncio.tasks.sleep(POLL_S)
+            async with Nursery() as tasks:
+                tasks.start(self._wait_for_exit(), name=f"exit of {self._launch.name}")
+                while self.status is None:
+                    await self._read(on_step)
+                    await asyncio.tasks.sleep(POLL_S)
+            status = await self._process.wait_child()
             await self._read(on_step)
             # The last line may lack its newline. If the client did not finish, it may also be cut short.
-            with suppress(*([InvalidStepError] if status or self.stopped else [])):
+            with suppress(*([InvalidStepError] if status or self.stopped or self.interrupted else [])):
                 self._parse(self._reader.take_rest(), on_step)
         except InvalidStepError as error:
             raise self._launch.invalid(error) from None
         return status
+
+    async def _wait_for_exit(self) -> None:
+        """The other processes die with the main one, unless `terminate` gave them time to shut down."""
+        status = await self._process.wait_child()
+        if not self.interrupted:
+            self._process.request_kill()
+        await self._process.wait()
+        self.status = status
 
     async def _read(self, on_step: Callable[[Step], None]) -> None:
         self._reader.poll()
@@ -123,6 +182,7 @@ async def running(launch: Launch, clock: Clock, parser: StepParser) -> AsyncIter
         cwd=launch.cwd,
         env=launch.env,
         cleanup=[launch.work],
+        stay=_ADOPTS_ORPHANS,
     )
     try:
         with launch.stdout.open("rb", buffering=0) as file:

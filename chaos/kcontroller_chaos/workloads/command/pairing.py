@@ -129,7 +129,7 @@ class Pairing:
             raise InvalidStepError(step.line, "`value` is missing, expected the unique value that is written")
         if (key := (isinstance(value, bool), value)) in self._recorder.values:
             what = f"`value` {quoted(value)} was written before; each write needs its own, also across copies ({{process}})"
-            raise InvalidStepError(step.line, what)
+            raise InvalidStepError(step.line, f"{what} and restarts (keep a counter in {{dir}})")
         self._recorder.values.add(key)
 
 

@@ -121,7 +121,8 @@ def _produce(
     except InvalidBatchError as error:
         if not error.unsupported:
             return _failure(tp, error.error, str(error))
-        manager.refusals.add(why := f"cannot append to the topic {tp.topic!r} ({error}): {USE_KAFKA}")
+        why = f"cannot append to the topic {tp.topic!r} ({error}): {USE_KAFKA}"
+        manager.refusals.add(why, needs_kafka=True)
         return _failure(tp, error.error, why)
     response = PartitionProduceResponse(
         index=tp.partition,

@@ -27,6 +27,7 @@ NOT_DRAWN = {
     "sim runs no program of the user": {
         *(f"system.{name}" for name in keys.SYSTEM.names),
         *(f"thresholds.{limit.name}" for limit in LIMITS if limit.system),
+        "target workload",
         *(f"command.{key.name}" for key in COMMAND),
         *("kind command", "kind no_lost_writes", "kind one_writer", "kind steps_down_within", "invariants.max_gap_s"),
     },

@@ -2,6 +2,7 @@
 
 from kcontroller_chaos.analysis.clients.availability import Availability, client_spans
 from kcontroller_chaos.analysis.clients.stuck import LastOutage
+from kcontroller_chaos.history.read import History
 from tests.tools.histories.events import S
 from tests.tools.named_rows import table
 
@@ -36,7 +37,7 @@ OUTAGES = {
 
 @table("sends,last,unavailable_s", OUTAGES)
 def test_unavailable_time(sends, last, unavailable_s):
-    assert availability(*sends).unavailable_s(last) == unavailable_s
+    assert availability(*sends).unavailable_s(History(()), last) == unavailable_s
 
 
 OBSERVERS = {

@@ -5,6 +5,7 @@ from itertools import count
 from kcontroller_chaos.analysis.clients.entries import MARKER_EPOCH, Sighting
 from kcontroller_chaos.analysis.clients.ledger import COMPACTION, TRANSACTIONS, Ledger
 from kcontroller_chaos.history.operations import STOPPED
+from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.histories.events import S
 from tests.tools.named_rows import table
@@ -92,7 +93,7 @@ WAITS = {
 
 @table("operations,unavailable_s", WAITS)
 def test_sends_that_measure_availability(operations, unavailable_s):
-    assert ledger(*operations).availability.unavailable_s([]) == unavailable_s
+    assert ledger(*operations).availability.unavailable_s(History(()), []) == unavailable_s
 
 
 IN_SECOND = final("a", partition=1)
@@ -226,7 +227,7 @@ def test_send_that_is_open_at_the_stop_is_no_outage_if_another_has_delivered(err
         send("ok", id=0, t_us=2 * S, **common),
         send("info", id=1, t_us=9 * S, error=error, **common),
     ]
-    assert Ledger(steps, {}, lambda topic: None).availability.unavailable_s([]) == unavailable_s
+    assert Ledger(steps, {}, lambda topic: None).availability.unavailable_s(History(()), []) == unavailable_s
 
 
 def test_reads_after_healing_are_no_consumption():

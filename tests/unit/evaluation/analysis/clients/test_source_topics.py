@@ -200,3 +200,31 @@ def test_an_unread_output_is_not_blamed_on_a_dropped_tombstone():
 
 def test_final_values_need_keys_only_if_requested():
     assert found(relay("a", "a"), FINAL_VALUES) == []
+
+
+def rejected(run, *, needs_kafka=True):
+    run.events.append(engine("node.refused-request", t_us=1, why="no groups", needs_kafka=needs_kafka))
+    return run
+
+
+@pytest.mark.parametrize(
+    ("run", "patterns"),
+    [
+        rule("no output", rejected(relay("b", "")), "unknown: nothing arrived in 'out', and no groups"),
+        rule("no rejection", relay("b", ""), B_IS_LOST),
+        rule("Kafka would reject it too", rejected(relay("b", ""), needs_kafka=False), B_IS_LOST),
+        rule("some output", rejected(relay("a b", "a")), B_IS_LOST),
+        rule("all output", rejected(relay("a b", "a b"))),
+        rule("no output is expected", rejected(relay("", "", source="", messages=[]))),
+        rule(
+            "idle consumer", rejected(relay("a", "a", consumes=["out"])), "unknown: *processed nothing, and no groups"
+        ),
+        rule(
+            "working consumer",
+            rejected(relay("a b", "a b", consumed("a"), consumes=["out"])),
+            "violated: *b'b'*never processed*",
+        ),
+    ],
+)
+def test_a_missing_feature_explains_only_an_application_that_delivered_nothing(run, patterns):
+    assert_lines(found(run, NOTHING_LOST), patterns)

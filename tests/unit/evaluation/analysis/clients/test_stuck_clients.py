@@ -25,11 +25,13 @@ def each_second(from_s, to_s, outcome="ok", **fields):
     return [send(at_s, outcome, **fields) for at_s in range(from_s, to_s)]
 
 
-def judge(*sends, f="client-produce", copies=1, exited=(), fault=(), effect=None, stops=True, limit=100):
+def judge(*sends, f="client-produce", copies=1, exited=(), fault=(), effect=None, stops=True, limit=100, target=None):
     """Returns the verdict of the operations, the figure, and the verdict of its limit. The first 5 s go well."""
     events = [engine("run.started", t_us=0)]
-    events.append(engine("workload.started", t_us=0, workload="own", name="command", arguments={}))
+    events.append(engine("workload.started", t_us=0, workload="own", name="command", arguments={"processes": copies}))
     fields = {"fault": "f", "fault_kind": "mine", "node": 1, "effects": [encode_effect(effect or Exit())]}
+    if target:
+        fields |= {"target": target, "node": None}
     for kind, at_s in zip(("asked", "applied", "healed"), (*fault[:1], *fault), strict=False):
         events.append(engine(f"fault.{kind}", t_us=at_s * 10**6, **fields))
     if stops:
@@ -138,3 +140,22 @@ def test_a_replica_may_refuse_writes_for_ever():
 @BOTH
 def test_a_run_that_did_not_record_the_stop_keeps_its_verdict(f):
     assert judge(send(5, "info", until_s=8), f=f, stops=False) == ("held", 3, "held")
+
+
+@BOTH
+@pytest.mark.parametrize(
+    ("target", "is_own"),
+    [("workload:own", True), ("workload:own/0", True), ("workload:own/1", False), ("workload:other", False)],
+)
+def test_only_a_clients_own_downtime_is_deducted(f, target, is_own):
+    fault = {"f": f, "copies": 2, "target": target, "fault": (7, 55)}
+    killed = send(6.9, "info", until_s=7.1, error=STOPPED)
+    assert judge(killed, **fault)[0] == judge(hung(6.9), **fault)[0] == ("held" if is_own else "unknown")
+    assert judge(killed, send(55), **fault)[1] == pytest.approx(0 if is_own else 48.2)
+    assert judge(send(5, until_s=58), **fault)[1] == pytest.approx(5 if is_own else 53)
+
+
+@BOTH
+def test_a_restarted_client_must_recover(f):
+    killed = send(6.9, "info", until_s=7.1, error=STOPPED)
+    assert judge(killed, f=f, target="workload:own", fault=(7, 9))[0] == "unknown"

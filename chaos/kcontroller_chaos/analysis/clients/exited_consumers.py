@@ -1,0 +1,64 @@
+"""Finds a consumer that exited by itself during a fault. It may lack no record merely because none followed."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from kcontroller_chaos.analysis.clients.applications import Application, applications
+from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
+from kcontroller_chaos.analysis.health.model import step_us
+from kcontroller_chaos.analysis.intervals import FOREVER, seconds
+from kcontroller_chaos.history.operations import CLIENT_PRODUCE, INVOKE, OK, PRODUCE, Operation
+from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.model.history import WorkloadExited
+from pytest_kcontroller.model.workload_target import targets_of_copy
+
+
+def exited_consumer(history: History) -> str:
+    """Describes the first such consumer whose producers still ran. Empty if there is none."""
+    commands = applications(history)
+    for exited in history.of(WorkloadExited):
+        name = exited["workload"]
+        topics = commands[name].inputs if name in commands else set()
+        fault = _active_fault(history, exited)
+        if not topics or fault is None:
+            continue
+
+        sends = _sends(history, topics)
+        has_other_copy = _finished_us(history, commands, name) == FOREVER
+        if has_other_copy and _has_later_record(sends, exited["t_us"]):
+            continue  # the invariants show whether the other copies took over
+
+        producers = {send["workload"] for send in sends}
+        producers.update(other for other, command in commands.items() if command.outputs & topics)
+        # A producer that has finished may take longer to exit than the consumer of its last record.
+        limit_us = exited["t_us"] + step_us(history)
+        if any(_finished_us(history, commands, producer) > limit_us for producer in producers - {name}):
+            what = f"copy {exited['copy']} of the consumer {name} exited by itself at {seconds(exited['t_us'])}"
+            return f"{what} while its producers still ran, during {fault}"
+    return ""
+
+
+def _active_fault(history: History, exited: Event) -> FaultPeriod | None:
+    own = targets_of_copy(exited["workload"], exited["copy"])
+    for fault in all_fault_periods(history):
+        if fault.asked_us <= exited["t_us"] <= fault.to_us and (not fault.on_workload or fault.target in own):
+            return fault
+    return None
+
+
+def _sends(history: History, topics: Collection[str]) -> list[Operation]:
+    return [step for step in history.operations() if step["f"] in (PRODUCE, CLIENT_PRODUCE) and step["topic"] in topics]
+
+
+def _has_later_record(sends: Collection[Operation], t_us: int) -> bool:
+    """An implied invoke does not show when its record was sent."""
+    earlier = {send["id"] for send in sends if send["type"] == INVOKE and send["t_us"] <= t_us}
+    acks = [send for send in sends if send["type"] == OK and send["t_us"] > t_us]
+    return any(ack.get("implied") or ack["id"] not in earlier for ack in acks)
+
+
+def _finished_us(history: History, commands: Mapping[str, Application], workload: str) -> int:
+    """Returns when the workload's last copy exited by itself, or FOREVER if one ran until the harness stopped it."""
+    exits_us: list[int] = [event["t_us"] for event in history.of(WorkloadExited) if event["workload"] == workload]
+    return max(exits_us) if workload in commands and len(exits_us) == commands[workload].copies else FOREVER

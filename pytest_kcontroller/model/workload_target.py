@@ -1,0 +1,14 @@
+"""The fault targets `workload:ID` and `workload:ID/N`, which name a user's client instead of a node."""
+
+from __future__ import annotations
+
+PREFIX = "workload:"
+
+
+def is_workload_target(target: str | None) -> bool:
+    return target is not None and target.startswith(PREFIX)
+
+
+def targets_of_copy(workload: str, copy: int) -> tuple[str, str]:
+    """Returns the target of all copies of the workload, and that of this copy alone."""
+    return f"{PREFIX}{workload}", f"{PREFIX}{workload}/{copy}"
