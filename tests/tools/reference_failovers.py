@@ -1,6 +1,6 @@
 """Bounds the part of a failover that is the reference service's own, when further faults occur inside it.
 
-The work file shows what each node waited for. Of the harness's records, only the times and targets of the faults are used.
+The work file shows what each node waited for. Of the harness's records, only the times of faults and stalls are used.
 The names of the member znodes must contain the session.
 """
 
@@ -49,8 +49,8 @@ class Moment:
     def has_fault(self, node: int) -> bool:
         return any(fault.node in (None, node) for fault in self.faults)
 
-    def injections(self, node: int) -> list[Fault]:
-        return [fault for fault in self.faults if fault.node == node and self.record.time_s < fault.applied_s]
+    def is_injecting(self, node: int) -> bool:
+        return any(fault.node == node and self.record.time_s < fault.applied_s for fault in self.faults)
 
     def is_healthy(self, member: str) -> bool:
         record = self.latest[node_of(member)]
@@ -63,11 +63,17 @@ def node_of(member: str) -> int:
     return int(member.partition("-")[0])
 
 
-def measure_own_delay(records: list[Record], faults: list[Fault], *, successor_is_visible: bool) -> Delay:
-    """`successor_is_visible` is whether a node already owns the leader's path while it prepares."""
-    moments = list(replay(records, faults))
-    without_work = find_gaps(moments, lambda record: bool(record.term))
-    without_connected_work = find_gaps(moments, lambda record: bool(record.term) and record.connected)
+def measure_own_delay(
+    records: list[Record], faults: list[Fault], stalls: list[Fault], *, successor_is_visible: bool
+) -> Delay:
+    """`successor_is_visible` is whether a node already owns the leader's path while it prepares.
+
+    `stalls` are those of the machine, which may count or not.
+    """
+    without_work = find_gaps(list(replay(records, faults + stalls)), lambda record: bool(record.term))
+    without_connected_work = find_gaps(
+        list(replay(records, faults)), lambda record: bool(record.term) and record.connected
+    )
     least_s = max((measure_undisturbed(gap, successor_is_visible) for gap in without_work), default=0)
     most_s = max(map(measure_without_faults, without_connected_work), default=0)
     return Delay(max(least_s - RESOLUTION_S, 0), most_s + RESOLUTION_S)
@@ -93,7 +99,7 @@ def measure_without_faults(gap: list[Moment]) -> float:
     That is the wait for the leader's session, one preparation, and any time in which healthy nodes did nothing.
     """
     leader = gap[0].record
-    start_s = min([leader.contact_s, *(fault.from_s for fault in gap[0].injections(leader.node))])
+    start_s = min([leader.contact_s, *(fault.from_s for fault in gap[0].faults if fault.node == leader.node)])
     waited_s = leader.time_s - start_s
     prepared_s: Counter[float | None] = Counter()
     for moment in gap:
@@ -112,6 +118,7 @@ def measure_undisturbed(gap: list[Moment], successor_is_visible: bool) -> float:
     """Returns the longest time that the possible successors spent healthy, without losing a connection or session.
 
     Unless the successor is visible, an observer cannot rule out that the others waited for any one of the live sessions.
+    The invariant promises that another node leads, so the former leader alone is no successor.
     """
     leader = gap[0].record
     longest_s = 0.0
@@ -120,8 +127,9 @@ def measure_undisturbed(gap: list[Moment], successor_is_visible: bool) -> float:
         successors = moment.members - {leader.member}
         if successor_is_visible and moment.preparing:
             successors = {record.member for record in moment.preparing}
-        deposing = leader.member in moment.members and moment.injections(leader.node)
-        if successors and all(map(moment.is_healthy, successors)) and not deposing:
+        deposing = leader.member in moment.members and moment.is_injecting(leader.node)
+        has_other_node = any(node_of(member) != leader.node for member in successors)
+        if has_other_node and all(map(moment.is_healthy, successors)) and not deposing:
             healthy_s += moment.length_s
         longest_s = max(longest_s, healthy_s)
         reconnected = any(

@@ -156,7 +156,8 @@ def compare(directory: Path, verdict: str) -> Result:
     end_s = start_s + history.of("run.ended")[0]["t_us"] / 1e6
     work = [record for record in work if record.time_s < end_s]
     faults = list(read_faults(verdicts, start_s))
-    delay = measure_own_delay(work, faults, successor_is_visible=scenario.successor_is_visible)
+    stalls = list(read_stalls(history, start_s))
+    delay = measure_own_delay(work, faults, stalls, successor_is_visible=scenario.successor_is_visible)
     return replace(result, delays={FAILOVER: delay}, wrong_limits=tuple(try_limits(history, delay)))
 
 
@@ -172,6 +173,12 @@ def read_faults(verdicts: Verdicts, start_s: float) -> Iterator[Fault]:
             node = None if fault.on_zookeeper or PEERS in fault.needs else entry["node"]
             times_us = (entry["asked_us"], entry["applied_us"], entry["healed_us"] or math.inf)
             yield Fault(node, *(start_s + time_us / 1e6 for time_us in times_us))
+
+
+def read_stalls(history: History, start_s: float) -> Iterator[Fault]:
+    for stall in history.of("host.stalled"):
+        from_s = start_s + stall["since_us"] / 1e6
+        yield Fault(None, from_s, from_s, start_s + stall["until_us"] / 1e6)
 
 
 def try_limits(history: History, delay: Delay) -> Iterator[str]:

@@ -38,8 +38,10 @@ def fault(node, from_s, to_s):
     return Fault(node, from_s, from_s, to_s)
 
 
-def assert_bounds(stretches, faults, least_s, most_s, *, expiries_s=None, visible=False):
-    delay = measure_own_delay(build_work(stretches, expiries_s or {}), faults, successor_is_visible=visible)
+def assert_bounds(stretches, faults, least_s, most_s, *, stalls=(), expiries_s=None, visible=False):
+    delay = measure_own_delay(
+        build_work(stretches, expiries_s or {}), faults, list(stalls), successor_is_visible=visible
+    )
     assert least_s - 0.7 <= delay.least_s <= least_s
     assert most_s <= delay.most_s <= most_s + 0.9
 
@@ -69,6 +71,10 @@ def test_a_stall_without_a_fault_may_count():
 @pytest.mark.parametrize(("visible", "least_s"), [(True, 7), (False, 5)])
 def test_a_paused_bystander_explains_nothing_if_the_successor_is_visible(visible, least_s):
     assert_bounds([*SLOW_SUCCESSOR, waits(2, 0, 4), waits(2, 6, 12)], [fault(2, 4, 6)], least_s, 7, visible=visible)
+
+
+def test_a_stall_of_the_machine_may_count():
+    assert_bounds([*SLOW_SUCCESSOR, BYSTANDER], [], 6, 7, stalls=[fault(None, 4, 5)])
 
 
 def test_the_wait_for_a_killed_candidate_never_counts():
