@@ -107,6 +107,9 @@ def _start_us(term: Term, cause: FaultPeriod) -> int:
     if term.to_us is not None and term.to_us < start_us:
         # A graceful stop, for example, takes effect while it is being applied.
         start_us = cause.asked_us if cause.fault else term.to_us
+        if term.owned is not None and term.owned.end == EXPIRED:
+            # A slow injection may have reached the leader as late as one timeout before the expiry.
+            start_us = max(start_us, term.to_us - session_timeout_us(term.timeline.history, term.node))
     if term.exited_us is not None and term.exited_us < cause.asked_us:
         return term.exited_us
     led_until_us = term.stepped_down_us or term.exited_us or start_us

@@ -114,3 +114,12 @@ def test_a_verdict_of_held_names_the_fault_too():
     assert result["verdict"] == HELD
     (note,) = result["unchecked"]
     assert "excused by fault f5 (kill on node 1)" in note
+
+
+@pytest.mark.parametrize(("expiry_s", "counted_s"), [(10, 5), (3, 9)])
+def test_a_slow_injection_counts_from_at_most_one_timeout_before_the_expiry(expiry_s, counted_s):
+    asked, applied, healed = paused(2, 19, 0)
+    applied["t_us"] = 10_500_000
+    run = run_of(OWNS, asked, applied, healed, expired(expiry_s, "0xa"), create(11, "0xb", LEADER))
+    assert evaluate(run, counted_s + 0.1)["verdict"] == HELD
+    assert evaluate(run, counted_s - 0.1)["verdict"] == VIOLATED
