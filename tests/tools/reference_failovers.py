@@ -52,11 +52,12 @@ class Moment:
     def is_injecting(self, node: int) -> bool:
         return any(fault.node == node and self.record.time_s < fault.applied_s for fault in self.faults)
 
-    def is_healthy(self, member: str) -> bool:
+    def is_connected(self, member: str) -> bool:
         record = self.latest[node_of(member)]
-        return (
-            record.member == member and record.connected and self.runs(record.node) and not self.has_fault(record.node)
-        )
+        return record.member == member and record.connected and self.runs(record.node)
+
+    def is_healthy(self, member: str) -> bool:
+        return self.is_connected(member) and not self.has_fault(node_of(member))
 
 
 def node_of(member: str) -> int:
@@ -75,7 +76,7 @@ def measure_own_delay(
         list(replay(records, faults)), lambda record: bool(record.term) and record.connected
     )
     least_s = max((measure_undisturbed(gap, successor_is_visible) for gap in without_work), default=0)
-    most_s = max(map(measure_without_faults, without_connected_work), default=0)
+    most_s = max(map(measure_one_attempt, without_connected_work), default=0)
     return Delay(max(least_s - RESOLUTION_S, 0), most_s + RESOLUTION_S)
 
 
@@ -93,14 +94,16 @@ def find_gaps(moments: list[Moment], leads: Callable[[Record], bool]) -> list[li
     return [moments[start:end] for start, end in itertools.pairwise((*starts, len(moments)))]
 
 
-def measure_without_faults(gap: list[Moment]) -> float:
-    """Returns how long the failover would have taken without further faults.
+def measure_one_attempt(gap: list[Moment]) -> float:
+    """Returns how long the failover took without the repetitions and standstills that further faults caused.
 
-    That is the wait for the leader's session, one preparation, and any time in which healthy nodes did nothing.
+    That is the wait for one session, one preparation, and any time in which healthy nodes did nothing. A limit must cover
+    a session timeout, so the session is a successor's if that wait was longer, as after a graceful stop of the leader.
     """
     leader = gap[0].record
     start_s = min([leader.contact_s, *(fault.from_s for fault in gap[0].faults if fault.node == leader.node)])
     waited_s = leader.time_s - start_s
+    idle_s = 0.0
     prepared_s: Counter[float | None] = Counter()
     for moment in gap:
         if leader.member in moment.members:
@@ -110,8 +113,19 @@ def measure_without_faults(gap: list[Moment]) -> float:
                 if moment.runs(record.node) or not moment.has_fault(record.node):
                     prepared_s[record.next_since_s] += moment.length_s
         elif moment.members and all(map(moment.is_healthy, moment.members)):
-            waited_s += moment.length_s
-    return waited_s + max(prepared_s.values(), default=0)
+            idle_s += moment.length_s
+    return max(waited_s, measure_expiry_wait(gap)) + max(prepared_s.values(), default=0) + idle_s
+
+
+def measure_expiry_wait(gap: list[Moment]) -> float:
+    """Returns the longest time in which no healthy node prepared, and the session of a hindered one was yet to expire."""
+    survivors = set(filter(gap[-1].is_connected, gap[-1].members))
+    waited_s: Counter[str] = Counter()
+    for moment in gap:
+        if not any(moment.is_healthy(record.member) for record in moment.preparing):
+            for member in itertools.filterfalse(moment.is_healthy, moment.members - survivors):
+                waited_s[member] += moment.length_s
+    return max(waited_s.values(), default=0)
 
 
 def measure_undisturbed(gap: list[Moment], successor_is_visible: bool) -> float:

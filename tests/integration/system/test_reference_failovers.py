@@ -77,9 +77,10 @@ def test_a_stall_of_the_machine_may_count():
     assert_bounds([*SLOW_SUCCESSOR, BYSTANDER], [], 6, 7, stalls=[fault(None, 4, 5)])
 
 
-def test_the_wait_for_a_killed_candidate_never_counts():
-    stretches = [waits(1, 0, 3), waits(2, 0, 6), leads(2, 6, 12)]
-    assert_bounds(stretches, [fault(1, 3, 12)], 2, 2, expiries_s={1: 6})
+@pytest.mark.parametrize(("expiry_s", "most_s"), [(4, 2), (6, 3)])
+def test_only_the_longest_wait_for_a_session_may_count(expiry_s, most_s):
+    stretches = [waits(1, 0, 3), waits(2, 0, expiry_s), leads(2, expiry_s, 12)]
+    assert_bounds(stretches, [fault(1, 3, 12)], 2, most_s, expiries_s={1: expiry_s})
 
 
 def test_a_killed_candidate_explains_nothing_after_its_expiry():

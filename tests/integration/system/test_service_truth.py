@@ -2,24 +2,38 @@
 
 from __future__ import annotations
 
+import itertools
+
 import pytest
 
-from tests.tools.reference_runs import BETWEEN_SERVERS, BUGS, FAULTS, SWITCHES, Scenario, draw_scenario, write_scenario
+from tests.tools.reference_runs import (
+    BETWEEN_SERVERS,
+    BUGS,
+    FAULTS,
+    SLOW_S,
+    SUCCESSIONS,
+    SWITCHES,
+    TAKEOVERS_S,
+    Scenario,
+    draw_scenario,
+    write_scenario,
+)
 from tests.tools.reference_work import NO_WORK, OVERLAP, Delay
-from tests.tools.service_truth import Result, run_seed
+from tests.tools.service_truth import Result, evaluate_again, run_seed, summarize
 from tests.tools.tiers import exhaustive_except
 
-SEEDS = {120: None, 980: None, 88445: None, 1050: "leaks-its-znode", 1030: "same-epoch"}
+SEEDS = {24: None, 120: None, 980: None, 88445: None, 1050: "leaks-its-znode", 1030: "same-epoch"}
 """The bug of each tested seed. Their sessions last 3 s. Choose again if a new fault or switch changes the draw."""
 
 
 @pytest.mark.slow
 @pytest.mark.fixed_times("the truth is measured, so any order of events is a valid test")
-@pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 120, 1050))
+@pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 24, 120, 1050))
 def test_the_verdict_is_right(seed, tmp_path):
     result = run_seed(seed, tmp_path / "run")
     assert not result.wrong, str(result)
     assert result.decided, str(result)
+    assert str(evaluate_again(tmp_path / "run")) == str(result)
 
 
 @pytest.mark.simulated
@@ -32,6 +46,7 @@ def test_the_fixed_seeds_have_their_bugs_designs_and_faults():
     assert any(scenario.limits and scenario.design["first_leader"] == "exits" for scenario in correct)
     assert any(scenario.design["claims"] == "no" for scenario in correct)
     assert any("steps_down_within" in scenario.limits for scenario in correct)
+    assert any(scenario.takeover_s == SLOW_S and "pause" in scenario.fault_names[1:] for scenario in correct)
     for name in BETWEEN_SERVERS:
         assert any(name in scenario.fault_names for scenario in correct), name
 
@@ -78,3 +93,32 @@ def test_a_deadline_must_agree_with_the_measured_delay(limit_s, right, verdict):
     delays = {"failover_within": Delay(least_s=2, most_s=4)}
     violated = ["failover-within"] if verdict == "violated" else []
     assert Result(scenario, [], delays, verdict, violated, "").wrong == (verdict not in right)
+
+
+@pytest.mark.simulated
+def test_the_seeds_cover_every_succession_and_further_fault():
+    drawn = [scenario for scenario in map(draw_scenario, range(1000)) if scenario.takeover_s is not None]
+    recipes = itertools.chain(*SUCCESSIONS.values())
+    found = {(scenario.design["recipe"], scenario.takeover_s, len(scenario.faults[1:])) for scenario in drawn}
+    assert found == set(itertools.product(recipes, TAKEOVERS_S, range(4)))
+    assert {name for scenario in drawn for name in scenario.fault_names[1:]} == set(FAULTS)
+
+
+@pytest.mark.simulated
+def test_the_summary_counts_slow_successors_and_wrong_verdicts():
+    def slow(seed, delay, verdict, *wrong_limits):
+        design = {"claims": "yes", "epochs": "yes", "takeover_s": f"{SLOW_S}"}
+        scenario = Scenario(seed, design, None, {}, [], {"failover_within": 4})
+        violated = ["failover-within"] if verdict == "violated" else []
+        return Result(scenario, [], {"failover_within": delay}, verdict, violated, "", wrong_limits)
+
+    results = [
+        slow(1, Delay(6, 7), "violated"),
+        slow(2, Delay(6, 7), "violated", "with a limit of 6 s: held"),
+        slow(3, Delay(3, 7), "held"),
+        slow(4, Delay(0, 1), "held"),
+    ]
+    assert summarize(results).splitlines()[1:] == [
+        "4 slow successors: 2 violated, 1 excused, 1 not needed",
+        "1 wrong 2",
+    ]
