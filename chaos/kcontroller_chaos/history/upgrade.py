@@ -140,7 +140,7 @@ _CODES: Mapping[str, Callable[[Mapping[str, Any]], Json]] = {
     "controller.resigned": lambda event: {"failover_error": _group("its failover failed: (.+)", event.get("reason"))},
     "node.internal-error": lambda event: {"code": _activity(str(event.get("doing")))},
     "node.ready": lambda event: {"exited": event.get("why") == "its process has ended by itself"},
-    "node.refused-request": lambda event: {"needs_kafka": "--backend kafka" in str(event.get("why"))},
+    "node.refused-request": lambda event: {"needs_kafka": "with @pytest.mark.kcontroller(" in str(event.get("why"))},
     "run.failed": lambda event: {"of_workload": str(event.get("error")).startswith("the workload ")},
     "run.recovery": lambda event: {"codes": _unfinished(event.get("unfinished"))},
     "test.action": lambda event: _arguments(str(event.get("arguments", ""))),

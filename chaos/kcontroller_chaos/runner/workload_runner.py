@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
@@ -98,25 +99,29 @@ class WorkloadRunner:
             for number in range(spec.processes):
                 process = self._process(spec, seed, number)
                 if isinstance(spec.workload, Command):
-                    self._add_copy(spec.workload, process)
-                work = self._run(spec, process)
+                    copy = self._add_copy(spec.workload, process)
+                    work = self._run_copy(spec, spec.workload, process, copy)
+                else:
+                    work = _call(spec, "run", spec.workload.run, process)
                 running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
             if type(spec.workload).final_read is not Workload.final_read:
                 self._final.append((spec, self._process(spec, seed, 0, final=True)))
 
-    def _add_copy(self, command: Command, process: Process) -> None:
+    def _add_copy(self, command: Command, process: Process) -> Copy:
+        copy = Copy(process._ready)
         if command.ready:
-            self._ready.append(process._copy.ready)
+            self._ready.append(copy.ready)
         for target in targets_of_copy(process.workload, process.number):
             _, copies = self.targets.setdefault(target, (command, []))
-            copies.append(process._copy)
+            copies.append(copy)
+        return copy
 
-    async def _run(self, spec: WorkloadSpec, process: Process) -> None:
+    async def _run_copy(self, spec: WorkloadSpec, command: Command, process: Process, copy: Copy) -> None:
         try:
-            await _call(spec, "run", spec.workload.run, process)
+            await _call(spec, "run", partial(command.run_copy, copy=copy), process)
         finally:
-            process._copy.finished = True
-        if isinstance(spec.workload, Command) and process.running:
+            copy.finished = True
+        if process.running:
             self._record(WorkloadExited(workload=spec.id, copy=process.number))
 
     async def wait_until_ready(self) -> None:

@@ -22,7 +22,6 @@ from kcontroller_chaos.history.operations import (
     STOPPED,
     OperationLog,
 )
-from kcontroller_chaos.workloads.command.copies import Copy
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.ports import Clock
@@ -133,11 +132,7 @@ class Process:
     _stopping: asyncio.Event
     _final: bool = False
     _ready: asyncio.Event = field(default_factory=asyncio.Event)
-    _copy: Copy = field(init=False)
     _tick_us: int | None = field(default=None, init=False)
-
-    def __post_init__(self) -> None:
-        self._copy = Copy(ready=self._ready)
 
     @property
     def running(self) -> bool:

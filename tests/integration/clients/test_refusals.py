@@ -221,3 +221,21 @@ def test_failed_test_shows_the_reasons_first(pytester: pytest.Pytester) -> None:
             "checked",
         ]
     )
+
+
+@pytest.mark.parametrize(
+    ("message", "config", "needs_kafka"),
+    [
+        (m.FindCoordinatorRequest(key="billing"), {}, True),
+        (metadata("__consumer_offsets"), {}, True),
+        (metadata("orders"), {}, True),
+        (metadata("orders"), {"auto.create.topics.enable": False}, False),
+    ],
+    ids=["group", "internal topic", "default of auto-creation", "auto-creation is disabled"],
+)
+def test_a_rejection_records_whether_kafka_would_serve_it(tmp_path, message, config, needs_kafka):
+    async def script(world: ClientWorld) -> None:
+        await world.send(message)
+
+    events = run_script(tmp_path, script, config=config).events
+    assert [event["needs_kafka"] for event in events if event["kind"] == "node.refused-request"] == [needs_kafka]

@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from kcontroller_chaos.workloads.command.client import Client
+from kcontroller_chaos.workloads.command.client import Client
 
 
 @dataclass(slots=True, eq=False)
 class Copy:
     """The state that the workload's task shares with the faults."""
 
+    ready: asyncio.Event
+    """Set once the latest process has started, and has met the workload's `ready` if there is one."""
     client: Client | None = None
     """The latest process."""
-    ready: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set once that process has started, and has met the workload's `ready` if there is one."""
     restart: asyncio.Event = field(default_factory=asyncio.Event)
     """Set by the healing of the fault that ended the process."""
     finished: bool = False

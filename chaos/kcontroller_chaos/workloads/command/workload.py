@@ -14,6 +14,7 @@ from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import COMMAND, OK
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.command.client import Client, Launch, running
+from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.expect import expect_problem
 from kcontroller_chaos.workloads.command.pairing import Pairing
 from kcontroller_chaos.workloads.command.readiness import ClientReadiness, parse_client_ready
@@ -141,22 +142,26 @@ class Command(Workload):
         return self.grace_s + 2 * DRAIN_S  # `run` reports its own timeout first
 
     async def run(self, on: Process) -> None:
+        await self.run_copy(on, Copy(on._ready))
+
+    async def run_copy(self, on: Process, copy: Copy) -> None:
+        """Like `run`, and lets faults end and restart the process through `copy`."""
         name = f"{on.workload}-{on.number}"
         steps = 0
         for restarts in count():
             # With a new log, neither `ready` nor the first step can see the output of an earlier process.
             log = f"{name}-restart-{restarts}" if restarts else name
             launch = self._launch(on, "`command`", self.command, log)
-            client = await self._run_process(on, launch)
+            client = await self._run_process(on, launch, copy)
             steps += client.steps
             if not client.interrupted:
                 break
-            await on._copy.restart.wait()
-            on._copy.restart.clear()
+            await copy.restart.wait()
+            copy.restart.clear()
         if not steps and not self.consumes and not self.expect:  # a member of a group may get no partition
             raise launch.failure("printed no operation", NO_OPERATION_HINT)
 
-    async def _run_process(self, on: Process, launch: Launch) -> Client:
+    async def _run_process(self, on: Process, launch: Launch, copy: Copy) -> Client:
         """Runs `command` until it exits, the workload stops, or a fault ends it."""
         parser = _parser(on, self.consumes if on.cluster.has(BROKERS) else None)
         if self.expect:
@@ -174,9 +179,9 @@ class Command(Workload):
                 raise launch.failure("prints faster than its output can be read", "print less on stdout")
 
             tasks.start(stop(), name=f"stop {on.workload}/{on.number}")
-            on._copy.client = client
+            copy.client = client
             if readiness is None:
-                on._copy.ready.set()
+                copy.ready.set()
             else:
                 tasks.start(readiness.wait(), name=f"ready {on.workload}/{on.number}")
             status = await client.follow(pairing.add)
@@ -195,7 +200,7 @@ class Command(Workload):
         ready = parse_client_ready(self.ready)
         words = split_command(ready.argument, key="ready") if ready.kind == "command" else [ready.argument]
         arguments = [substitute(word, _values(on, launch.work)) for word in words]
-        return ClientReadiness(launch, ready.kind, arguments, self.ready_s, on._copy.ready)
+        return ClientReadiness(launch, ready.kind, arguments, self.ready_s, on._ready)
 
     async def final_read(self, on: Process) -> None:
         """Retries `final_command` until it succeeds. Records only that attempt, since a partial read looks like a loss."""
