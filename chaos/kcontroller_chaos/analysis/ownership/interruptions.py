@@ -68,10 +68,19 @@ def _only_delays(history: History, fault: FaultPeriod, held: Sequence[Session], 
     """Whether the fault by itself leaves the node's process, and the timeouts of all sessions, running."""
     if fault.has(ZooKeeperDown):
         return bool(history.of(SessionMoved)) and not reconnected
-    outlasts = any(fault.stops(session.node) and fault.to_us - fault.asked_us >= session.timeout_us for session in held)
-    if outlasts or not fault.effects:
+    if not fault.effects or any(_may_time_out(history, fault, session) for session in held):
         return False
     return all(isinstance(effect, Pause | Starvation | LinkEffect) for effect in fault.effects)
+
+
+def _may_time_out(history: History, fault: FaultPeriod, session: Session) -> bool:
+    """Whether the fault can have lasted for the session's timeout, and no record shows that its connection survived."""
+    if not fault.stops(session.node) or fault.to_us - fault.asked_us < session.timeout_us:
+        return False
+    if not history.of(SessionMoved):
+        return True
+    changes_us = [session.to_us or end_us(history), *(event["t_us"] for event in _connection_events(history, session))]
+    return any(fault.asked_us <= t_us <= fault.to_us + session.timeout_us for t_us in changes_us)
 
 
 def _went_unnoticed(history: History, fault: FaultPeriod, session: Session) -> bool:

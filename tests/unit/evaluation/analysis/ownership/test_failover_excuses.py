@@ -82,6 +82,9 @@ COUNTED = {
     "a kill, and a pause of the last": ([*killed(5, 1), *paused(10, 11, 2)], 2, (4, 8, 11, 8)),
     "a kill of the last, which is overtaken": (killed(11, 2), 1, (12, 12, 12, 9)),
     "a pause that costs the session": ([*paused(5, 8.5, 1), expired(8, "0xb")], 2, (6, 9, 12, 9)),
+    "a long pause that keeps the connection": ([*CONNECTED, *paused(7, 11, 1)], 1, (8, 8, 12, 8)),
+    "a long pause and a reconnection": ([*CONNECTED, *paused(7, 11, 1), granted(11, 1, "0xb")], 1, (5, 5, 12, 5)),
+    "a long pause without recorded connections": (paused(7, 11, 1), 1, (5, 7, 12, 7)),
     "a crash": ([exited(5, 1), expired(9, "0xb")], 2, (12, 12, 12, 12)),
     "faults without a node": (
         [*fault(7, 8, "kill", node=None), *fault(9, 10, "pause", node=None)],
