@@ -15,7 +15,7 @@ from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdow
 from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on, isolates
 from kcontroller_chaos.analysis.ownership.interruptions import Interruption, Turn, interruptions
 from kcontroller_chaos.analysis.ownership.owners import Ownership
-from kcontroller_chaos.analysis.ownership.sessions import sessions_at
+from kcontroller_chaos.analysis.ownership.sessions import Session, sessions
 from kcontroller_chaos.analysis.ownership.terms import Term
 from kcontroller_chaos.analysis.ownership.znodes import DELETED, lifetimes
 from kcontroller_chaos.checking import nodes_of_sessions
@@ -143,7 +143,7 @@ class Vacancy:
     def _released_us(self) -> int:
         """When a takeover can have begun: at the end of the leader's znode or session, or else at once."""
         term = self.term
-        held = sessions_at(term.timeline.history, term.node, term.from_us)
+        held = _sessions_in(term)
         ends_us = [term.owned.to_us] if term.owned else [session.to_us for session in held]
         return min((t_us for t_us in ends_us if t_us and t_us <= self.to_us), default=self.from_us)
 
@@ -235,8 +235,21 @@ def _start_us(term: Term, left: Departure | None, *, regained: bool, limit_us: i
     if exited_us is not None:
         return exited_us
     if term.owned is None and term.stepped_down_us is not None:
-        return None  # no znode shows when it released the lock
+        return _sessions_ended_us(term, term.stepped_down_us)  # no znode shows when it released the lock
     return term.to_us
+
+
+def _sessions_ended_us(term: Term, stepped_down_us: int) -> int | None:
+    """Returns when the leader had stepped down and lost all sessions of its term, if no node led by then."""
+    ended_us = max((session.to_us or FOREVER for session in _sessions_in(term)), default=FOREVER)
+    return max(ended_us, stepped_down_us) if ended_us < _until_successor(term).to_us else None
+
+
+def _sessions_in(term: Term) -> list[Session]:
+    """The leader's session may be recorded only after the start of its term."""
+    own = (session for session in sessions(term.timeline.history).values() if session.node == term.node)
+    opened = (session for session in own if session.from_us <= (term.to_us or FOREVER))
+    return [session for session in opened if (session.to_us or FOREVER) > term.from_us]
 
 
 def _was_terminated(term: Term, exited_us: int) -> bool:

@@ -17,6 +17,7 @@ from tests.tools.histories.service_events import (
     exited,
     expired,
     fault,
+    follows,
     granted,
     leads,
     run_of,
@@ -126,3 +127,12 @@ def test_a_slow_injection_counts_from_at_most_one_timeout_before_the_expiry(expi
     run = run_of(OWNS, asked, applied, healed, expired(expiry_s, "0xa"), create(11, "0xb", LEADER))
     assert evaluate(run, counted_s + 0.1)["verdict"] == HELD
     assert evaluate(run, counted_s - 0.1)["verdict"] == VIOLATED
+
+
+@pytest.mark.parametrize("first_claim_s", [0.01, 1.5], ids=["before the session is recorded", "after"])
+@pytest.mark.parametrize("expires", [True, False])
+def test_a_claimant_that_leads_again_is_awaited_only_while_it_has_its_session(expires, first_claim_s):
+    loss = [expired(4, "0xa"), granted(9, 0, "0xc")] if expires else []
+    cuts = [*fault(2, 7, "partition:zookeeper"), follows(0, 3)]
+    run = run_of(leads(0, first_claim_s), *cuts, *loss, leads(0, 12))
+    assert (evaluate(run, 7)["verdict"] == VIOLATED) == expires
