@@ -300,7 +300,7 @@ def draw_fault(draw: Random, name: str, target: str) -> Table:
     fault = FAULTS[name]
     entry: Table = {"kind": fault.kind, **({"mode": fault.mode} if fault.mode else {})}
     if name == ISOLATE and draw.random() < 0.5:
-        return entry | {"target": f"server-of:{LEADER}"}
+        return entry | {"target": f"server-of:{target or LEADER}"}
     if not fault.kind.startswith("zookeeper_"):
         entry["target"] = target or draw.choice((LEADER, LEADER, "random"))
     for key in parameters(fault):
