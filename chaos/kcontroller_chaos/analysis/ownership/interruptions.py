@@ -49,10 +49,17 @@ def interruptions(history: History, turn: Turn, block: Block, takeover_us: int) 
 
     if fault and held and not lost and _only_delays(history, fault, held, reconnected=bool(reconnects_us)):
         # The connections between nodes are not recorded.
-        if reconnects_us or any(effect.link in (CONTROL, DATA) for effect in fault.effects_of(LinkEffect)):
+        between_nodes = any(effect.link in (CONTROL, DATA) for effect in fault.effects_of(LinkEffect))
+        if reconnects_us or between_nodes:
             from_us = min(from_us, takeover_us)
-            backoff_us = min(block.end_us - block.start_us, REACTION_US)
-            to_us = max(to_us, block.end_us + backoff_us)
+            lost_us, back_us = block.start_us, block.end_us
+            if not between_nodes and all(isinstance(effect, LinkReset) for effect in fault.effects):
+                # A reset leaves the link usable, so the outage is only the recorded one.
+                changes_us = (event["t_us"] for session in kept for event in _connection_events(history, session))
+                lost_us = min(t_us for t_us in changes_us if t_us >= block.start_us)
+                back_us = min(back_us, max(reconnects_us))
+            backoff_us = min(back_us - lost_us, REACTION_US)
+            to_us = max(to_us, back_us + backoff_us)
         excused = Block(max(from_us, turn.from_us), min(to_us, turn.to_us), block.cause)
         if excused.start_us < excused.end_us:
             yield Interruption(block.start_us, excused, restarts=False)

@@ -40,6 +40,11 @@ def cut(t_s, node):
     return [*fault(t_s, t_s + 0.2, "partition:zookeeper", node=node), granted(t_s + 1, node, SESSIONS[node])]
 
 
+def applied_at(t_s, steps):
+    asked, applied, healed = steps
+    return [asked, applied | {"t_us": round(t_s * 1e6)}, healed]
+
+
 def failover(design, successor, further):
     """The successor leads at 14 s."""
     events = [granted(0.1, 2, "0xd"), leads(0, 1.5), *killed(2, 0), *further, leads(successor, 14)]
@@ -86,6 +91,12 @@ COUNTED = {
     "a long pause that keeps the connection": ([*CONNECTED, *paused(7, 11, 1)], 1, (8, 8, 12, 8)),
     "a long pause and a reconnection": ([*CONNECTED, *paused(7, 11, 1), granted(11, 1, "0xb")], 1, (5, 5, 12, 5)),
     "a long pause without recorded connections": (paused(7, 11, 1), 1, (5, 7, 12, 7)),
+    "a reset needs no backoff": (
+        [*applied_at(8, fault(7, 9, "reset:zookeeper", node=1)), granted(8, 1, "0xb")],
+        1,
+        (10, 10, 12, 10),
+    ),
+    "a cut may need one": ([*fault(7, 9, "partition:zookeeper", node=1), granted(9, 1, "0xb")], 1, (7, 7, 12, 7)),
     "a crash": ([exited(5, 1), expired(9, "0xb")], 2, (12, 12, 12, 12)),
     "faults without a node": (
         [*fault(7, 8, "kill", node=None), *fault(9, 10, "pause", node=None)],
@@ -122,9 +133,7 @@ def test_a_verdict_of_held_names_the_fault_too():
 
 @pytest.mark.parametrize(("expiry_s", "counted_s"), [(10, 5), (3, 9)])
 def test_a_slow_injection_counts_from_at_most_one_timeout_before_the_expiry(expiry_s, counted_s):
-    asked, applied, healed = paused(2, 19, 0)
-    applied["t_us"] = 10_500_000
-    run = run_of(OWNS, asked, applied, healed, expired(expiry_s, "0xa"), create(11, "0xb", LEADER))
+    run = run_of(OWNS, *applied_at(10.5, paused(2, 19, 0)), expired(expiry_s, "0xa"), create(11, "0xb", LEADER))
     assert evaluate(run, counted_s + 0.1)["verdict"] == HELD
     assert evaluate(run, counted_s - 0.1)["verdict"] == VIOLATED
 
