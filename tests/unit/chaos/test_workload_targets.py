@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,9 @@ import pytest
 from kcontroller_chaos.analysis.faults import attempts, describe_faults
 from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
-from pytest_kcontroller.errors import UsageError
+from kcontroller_chaos.workloads.command.client import Launch
+from kcontroller_chaos.workloads.command.readiness import ClientReadiness
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from tests.tools.histories.record_runs import Run
 
 OWN = "workload:command-0"
@@ -62,3 +65,14 @@ def test_a_fault_on_a_workload_dates_a_loss_but_is_no_fault_of_the_cluster(node,
     run.fault("kill", node, "asked", "applied", "observed", target=target)
     assert len(attempts(run.history())) == len(run.verdicts()["recovery"]) == count
     assert (f"kill on {OWN}" in describe_faults(run.history(), 0, run.tick())) == (target == OWN)
+
+
+@pytest.mark.parametrize("restarted", [True, False])
+def test_a_readiness_error_says_whether_the_client_was_restarted(tmp_path, restarted):
+    log = tmp_path / "client.log"
+    launch = Launch(name="client", command=[], env={}, cwd=tmp_path, work=tmp_path, log=log, restarted=restarted)
+    log.touch()
+    launch.stdout.touch()
+    with pytest.raises(EnvironmentFailure, match="was not ready") as raised:
+        asyncio.run(ClientReadiness(launch, "log", ["up"], 0, asyncio.Event()).wait())
+    assert ("must meet `ready` again" in str(raised.value)) == restarted

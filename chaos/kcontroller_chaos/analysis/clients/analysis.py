@@ -5,8 +5,9 @@ The result is the key `records` of verdicts.json, whose counts are listed in doc
 
 from __future__ import annotations
 
+import signal
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache, lru_cache
 from typing import NotRequired, TypedDict
 
@@ -74,6 +75,12 @@ def _command_notes(history: History, commands: Mapping[str, Application]) -> lis
     return [*late_start_notes(history, commands, result.empty_when_healed), *result.notes]
 
 
+def _forced_stop_notes(history: History) -> Iterator[str]:
+    for fault in workload_faults(history):
+        if fault.kind == "graceful_stop" and -signal.SIGKILL in (fault.evidence or {}).get("statuses", ()):
+            yield f"{fault.name} ended {fault.target} with SIGKILL; if it needs longer to exit, increase `stop_s`"
+
+
 class Analysis:
     """A tally for each record invariant, the counts, and the clients' timeline. It keeps no records."""
 
@@ -111,10 +118,11 @@ class Analysis:
             for period in applied_faults(history)
             if ledger.availability.missed(period.applied_us, period.to_us)
         ]
+        self.hidden_faults = ledger.availability.hidden_faults(history)
         produced = [message for partition in logs.partitions.values() for message in partition.produced.values()]
         self.counts = self._count(history, ledger, causes, logs, produced)
         self._add_command_counts(history, commands, consumers, produced)
-        self._command_notes = _command_notes(history, commands)
+        self._command_notes = [*_command_notes(history, commands), *_forced_stop_notes(history)]
 
     @property
     def notes(self) -> list[str]:

@@ -20,6 +20,9 @@ from kcontroller_chaos.history.operations import (
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeRefusedRequest, WorkloadStarted
 
+_NO_GROUPS = "built-in nodes do not support consumer groups"
+_KAFKA_FLAG = "--backend kafka"
+
 
 @dataclass(slots=True)
 class Application:
@@ -62,12 +65,17 @@ class Application:
         return self.has_other_steps or not self.announces.get(topic, topic in self.consumes)
 
 
-def missing_feature(history: History) -> str:
+def missing_feature(history: History, *, has_consumed: bool = False) -> str:
     """Returns why built-in nodes first rejected a request that needs Kafka, with the remedy. Empty if they did not.
 
-    Some clients work despite a rejection, so it explains only an application that delivered nothing.
+    Some clients work despite a rejection, so it explains only an application that delivered nothing. A rejected
+    group does not explain one that `has_consumed`.
     """
-    return next((event["why"] for event in history.of(NodeRefusedRequest) if event.get("needs_kafka")), "")
+    for event in history.of(NodeRefusedRequest):
+        why: str = event["why"]
+        if event.get("needs_kafka") and not (has_consumed and why.startswith(_NO_GROUPS)):
+            return why if _KAFKA_FLAG in why else f"{why}, or use {_KAFKA_FLAG}"
+    return ""
 
 
 def applications(history: History) -> dict[str, Application]:

@@ -116,8 +116,8 @@ class Arrivals:
             why = f"{entry.source!r} has no message" if entry.source else "the client printed no `expect` step"
             yield _doubt(NOTHING_LOST, f"nothing was expected in {entry.topic!r}, because {why}")
             return
-        if expected and self._missing_feature and self._delivered_nothing(entry):
-            yield _doubt(NOTHING_LOST, f"nothing arrived in {entry.topic!r}, and {self._missing_feature}")
+        if expected and (why := self._excuse_for_no_output(entry)):
+            yield _doubt(NOTHING_LOST, f"nothing arrived in {entry.topic!r}, and {why}")
             return
         for topic in topics:
             if expected and self._missing_feature:
@@ -139,11 +139,14 @@ class Arrivals:
         if entry.final_values and not any(check.final_keys for check in checks):
             yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
 
-    def _delivered_nothing(self, entry: Expectation) -> bool:
-        """Whether all outputs are empty, of each application that must write to the entry's topic."""
-        writers = [application for application in self._applications.values() if entry.topic in application.outputs]
-        outputs = [self._logs.get(name, {}) for writer in writers for name in writer.outputs]
-        return not any(log.end for logs in outputs for log in logs.values())
+    def _excuse_for_no_output(self, entry: Expectation) -> str:
+        """Returns the rejection that can explain why the writers of the entry's topic delivered nothing, if any."""
+        writers = {name: writer for name, writer in self._applications.items() if entry.topic in writer.outputs}
+        outputs = [self._logs.get(name, {}) for writer in writers.values() for name in writer.outputs]
+        if any(log.end for logs in outputs for log in logs.values()):
+            return ""
+        working = {name for (name, _), reports in self._processed.items() if reports}
+        return missing_feature(self._history, has_consumed=working.issuperset(writers))
 
     def _drop_idle_consumers(self, topic: Topic) -> Iterator[Finding]:
         """Leaves the consumers that processed nothing in any topic out of the checks, and yields a doubt for each."""

@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from statistics import median_low
 from typing import TypedDict
 
-from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
+from kcontroller_chaos.analysis.clients.downtime import Sender, downtimes, without_downtime
 from kcontroller_chaos.analysis.clients.stuck import LastOutage
-from kcontroller_chaos.analysis.intervals import Span
-from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
+from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
+from kcontroller_chaos.analysis.intervals import ALWAYS, Span, merged
+from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.history.operations import INVOKE, OK, Operation
 from kcontroller_chaos.history.read import History
 
@@ -60,7 +61,7 @@ class Availability:
         self._latencies: list[tuple[int, int]] = []
         """The completion time and the latency of each acknowledged operation."""
         self._errors_us: list[int] = []
-        self._observed: list[Span] = []
+        self._observed = defaultdict[Sender, list[Span]](list)
         """When each completed operation was in progress."""
 
     def add(self, step: Operation, invoked_us: int) -> None:
@@ -69,7 +70,7 @@ class Availability:
         wait = self._waits.setdefault(key, _Wait(invoked_us, t_us, [(step["workload"], step["process"])]))
         wait.to_us = t_us
         if step["type"] != INVOKE:
-            self._observed.append((invoked_us, t_us))
+            self._observed[step["workload"], step["process"]].append((invoked_us, t_us))
         if step["type"] == OK:
             self._latencies.append((t_us, t_us - invoked_us))
             if self._waits.pop(key).is_outage:
@@ -98,7 +99,27 @@ class Availability:
         """Whether an outage in this period would have gone unnoticed, although producers report outages."""
         if not self._observed or to_us - from_us <= SLOW_ACK_US:
             return False
-        return not any(start <= to_us and from_us <= end for start, end in self._observed)
+        return not any(start <= to_us and from_us <= end for spans in self._observed.values() for start, end in spans)
+
+    def hidden_faults(self, history: History) -> list[FaultPeriod]:
+        """Returns the faults that passed, wholly or for long, while a producer was down and no other one sent."""
+        down = merged(span for sender in self._observed for span in downtimes(history).get(sender, ()))
+        if not down:
+            return []
+        observed: list[Span] = []
+        for sender, spans in self._observed.items():
+            for span in spans:
+                observed += without_downtime(history, span, [sender])
+        silences = ALWAYS.within(down).without(observed)
+
+        hidden = []
+        for fault in applied_faults(history):
+            parts = silences.within([(fault.applied_us, fault.to_us)]).spans
+            missed_us = max((end - start for start, end in parts), default=0)
+            is_whole = missed_us == fault.to_us - fault.applied_us
+            if missed_us > (SLOW_ACK_US if is_whole else MAX_SILENCE_US):
+                hidden.append(fault)
+        return hidden
 
     def spans(self) -> list[ClientSpan]:
         return client_spans(self._latencies, self._errors_us)

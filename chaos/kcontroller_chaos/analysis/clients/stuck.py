@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 from statistics import median_low
 
-from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
+from kcontroller_chaos.analysis.clients.applications import applications
+from kcontroller_chaos.analysis.clients.downtime import Sender, faulted_copies, first_printed_us, without_downtime
 from kcontroller_chaos.analysis.clients.writes import Call, calls
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods
 from kcontroller_chaos.analysis.health.latency import is_slight_latency
@@ -50,7 +51,7 @@ def last_outage(history: History, who: str, sends: Sequence[Call], *, exit_gives
         return None
 
     # The outage lasts until the client is stopped, or until its last step if it has exited.
-    from_us = max(ok_us, min(_first_printed_us(send) for send in failed))
+    from_us = max(ok_us, min(first_printed_us(send) for send in failed))
     last_us = max(send.end_us for send in failed)
     to_us = last_us
     gave_up = exit_gives_up
@@ -83,8 +84,25 @@ def _periods_without(faults: Sequence[FaultPeriod], from_us: int, to_us: int) ->
     return list(calm.within([(from_us, to_us)]).spans)
 
 
-def _first_printed_us(send: Call) -> int:
-    return send.end_us if send.implied else send.start_us
+def silent_restarts(history: History) -> Iterator[str]:
+    """Describes each copy that sent nothing after a restart, although it had the time and did not exit."""
+    stops = {event["workload"]: event for event in history.of(WorkloadStopping)}
+    for copy in faulted_copies(history):
+        from_us, to_us = copy.downtime[-1]
+        stop = stops.get(copy.workload)
+        if to_us < FOREVER or stop is None or copy.number in stop["exited_copies"]:
+            continue
+        has_inputs = bool(applications(history)[copy.workload].inputs)
+        if has_inputs and max(copy.sends, key=lambda send: send.end_us).outcome == OK:
+            continue  # it may have no input left, which the checks of its topics decide
+
+        acks = [send for send in copy.sends if send.outcome == OK]
+        chances = _periods_without([*fault_periods(history), *copy.faults], from_us, stop["t_us"])
+        if _had_time_to_recover(history, acks, chances):
+            yield (
+                f"copy {copy.number} of the workload {copy.workload} did not recover from the fault at "
+                f"{seconds(from_us)}: it sent nothing from its restart until the stop at {seconds(stop['t_us'])}"
+            )
 
 
 def _had_time_to_recover(history: History, acks: Sequence[Call], chances: Sequence[Span]) -> bool:
@@ -135,7 +153,7 @@ def _outages_of_copy(history: History, who: str, sends: Sequence[Call], copies: 
     threads = defaultdict[int, list[Call]](list)
     for send in sends:
         threads[send.process // copies].append(send)
-    newest_thread_us = max(_first_printed_us(own[0]) for own in threads.values())
+    newest_thread_us = max(first_printed_us(own[0]) for own in threads.values())
 
     outages = [whole]
     for thread, own in threads.items():

@@ -14,9 +14,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from statistics import median
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.analysis.clients.availability import ClientSpan, client_spans
-from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
-from kcontroller_chaos.analysis.clients.stuck import last_outage, producer_outages
+from kcontroller_chaos.analysis.clients.downtime import Sender, downtimes, without_downtime
+from kcontroller_chaos.analysis.clients.stuck import last_outage, producer_outages, silent_restarts
 from kcontroller_chaos.analysis.clients.writes import Call, write_analysis
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, seconds
@@ -72,7 +73,9 @@ def write_availability(history: History) -> WriteAvailability | None:
     for gap, end_us in enumerate(ends_us):
         waits += without_downtime(history, (waits_from_us[gap], end_us), senders[gap])
     latencies = [(ack.end_us, ack.end_us - ack.start_us) for ack in acks]
-    observed = waits + [(attempt.start_us, attempt.end_us) for attempt in attempts]
+    observed = list(waits)
+    for attempt in attempts:
+        observed += without_downtime(history, (attempt.start_us, attempt.end_us), [attempt.thread])
     return WriteAvailability(
         unavailable_s=sum(end - start for start, end in waits if end - start > SLOW_ACK_US) / 1e6,
         clients=client_spans(latencies, errors_us),
@@ -88,9 +91,12 @@ def _shows_waiting(attempt: Call, acks: Sequence[Call], gap: int) -> bool:
 
 
 def stuck_clients(history: History) -> str:
-    """Describes the producers and the `write` clients that did not recover. Empty if there are none."""
+    """Describes the clients that did not recover, and the faults that producers missed while down."""
     writes = write_availability(history) if history.of(WorkloadStopping) else None
     doubts = [outage.doubt for outage in producer_outages(history)]
+    doubts += silent_restarts(history)
+    if downtimes(history):
+        doubts += [f"a producer was down, and none observed {fault}" for fault in analyse(history).hidden_faults]
     if writes is not None:
         doubts.append(writes.stuck)
     return abridge([doubt for doubt in doubts if doubt], "; ")

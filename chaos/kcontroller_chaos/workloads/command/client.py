@@ -42,6 +42,7 @@ class Launch:
     cwd: Path
     work: Path
     log: Path
+    restarted: bool = False
 
     @property
     def stdout(self) -> Path:

@@ -13,6 +13,7 @@ from kcontroller_chaos.workloads.command.client import Launch
 from pytest_kcontroller.cluster.nodes.program.output import Search
 from pytest_kcontroller.cluster.program import InvalidProgramError
 from pytest_kcontroller.cluster.program.ready import Ready, parse_ready
+from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 
@@ -53,7 +54,7 @@ class ClientReadiness:
         while reason := await self._not_ready_reason():
             if now() >= deadline:
                 what = f"was not ready within {timeout_s:g} s: {reason}"
-                raise self._launch.failure(what, "if it needs longer to start, increase `ready_s`")
+                raise self._failure(what, "if it needs longer to start, increase `ready_s`")
             await asyncio.tasks.sleep(POLL_S)
         self._ready.set()
 
@@ -61,8 +62,14 @@ class ClientReadiness:
         """A client may exit between two polls. Raises EnvironmentFailure if it was never ready."""
         if not self._ready.is_set() and (reason := await self._not_ready_reason()):
             hint = "its output may say why it exited; if it had done its work, check the key `ready`"
-            raise self._launch.failure(f"exited before it was ready: {reason}", hint)
+            raise self._failure(f"exited before it was ready: {reason}", hint)
         self._ready.set()
+
+    def _failure(self, what: str, hint: str) -> EnvironmentFailure:
+        if self._launch.restarted:
+            what = f"was restarted by a fault and must meet `ready` again, but {what}"
+            hint = f"choose a `ready` that it also meets with no work left; {hint}"
+        return self._launch.failure(what, hint)
 
     async def _not_ready_reason(self) -> str | None:
         # Every campaign loads this module, and a simulated one needs nothing of real clusters.

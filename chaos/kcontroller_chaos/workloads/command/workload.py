@@ -151,7 +151,7 @@ class Command(Workload):
         for restarts in count():
             # With a new log, neither `ready` nor the first step can see the output of an earlier process.
             log = f"{name}-restart-{restarts}" if restarts else name
-            launch = self._launch(on, "`command`", self.command, log)
+            launch = replace(self._launch(on, "`command`", self.command, log), restarted=restarts > 0)
             client = await self._run_process(on, launch, copy)
             steps += client.steps
             if not client.interrupted:

@@ -22,6 +22,7 @@ def verdict(exit_s=15, producer_exit_s=None, sends_s=(5,), target="node:0", **ke
     steps = []
     for at_s in sends_s:
         send = {"id": at_s, "workload": "source", "f": "client-produce", "topic": "t", "t_us": at_s * 10**6}
+        send |= {"process": 0, "value": str(at_s)}
         steps += [send | {"type": "invoke"}, send | {"type": "ok"}]
     return operations_part(build_history(events, operations=steps), (), None, ())["verdict"]
 

@@ -202,22 +202,26 @@ def test_final_values_need_keys_only_if_requested():
     assert found(relay("a", "a"), FINAL_VALUES) == []
 
 
-def rejected(run, *, needs_kafka=True):
-    run.events.append(engine("node.refused-request", t_us=1, why="no groups", needs_kafka=needs_kafka))
+def rejected(run, *, needs_kafka=True, why="no groups"):
+    run.events.append(engine("node.refused-request", t_us=1, why=why, needs_kafka=needs_kafka))
     return run
 
 
 @pytest.mark.parametrize(
     ("run", "patterns"),
     [
-        rule("no output", rejected(relay("b", "")), "unknown: nothing arrived in 'out', and no groups"),
+        rule(
+            "no output",
+            rejected(relay("b", "")),
+            "unknown: nothing arrived in 'out', and no groups, or use --backend kafka",
+        ),
         rule("no rejection", relay("b", ""), B_IS_LOST),
         rule("Kafka would reject it too", rejected(relay("b", ""), needs_kafka=False), B_IS_LOST),
         rule("some output", rejected(relay("a b", "a")), B_IS_LOST),
         rule("all output", rejected(relay("a b", "a b"))),
         rule("no output is expected", rejected(relay("", "", source="", messages=[]))),
         rule(
-            "idle consumer", rejected(relay("a", "a", consumes=["out"])), "unknown: *processed nothing, and no groups"
+            "idle consumer", rejected(relay("a", "a", consumes=["out"])), "unknown: *processed nothing, and no groups*"
         ),
         rule(
             "working consumer",
@@ -228,3 +232,15 @@ def rejected(run, *, needs_kafka=True):
 )
 def test_a_missing_feature_explains_only_an_application_that_delivered_nothing(run, patterns):
     assert_lines(found(run, NOTHING_LOST), patterns)
+
+
+def test_a_rejected_group_does_not_explain_a_writer_that_has_consumed():
+    groups = "built-in nodes do not support consumer groups: use --backend kafka"
+    read = step("client-consume", "t", value="b")
+    assert_lines(found(rejected(relay("b", "", read), why=groups), NOTHING_LOST), [B_IS_LOST])
+
+    by_another = rejected(relay("b", "", read | {"workload": "other"}), why=groups)
+    assert_lines(found(by_another, NOTHING_LOST), [f"unknown: *{groups}"])
+
+    both = rejected(rejected(relay("b", "", read), why=groups), why="no transactions")
+    assert_lines(found(both, NOTHING_LOST), ["unknown: *no transactions*"])

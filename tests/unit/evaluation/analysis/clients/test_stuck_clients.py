@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.effects import Exit, LinkDelay, ZooKeeperLag, encode_effect
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.operations import STOPPED
@@ -25,7 +26,21 @@ def each_second(from_s, to_s, outcome="ok", **fields):
     return [send(at_s, outcome, **fields) for at_s in range(from_s, to_s)]
 
 
-def judge(*sends, f="client-produce", copies=1, exited=(), fault=(), effect=None, stops=True, limit=100, target=None):
+def restart(from_s, healed_s, kind="kill", status=-9):
+    """Returns the events of a fault that ends the client's process."""
+    fields = {"fault": "restart", "fault_kind": kind, "target": "workload:own"}
+    exited_us = from_s * 10**6
+    return [
+        engine("fault.asked", t_us=exited_us, **fields),
+        engine("fault.applied", t_us=exited_us, **fields),
+        engine("fault.observed", t_us=exited_us, evidence={"exited_us": exited_us, "statuses": [status]}, **fields),
+        engine("fault.healed", t_us=healed_s * 10**6, **fields),
+    ]
+
+
+def judge(
+    *sends, f="client-produce", copies=1, exited=(), fault=(), effect=None, stops=True, limit=100, target=None, also=()
+):
     """Returns the verdict of the operations, the figure, and the verdict of its limit. The first 5 s go well."""
     events = [engine("run.started", t_us=0)]
     events.append(engine("workload.started", t_us=0, workload="own", name="command", arguments={"processes": copies}))
@@ -34,6 +49,7 @@ def judge(*sends, f="client-produce", copies=1, exited=(), fault=(), effect=None
         fields |= {"target": target, "node": None}
     for kind, at_s in zip(("asked", "applied", "healed"), (*fault[:1], *fault), strict=False):
         events.append(engine(f"fault.{kind}", t_us=at_s * 10**6, **fields))
+    events += also
     if stops:
         stop = {"workload": "own", "copies": copies, "exited_copies": list(exited)}
         events.append(engine("workload.stopping", t_us=60 * 10**6, **stop))
@@ -159,3 +175,34 @@ def test_only_a_clients_own_downtime_is_deducted(f, target, is_own):
 def test_a_restarted_client_must_recover(f):
     killed = send(6.9, "info", until_s=7.1, error=STOPPED)
     assert judge(killed, f=f, target="workload:own", fault=(7, 9))[0] == "unknown"
+
+
+@BOTH
+def test_downtime_ends_at_the_first_send_and_not_at_the_healing(f):
+    waits_for_node = judge(send(7, until_s=17), f=f, fault=(6, 16), also=restart(6, 17), limit=3)
+    assert waits_for_node == ("held", 10, "violated")
+    killed = send(5.9, "info", until_s=6.1, error=STOPPED)
+    assert judge(killed, send(17), f=f, also=restart(6, 7), limit=3) == ("held", 0, "held")
+
+
+@BOTH
+@pytest.mark.parametrize(("fault", "verdict"), [((5, 16), "unknown"), ((8, 9), "unknown"), ((18, 22), "held")])
+def test_a_node_fault_in_the_downtime_is_not_observed(f, fault, verdict):
+    killed = send(5, "info", until_s=6.1, error=STOPPED)
+    assert judge(killed, *each_second(17, 25), f=f, fault=fault, also=restart(6, 7))[2] == verdict
+
+
+@BOTH
+def test_a_client_that_is_silent_after_its_restart_is_unknown_if_it_had_time(f):
+    assert judge(f=f, also=restart(6, 7)) == ("unknown", 0, "unknown")
+    assert judge(f=f, also=restart(6, 58))[0] == "held"
+    assert judge(f="write", also=restart(6, 7), fault=(8, 58))[0] == "held"  # a producer has missed this fault
+    assert judge(f=f, also=restart(6, 7), exited=[0])[0] == "held"
+
+
+@pytest.mark.parametrize(
+    ("kind", "status", "count"), [("graceful_stop", -9, 1), ("graceful_stop", -15, 0), ("kill", -9, 0)]
+)
+def test_a_stop_that_became_a_kill_gets_a_note(kind, status, count):
+    notes = analyse(build_history(restart(6, 7, kind, status))).notes
+    assert sum("SIGKILL" in note for note in notes) == count
