@@ -235,7 +235,8 @@ def _replacements(
 ) -> dict[Lifetime, Lifetime]:
     """Maps lost znodes to new ones: with the same path, or else with a new name from the same node.
 
-    A new name replaces one znode, or the sequential ones of one directory, because a retry can leave two there.
+    A new name replaces one znode. A session's sequential znodes in one directory count as one, whether lost or new,
+    because a retry or a loop creates several.
     """
     result: dict[Lifetime, Lifetime] = {}
     options: list[tuple[Lifetime, Lifetime]] = []
@@ -251,10 +252,10 @@ def _replacements(
             options += [(old, new) for new in own if _succeeds(new, old, disruptions)]
 
     # In order of creation, each new znode goes to its own directory if that still lacks one.
-    replaced: dict[Lifetime, str] = {}
+    replaced: dict[tuple[str, str], str] = {}
     options.sort(key=lambda pair: (pair[1].from_zxid, pair[0].lock != pair[1].lock))
     for old, new in options:
-        if old not in result and replaced.setdefault(new, old.lock) == old.lock:
+        if old not in result and replaced.setdefault((new.session, new.lock), old.lock) == old.lock:
             result[old] = new
     return result
 

@@ -79,6 +79,14 @@ def test_a_new_candidate_replaces_those_of_one_directory(rejoined, missing):
         assert result["witness"]["path"].startswith(f"/my/{missing}/")
 
 
+@pytest.mark.parametrize(("joined", "verdict"), [("aa", VIOLATED), ("cc", VIOLATED), ("aab", HELD), ("aac", HELD)])
+def test_new_candidates_in_one_directory_count_as_one(joined, verdict):
+    old = [candidate(1, "0xa", 0, "/my/a"), candidate(2, "0xa", 0, "/my/b")]
+    new = [candidate(6 + number / 2, "0xc", 1 + number, f"/my/{name}") for number, name in enumerate(joined)]
+    (invariant,) = ephemeral_back_within("/my/*/*", "3s")
+    assert invariant.evaluate(run_of(*old, expired(5, "0xa"), granted(5.5, 0, "0xc"), *new))["verdict"] == verdict
+
+
 def test_a_late_znode_is_reported_with_its_times():
     result = evaluate(*LOST, *fault(6, 7, "pause"), create(10, "0xc", LEADER))
     assert "ended at 5.000 s, was recreated after 4.000 s without faults" in result["seen"]
