@@ -15,9 +15,10 @@ from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdow
 from kcontroller_chaos.analysis.ownership.departures import Departure, departure, faults_on, isolates
 from kcontroller_chaos.analysis.ownership.interruptions import Interruption, Turn, interruptions
 from kcontroller_chaos.analysis.ownership.owners import Ownership
+from kcontroller_chaos.analysis.ownership.places import Handover, Place
 from kcontroller_chaos.analysis.ownership.sessions import Session, sessions
 from kcontroller_chaos.analysis.ownership.terms import Term
-from kcontroller_chaos.analysis.ownership.znodes import DELETED, lifetimes
+from kcontroller_chaos.analysis.ownership.znodes import DELETED
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import Exit
 from pytest_kcontroller.model.history import SessionGranted
@@ -54,7 +55,7 @@ class Vacancy:
             candidates = set(timeline.history.controllers)
         line = list(self._line())
         waits = list(self._waits())
-        shared = [found for turn in line for found in self._interruptions(turn, self._excusable(turn))]
+        shared = [found for turn in line for found in self._shared_interruptions(turn)]
 
         chances = []
         blocks = list(waits)
@@ -82,8 +83,8 @@ class Vacancy:
         for owned in self._owners[1:]:
             if owned.node is not None:
                 yield Turn(owned.node, owned.from_us, min(self.to_us, owned.to_us or FOREVER), certain=True)
-        for session, from_us, to_us in dict.fromkeys(self._queued_elsewhere()):
-            yield Turn(nodes[session], from_us, to_us, certain=False)
+        for place in dict.fromkeys(self._queued_elsewhere()):
+            yield Turn(place.node, place.from_us, place.to_us, certain=False)
         if term.owned is None:
             targets = (node for fault in fault_periods(history) for node in fault.nodes)
             for node in sorted({*nodes.values(), *targets}):
@@ -97,26 +98,55 @@ class Vacancy:
         owners = self.term.timeline.owners
         return [owned for owned in owners[owners.index(self.term.owned) :] if owned.from_us <= self.to_us]
 
-    def _queued_elsewhere(self) -> Iterator[tuple[str, int, int]]:
-        """Yields sessions and periods. While the lock has no owner, any ephemeral znode may be a place in a queue."""
-        history = self.term.timeline.history
-        nodes = nodes_of_sessions(history)
-        places = [znode for znode in lifetimes(history) if znode.ephemeral and znode.session in nodes]
+    def _queued_elsewhere(self) -> Iterator[Place]:
+        """While the lock has no owner, other znodes may show who is next."""
         for former, following in zip(self._owners, [*self._owners[1:], None], strict=False):
-            taken_us = following.from_us if following else self.to_us
-            for znode in places:
-                left_us = znode.to_us or FOREVER
-                overtaken = following and following.node != nodes[znode.session] and left_us > taken_us
-                from_us = max(znode.from_us, former.to_us or FOREVER)
-                to_us = min(left_us, taken_us)
-                if from_us < to_us and not overtaken:
-                    yield znode.session, from_us, to_us
+            handover = Handover(
+                history=self.term.timeline.history,
+                lock=self.term.timeline.lock,
+                leader=former.node,
+                elected_us=former.from_us,
+                successor=following.node if following else None,
+                from_us=former.to_us or FOREVER,
+                to_us=following.from_us if following else self.to_us,
+            )
+            yield from handover.first_places()
+
+    @cached_property
+    def _likely_claimants(self) -> set[int | None]:
+        """The node that claimed the lock next, and those that other znodes put first in line."""
+        handover = Handover(
+            history=self.term.timeline.history,
+            lock=self.term.timeline.lock,
+            leader=self.term.node,
+            elected_us=self.term.from_us,
+            successor=self.successor,
+            from_us=self._released_us,
+            to_us=self.to_us,
+        )
+        return {self.successor, *(place.node for place in handover.first_places())}
+
+    def _shared_interruptions(self, turn: Turn) -> Iterator[Interruption]:
+        """If nothing shows that the node was next, a fault on it must stop it, and a restart counts from its start."""
+        found = self._interruptions(turn, self._excusable(turn))
+        if turn.certain or self.term.owned or turn.node in self._likely_claimants:
+            yield from found
+            return
+        faults = [fault for fault in reversed(fault_periods(self.term.timeline.history)) if turn.node in fault.nodes]
+        for each in found:
+            begun = (fault for fault in faults if fault.asked_us <= each.begun_us)
+            fault = next((fault for fault in begun if fault.name == each.excused.cause), None)
+            if fault is None:
+                yield each
+            elif fault.stops(turn.node):
+                until_us = max(each.begun_us, fault.applied_us) if each.restarts else FOREVER
+                yield each._replace(excused=each.excused._replace(end_us=min(each.excused.end_us, until_us)))
 
     def _waits(self) -> Iterator[Block]:
         """Yields the waits for sessions that no node uses: of another client, or given up in an outage of ZooKeeper."""
         history = self.term.timeline.history
         awaited = {owned.session for owned in self._owners if owned.from_us < self.to_us}
-        awaited |= {session for session, _, _ in self._queued_elsewhere()}
+        awaited |= {place.session for place in self._queued_elsewhere()}
         for session in sorted(awaited if self.term.owned else nodes_of_sessions(history)):
             yield from expiry_waits(history, session)
         for owned in self._owners:

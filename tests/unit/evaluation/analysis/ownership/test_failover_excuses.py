@@ -82,6 +82,8 @@ COUNTED = {
     "a short pause before a reconnection": ([*paused(9, 10, 1), *cut(12, 1)], 1, (9, 9, 12, 9)),
     "a longer pause can have caused it": ([*paused(9, 11, 1), *cut(12, 1)], 1, (7, 7, 12, 7)),
     "a cut between nodes": (fault(7, 8, "partition:control", node=1), 1, (9, 9, 12, 9)),
+    "a cut between the last and the others": (fault(1.8, 19, "partition:control", node=2), 1, (12, 12, 12, 12)),
+    "a kill of the last, whose session expires": (killed(8, 2), 1, (12, 12, 12, 6)),
     "a cut from clients": (fault(7, 8, "partition:client", node=1), 1, (12, 12, 12, 12)),
     "a kill before the expiry": (killed(5, 1), 2, (5, 9, 12, 9)),
     "a kill in the takeover": (killed(7, 1), 2, (7, 7, 12, 7)),
@@ -116,6 +118,50 @@ def test_the_time_that_counts(design, further, successor, counted):
     counted_s = counted[DESIGNS.index(design)]
     assert evaluate(run, counted_s - 0.01)["verdict"] == VIOLATED
     assert evaluate(run, counted_s)["verdict"] in (HELD, IDLE)
+
+
+def members(*names):
+    return [create(0.5, session, f"/members/{name}") for session, name in zip(SESSIONS, names, strict=True)]
+
+
+def queue(*nodes):
+    return [candidate(0.5 + number / 10, SESSIONS[node], number, ELECTION) for number, node in enumerate(nodes)]
+
+
+PASSED_LOCK = [create(0.5, "0xa", "/lock"), create(6.1, "0xd", "/lock")]
+PLACES = {
+    # The other znodes, and whether they put node 2 before node 1.
+    "next in a queue": (queue(0, 2, 1), True),
+    "last in a queue": (queue(0, 1, 2), False),
+    "a queue in which the leader waited": (queue(2, 0, 1), False),
+    "a queue without the leader": (queue(2, 1), False),
+    "the lowest member": (members("m8", "m10", "m9"), True),
+    "a higher member": (members("m8", "m9", "m10"), False),
+    "the highest member after the leader": (members("c", "a", "b"), True),
+    "a lock that passes to the successor": ([*PASSED_LOCK, create(12.1, "0xb", "/lock")], True),
+    "a lock that the successor does not need": (PASSED_LOCK, False),
+    "a znode of its own": ([create(0.5, "0xd", f"{LEADER}-helper")], False),
+}
+
+
+@pytest.mark.parametrize(("znodes", "excused"), PLACES.values(), ids=PLACES)
+def test_a_killed_node_is_awaited_only_if_it_may_be_first_in_line(znodes, excused):
+    run = failover("race", 1, [*znodes, *killed(8, 2)])
+    assert evaluate(run, 8)["verdict"] == (IDLE if excused else VIOLATED)
+
+
+@pytest.mark.parametrize("published", [[OWNS], []], ids=["leader znode", "claims"])
+@pytest.mark.parametrize(("node", "verdict"), [(1, IDLE), (2, VIOLATED)])
+def test_only_a_long_cut_of_the_first_in_line_excuses_that_no_node_leads(published, node, verdict):
+    faults = [*killed(2, 0), *fault(1.8, 19, "partition:control", node=node)]
+    run = run_of(granted(0.1, 2, "0xd"), *queue(0, 1, 2), *published, leads(0, 1.5), *faults)
+    assert evaluate(run, 6)["verdict"] == verdict
+
+
+@pytest.mark.parametrize(("node", "successor", "verdict"), [(1, 2, IDLE), (2, 1, VIOLATED)])
+def test_only_the_first_claimant_in_line_is_awaited_while_it_shuts_down(node, successor, verdict):
+    stop = [*fault(5, 19, "graceful_stop", node=node), exited(9.9, node), expired(13.9, SESSIONS[node])]
+    assert evaluate(failover("claims", successor, stop), 4.5)["verdict"] == verdict
 
 
 def test_an_excused_failover_names_only_the_faults_that_excuse_it():
