@@ -26,6 +26,7 @@ from pytest_kcontroller.model.history import (
     StrategyCalled,
 )
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
+from pytest_kcontroller.runtime.own_rule import OWN_RULE
 
 
 def selector_calls(history: History) -> dict[tuple[str, str], int]:
@@ -67,8 +68,11 @@ def verdict_on_results(
 
 def _breach_violations(breaches: Sequence[Event], choices: Sequence[Event], checks: int) -> Iterator[Violation]:
     """Yields the first breach of each rule on each partition."""
-    for group in by_rule(breaches).values():
+    groups = by_rule(breaches)
+    for (reason, rule), group in groups.items():
         summary = describe_rule(group)
+        if rule in POLICIES and (own := groups.get((reason, OWN_RULE))):  # no waiver would cover this
+            summary += f", and also its own rule ({own[0]['why']})"
         firsts: dict[str, Event] = {}
         for breach in group:
             firsts.setdefault(subject_of(breach), breach)

@@ -229,3 +229,11 @@ def test_a_decline_is_the_cause_whichever_is_expected(expected, covered, is_caus
     invariants = [INVARIANTS[ELECTS], rule(LED, on())]
     entries = [invariant.evaluate(history) for invariant in invariants]
     assert attribute(history, invariants, entries, [expected], ())[covered].is_cause is is_cause
+
+
+@pytest.mark.parametrize(("reason", "is_named"), [("offline", True), ("preferred", False)])
+def test_a_broken_policy_does_not_hide_the_plugins_own_rule(reason, is_named):
+    own = breach(11, "own-rule", reason=reason, why="a demoted broker leads")
+    verdict = check(VALID, [CHOSEN | {"strict_policies": True}, breach(10, "unclean-election"), own])
+    assert verdict.witness["rule"] == "unclean-election"
+    assert ("a demoted broker leads" in verdict.seen) == is_named
