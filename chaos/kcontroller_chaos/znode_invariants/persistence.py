@@ -20,7 +20,7 @@ from kcontroller_chaos.analysis.ownership.znodes import (
     values,
 )
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
-from kcontroller_chaos.effects import CLIENT, LinkEffect
+from kcontroller_chaos.effects import CLIENT, LinkEffect, ZooKeeperDown
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import (
     RUN_LONGER,
@@ -275,6 +275,8 @@ def _disruptions(history: History, node: int, healthy: Stretches) -> list[Span]:
     for fault in fault_periods(history):
         if node in fault.nodes and any(effect.link != CLIENT for effect in fault.effects_of(LinkEffect)):
             spans.append(fault.possible)
+        elif fault.stops(node) or fault.has(ZooKeeperDown):  # it took effect at some time during its injection
+            spans.append((fault.asked_us, fault.applied_us))
     spans += [(slowdown.start_us, slowdown.end_us) for slowdown in healthy.slowdowns]
     return spans
 

@@ -110,3 +110,11 @@ def test_why_nothing_was_checked(events, ending):
     result = evaluate(*events)
     assert result["verdict"] == IDLE
     assert result["seen"].endswith(ending)
+
+
+@pytest.mark.parametrize(("applied_s", "verdict"), [(0.9, VIOLATED), (1.1, HELD)])
+def test_an_outage_disrupts_a_session_that_began_during_its_injection(applied_s, verdict):
+    asked, applied, healed = fault(0.5, 3, "zookeeper_pause", node=None)
+    outage = [asked, applied | {"t_us": round(applied_s * S)}, healed]
+    znodes = [create(1, "0xa", LEADER), create(4, "0xc", RENAMED), expired(5, "0xa")]
+    assert evaluate(*outage, *znodes)["verdict"] == verdict
