@@ -16,7 +16,7 @@ from kcontroller_chaos.analysis.ownership.departures import Departure, departure
 from kcontroller_chaos.analysis.ownership.interruptions import Interruption, Turn, interruptions
 from kcontroller_chaos.analysis.ownership.owners import Ownership
 from kcontroller_chaos.analysis.ownership.places import Handover, Place
-from kcontroller_chaos.analysis.ownership.sessions import Session, sessions
+from kcontroller_chaos.analysis.ownership.sessions import Session, sessions, sessions_at
 from kcontroller_chaos.analysis.ownership.terms import Term
 from kcontroller_chaos.analysis.ownership.znodes import DELETED
 from kcontroller_chaos.checking import nodes_of_sessions
@@ -162,7 +162,14 @@ class Vacancy:
             since_us = min((t_us for t_us in grants_us if t_us > self.from_us), default=FOREVER)
         crashes_us = unprovoked_exits_us(history, turn.node)
         blocks = self.term.timeline.able(turn.node).blocks
-        return [block for block in blocks if block.start_us > since_us and block.start_us not in crashes_us]
+        provoked = [block for block in blocks if block.start_us > since_us and block.start_us not in crashes_us]
+        return [block for block in provoked if not self._has_left_the_line(turn, block.start_us)]
+
+    def _has_left_the_line(self, turn: Turn, t_us: int) -> bool:
+        """Whether a claimant that znodes put first in line has since lost its sessions, and another one takes over."""
+        if self.term.owned or turn.certain or turn.node == self.successor or t_us <= self._released_us:
+            return False
+        return turn.node in self._likely_claimants and not sessions_at(self.term.timeline.history, turn.node, t_us)
 
     def _interruptions(self, turn: Turn, blocks: Iterable[Block]) -> Iterator[Interruption]:
         for block in blocks:

@@ -191,3 +191,9 @@ def test_a_claimant_that_leads_again_is_awaited_only_while_it_has_its_session(ex
     cuts = [*fault(2, 7, "partition:zookeeper"), follows(0, 3)]
     run = run_of(leads(0, first_claim_s), *cuts, *loss, leads(0, 12))
     assert (evaluate(run, 7)["verdict"] == VIOLATED) == expires
+
+
+@pytest.mark.parametrize(("expiry_s", "verdict"), [(8, VIOLATED), (13, IDLE)])
+def test_the_exit_of_a_claimant_that_has_lost_its_place_restarts_nothing(expiry_s, verdict):
+    further = [*paused(4, 9, 1), exited(9.1, 1), expired(expiry_s, SESSIONS[1])]
+    assert evaluate(failover("claims", 2, further), 7)["verdict"] == verdict
