@@ -8,7 +8,7 @@ from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts
 from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES, read_anomalies
-from kcontroller_chaos.analysis.clients.write_availability import stuck_clients, write_availability
+from kcontroller_chaos.analysis.clients.write_availability import missed_while_down, stuck_clients, write_availability
 from kcontroller_chaos.analysis.clients.writes import write_analysis
 from kcontroller_chaos.analysis.health.model import Health
 from kcontroller_chaos.analysis.health.stalls import unstalled
@@ -139,9 +139,9 @@ def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdi
         return _exceeded(limit, maximum, value, measured)
 
     if limit.figure == "client_unavailable_s":
-        stuck = stuck_clients(measured.history)
-        if stuck:
-            return Verdict.unknown(stuck)
+        doubt = stuck_clients(measured.history) or missed_while_down(measured.history)
+        if doubt:
+            return Verdict.unknown(doubt)
     if not has_ended(measured.history):
         return Verdict.unknown("the run did not finish")
     unread = write_analysis(measured.history).unread if limit.figure == "writes_lost" else ()
@@ -158,6 +158,8 @@ def _check_unmeasured(limit: Limit, maximum: float, measured: Measurements) -> V
         lower_bound, doubt = _doubt(limit.figure, measured.history)
         if lower_bound > maximum:
             return _exceeded(limit, maximum, lower_bound, measured)
+        return Verdict.unknown(doubt)
+    if limit.figure == "client_unavailable_s" and (doubt := missed_while_down(measured.history)):
         return Verdict.unknown(doubt)
     return Verdict.of(0, f"the run has no value for {limit.figure}")
 

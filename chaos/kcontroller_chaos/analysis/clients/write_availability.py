@@ -91,15 +91,19 @@ def _shows_waiting(attempt: Call, acks: Sequence[Call], gap: int) -> bool:
 
 
 def stuck_clients(history: History) -> str:
-    """Describes the clients that did not recover, and the faults that producers missed while down."""
+    """Describes the clients that did not recover."""
     writes = write_availability(history) if history.of(WorkloadStopping) else None
     doubts = [outage.doubt for outage in producer_outages(history)]
     doubts += silent_restarts(history)
-    if downtimes(history):
-        doubts += [f"a producer was down, and none observed {fault}" for fault in analyse(history).hidden_faults]
     if writes is not None:
         doubts.append(writes.stuck)
     return abridge([doubt for doubt in doubts if doubt], "; ")
+
+
+def missed_while_down(history: History) -> str:
+    """Describes the node faults whose outage producers could not measure, because of a fault on themselves."""
+    hidden = analyse(history).hidden_faults if downtimes(history) else []
+    return abridge([f"a producer was down, and none observed {fault}" for fault in hidden], "; ")
 
 
 def _unobserved(history: History, observed: Iterable[Span]) -> str:

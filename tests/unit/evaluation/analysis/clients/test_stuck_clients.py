@@ -196,7 +196,7 @@ def test_a_node_fault_in_the_downtime_is_not_observed(f, fault, verdict):
 def test_a_client_that_is_silent_after_its_restart_is_unknown_if_it_had_time(f):
     assert judge(f=f, also=restart(6, 7)) == ("unknown", 0, "unknown")
     assert judge(f=f, also=restart(6, 58))[0] == "held"
-    assert judge(f="write", also=restart(6, 7), fault=(8, 58))[0] == "held"  # a producer has missed this fault
+    assert judge(f=f, also=restart(6, 7), fault=(8, 58))[0] == "held"
     assert judge(f=f, also=restart(6, 7), exited=[0])[0] == "held"
 
 
