@@ -4,7 +4,7 @@ prerequisite.
 
 from __future__ import annotations
 
-import importlib
+import importlib.metadata
 import os
 from types import ModuleType
 from typing import NoReturn
@@ -32,3 +32,9 @@ def import_from_ci_group(module: str) -> ModuleType:
         return importlib.import_module(module)
     except ModuleNotFoundError:
         skip_or_fail("ci-group", f"{module} is not installed: use tox, or run `pip install --group ci`")
+
+
+def require_from_ci_group(distribution: str) -> None:
+    """Imports nothing, because importing setuptools after pip raises a warning."""
+    if not any(importlib.metadata.distributions(name=distribution)):
+        skip_or_fail("ci-group", f"{distribution} is not installed: use tox, or run `pip install --group ci`")

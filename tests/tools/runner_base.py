@@ -9,7 +9,7 @@ from pytest_kcontroller.cli.container.requirements import of_extras
 from pytest_kcontroller.cluster.hosts.docker import contents
 from pytest_kcontroller.cluster.hosts.docker.image import base, image_id
 from pytest_kcontroller.infra.docker.containers import engine
-from tests.tools.required import import_from_ci_group
+from tests.tools.required import require_from_ci_group
 
 REPOSITORY = "kcontroller-runner-base"
 VARIABLES = {"PIP_NO_INDEX": "1", "PIP_BREAK_SYSTEM_PACKAGES": "1", "UV_OFFLINE": "1"}
@@ -21,7 +21,7 @@ PYTEST = b"#!/usr/bin/env python3\n" + Path(sys.executable).with_name("pytest").
 def runner_base(extras: str, *tools: str) -> str:
     """Returns an image with this environment's pip, hatchling, `tools`, and dependencies of these extras."""
     for tool in tools:
-        import_from_ci_group(tool)
+        require_from_ci_group(tool)
     files = {}
     for distribution in contents._with_dependencies(["pip", "hatchling", "editables", *tools, *of_extras(extras)]):
         files |= contents._files_of(distribution)

@@ -8,7 +8,7 @@ import venv
 import zipfile
 from pathlib import Path
 
-from tests.tools.required import import_from_ci_group
+from tests.tools.required import require_from_ci_group
 
 BIN = Path(sys.executable).parent
 TOOLS = {
@@ -19,7 +19,7 @@ TOOLS = {
     "poetry": ["poetry.core"],
     "plugins-new": [],
 }
-"""Each name is both a module and a distribution."""
+"""The distributions that each kind of project needs."""
 RULE = '''
 from kcontroller_chaos.checking import SAFETY, Verdict, writes
 from kcontroller_chaos.invariants import Invariant
@@ -81,7 +81,7 @@ def add_checks(root):
 
 def create_project(kind, parent):
     for tool in TOOLS[kind]:
-        import_from_ci_group(tool)
+        require_from_ci_group(tool)
     root = parent / "acme"
     if kind == "plugins-new":
         subprocess.run([BIN / "kcontroller", "plugins", "new", "acme"], cwd=parent, check=True)
