@@ -24,7 +24,7 @@ from pytest_kcontroller.infra.docker.containers import (
     HOST_LABEL,
     SESSION_LABEL,
     SPEC_VARIABLE,
-    SUPERVISOR,
+    SUPERVISOR_ARGUMENTS,
     ContainerSpec,
     ignore_missing,
 )
@@ -61,7 +61,8 @@ def supervised(*volumes: str, stop_s: int = 0) -> Iterator[None]:
     disks = dict.fromkeys(volumes, "")
     spec = ContainerSpec(name=_container_name(), image="", disks=disks, stop_s=stop_s, adopted=True)
     environment = os.environ | {SPEC_VARIABLE: json.dumps(asdict(spec))}
-    command = [*SUPERVISOR, "0", "1"]  # standard input is the owner pipe, and standard output the status pipe
+    # Standard input is the owner pipe, and standard output the status pipe.
+    command = [sys.executable, *SUPERVISOR_ARGUMENTS, "0", "1"]
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, process_group=0)
     try:
         yield

@@ -31,7 +31,7 @@ HOST_LABEL = "kcontroller.host"
 """The label with the scope of the session id. Several machines or pid namespaces may share one engine."""
 SPEC_VARIABLE = "KCONTROLLER_CONTAINER"
 """Passes the ContainerSpec to container_supervisor as JSON. An argument would expose secrets in it to all users."""
-SUPERVISOR = (sys.executable, "-P", "-m", f"{__package__}.container_supervisor")
+SUPERVISOR_ARGUMENTS = ("-P", "-m", f"{__package__}.container_supervisor")
 DISK_MB = 8
 """The size of a disk volume. A built-in node writes far less, and filling it takes milliseconds."""
 START_TIMEOUT_S = 600.0
@@ -232,7 +232,7 @@ class Container:
         """Starts the supervisor and returns at once; see `wait_running`. Output goes to `log`, or stdout to `output`."""
         process, write, reader = await start_guard(
             f"the container {spec.name}",
-            lambda read, status: [*SUPERVISOR, str(read), str(status)],
+            lambda read, status: [sys.executable, *SUPERVISOR_ARGUMENTS, str(read), str(status)],
             log=log,
             output=output,
             env={SPEC_VARIABLE: json.dumps(asdict(spec))},
