@@ -41,12 +41,12 @@ class Application:
     has_other_steps: bool = False
 
     @property
-    def inputs(self) -> set[str]:
+    def input_topics(self) -> set[str]:
         return {*self.consumes, *(entry["source"] for entry in self.expect if entry.get("source"))}
 
     @property
-    def outputs(self) -> set[str]:
-        return {topic for entry in self.expect for topic in (entry["topic"], *entry.get("alternatives", ()))}
+    def outputs(self) -> list[str]:
+        return [topic for entry in self.expect for topic in (entry["topic"], *entry.get("alternatives", ()))]
 
     def add(self, step: Operation) -> None:
         if step["f"] == CLIENT_PRODUCE:

@@ -19,7 +19,7 @@ def exited_consumer(history: History) -> str:
     commands = applications(history)
     for exited in history.of(WorkloadExited):
         name = exited["workload"]
-        topics = commands[name].inputs if name in commands else set()
+        topics = commands[name].input_topics if name in commands else set()
         fault = _active_fault(history, exited)
         if not topics or fault is None:
             continue
@@ -30,7 +30,7 @@ def exited_consumer(history: History) -> str:
             continue  # the invariants show whether the other copies took over
 
         producers = {send["workload"] for send in sends}
-        producers.update(other for other, command in commands.items() if command.outputs & topics)
+        producers.update(other for other, command in commands.items() if topics.intersection(command.outputs))
         # A producer that has finished may take longer to exit than the consumer of its last record.
         limit_us = exited["t_us"] + step_us(history)
         if any(_finished_us(history, commands, producer) > limit_us for producer in producers - {name}):

@@ -92,7 +92,7 @@ def silent_restarts(history: History) -> Iterator[str]:
         stop = stops.get(copy.workload)
         if to_us < FOREVER or stop is None or copy.number in stop["exited_copies"]:
             continue
-        has_inputs = bool(applications(history)[copy.workload].inputs)
+        has_inputs = bool(applications(history)[copy.workload].input_topics)
         if has_inputs and max(copy.sends, key=lambda send: send.end_us).outcome == OK:
             continue  # it may have no input left, which the checks of its topics decide
 

@@ -52,7 +52,8 @@ def interruptions(history: History, turn: Turn, block: Block, takeover_us: int) 
         between_nodes = any(effect.link in (CONTROL, DATA) for effect in fault.effects_of(LinkEffect))
         if reconnects_us or between_nodes:
             from_us = min(from_us, takeover_us)
-            lost_us, back_us = block.start_us, block.end_us
+            lost_us = block.start_us
+            back_us = block.end_us
             if not between_nodes and all(isinstance(effect, LinkReset) for effect in fault.effects):
                 # A reset leaves the link usable, so the outage is only the recorded one.
                 changes_us = (event["t_us"] for session in kept for event in _connection_events(history, session))

@@ -62,13 +62,13 @@ class Vacancy:
         for node in sorted(candidates - {self.term.node}):
             own = Turn(node, self.from_us, self.to_us, certain=True)
             found = [*shared, *self._interruptions(own, timeline.able(node).blocks)]
-            restarts = (*waits, *(each.excused for each in found if each.restarts))
+            restarts = (*waits, *(excuse.excused for excuse in found if excuse.restarts))
             blocks += restarts
             for start, end in ALWAYS.blocked(restarts).within([(self.from_us, self.to_us)]).spans:
                 # A fault does not excuse a limit that had passed before it began.
-                for until in (end, *(each.begun_us for each in found if start < each.begun_us < end)):
+                for until in (end, *(excuse.begun_us for excuse in found if start < excuse.begun_us < end)):
                     slowdowns = (*_standstills(found, start, until), *self._slow_links([own, *line], start, until))
-                    stretch = Stretches(((start, until),), slowdowns, (*waits, *(each.excused for each in found)))
+                    stretch = Stretches(((start, until),), slowdowns, (*waits, *(excuse.excused for excuse in found)))
                     chances.append(Chance(node, stretch, stretch.free_us(start, until)))
         return max(chances, key=lambda chance: chance.free_us, default=Chance(None, Stretches(blocks=tuple(blocks)), 0))
 
@@ -133,14 +133,14 @@ class Vacancy:
             yield from found
             return
         faults = [fault for fault in reversed(fault_periods(self.term.timeline.history)) if turn.node in fault.nodes]
-        for each in found:
-            begun = (fault for fault in faults if fault.asked_us <= each.begun_us)
-            fault = next((fault for fault in begun if fault.name == each.excused.cause), None)
+        for excuse in found:
+            begun = (fault for fault in faults if fault.asked_us <= excuse.begun_us)
+            fault = next((fault for fault in begun if fault.name == excuse.excused.cause), None)
             if fault is None:
-                yield each
+                yield excuse
             elif fault.stops(turn.node):
-                until_us = max(each.begun_us, fault.applied_us) if each.restarts else FOREVER
-                yield each._replace(excused=each.excused._replace(end_us=min(each.excused.end_us, until_us)))
+                until_us = max(excuse.begun_us, fault.applied_us) if excuse.restarts else FOREVER
+                yield excuse._replace(excused=excuse.excused._replace(end_us=min(excuse.excused.end_us, until_us)))
 
     def _waits(self) -> Iterator[Block]:
         """Yields the waits for sessions that no node uses: of another client, or given up in an outage of ZooKeeper."""
@@ -200,7 +200,7 @@ class Vacancy:
 
 def _standstills(found: Iterable[Interruption], from_us: int, to_us: int) -> Iterator[Slowdown]:
     """Yields the delays of the faults that began before `to_us`. Those that overlap count once."""
-    for delay in sorted(each.excused for each in found if not each.restarts and each.begun_us < to_us):
+    for delay in sorted(excuse.excused for excuse in found if not excuse.restarts and excuse.begun_us < to_us):
         from_us = max(from_us, delay.start_us)
         if from_us < delay.end_us:
             yield Slowdown(from_us, delay.end_us, FOREVER, delay.cause)
