@@ -12,6 +12,7 @@ from pages import ROOT
 from tests.tools.cli_parsers import PARSER
 from tests.tools.programs import run_pytest
 from tests.tools.projects import install
+from tests.tools.required import require_from_ci_group
 
 pytestmark = pytest.mark.simulated
 
@@ -53,7 +54,7 @@ def test_a_failed_step_fails_the_job_and_skips_no_other(failing):
 
 @pytest.mark.slow
 def test_a_flat_setuptools_project_installs_beside_the_wheel(tmp_path):
-    pytest.importorskip("setuptools", "70.1", reason="the project is built with setuptools")
+    require_from_ci_group("setuptools>=70.1")
     workflow = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
     wheel = tmp_path / workflow["env"]["WHEEL"]
     assert f" {wheel.parent.name}/" in INSTALL

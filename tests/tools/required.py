@@ -10,6 +10,7 @@ from types import ModuleType
 from typing import NoReturn
 
 import pytest
+from packaging.requirements import Requirement
 
 from pytest_kcontroller.runtime.platforms import LINUX
 
@@ -34,7 +35,9 @@ def import_from_ci_group(module: str) -> ModuleType:
         skip_or_fail("ci-group", f"{module} is not installed: use tox, or run `pip install --group ci`")
 
 
-def require_from_ci_group(distribution: str) -> None:
+def require_from_ci_group(requirement: str) -> None:
     """Imports nothing, because importing setuptools after pip raises a warning."""
-    if not any(importlib.metadata.distributions(name=distribution)):
-        skip_or_fail("ci-group", f"{distribution} is not installed: use tox, or run `pip install --group ci`")
+    wanted = Requirement(requirement)
+    installed = importlib.metadata.distributions(name=wanted.name)
+    if not any(distribution.version in wanted.specifier for distribution in installed):
+        skip_or_fail("ci-group", f"{requirement} is not installed: use tox, or run `pip install --group ci`")
