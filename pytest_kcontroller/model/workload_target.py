@@ -6,7 +6,7 @@ PREFIX = "workload:"
 
 
 def is_workload_target(target: str | None) -> bool:
-    return target is not None and target.startswith(PREFIX)
+    return isinstance(target, str) and target.startswith(PREFIX)
 
 
 def targets_of_copy(workload: str, copy: int) -> tuple[str, str]:
