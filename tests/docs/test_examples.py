@@ -21,6 +21,7 @@ from pytest_kcontroller import cli
 from pytest_kcontroller.fixtures.options import OPTIONS
 from tests.tools.programs import run_pytest
 from tests.tools.required import import_from_ci_group
+from tests.tools.tiers import exhaustive
 
 PARSER = cli._parser(cli._commands())
 
@@ -30,10 +31,11 @@ def named(found: Block | Command) -> str:
 
 
 @pytest.mark.slow
-def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
+@pytest.mark.parametrize("in_manual", [True, exhaustive(False)], ids=["manual", "other pages"])
+def test_the_python_examples_pass(docs_project: Callable[..., Any], in_manual: bool) -> None:
     """The README's example runs in tests/acceptance."""
-    examples = [block for block in of("python") if block.page != ROOT / "README.md"]
-    assert len({block.page for block in examples}) > 3
+    in_docs = [block for block in of("python") if block.page != ROOT / "README.md"]
+    examples = [block for block in in_docs if block.page.is_relative_to(ROOT / "docs/1-manual") == in_manual]
     written = sum(len(re.findall(r"(?m)^ *def test_", block.text)) for block in examples)
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 

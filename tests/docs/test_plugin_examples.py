@@ -20,7 +20,8 @@ from tests.tools.projects import install
 GUIDE = ROOT / "docs/1-manual/5-plugins.md"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
+@pytest.mark.jvm
 def test_the_reference_adds_every_kind_of_plugin(docs_project: Callable[..., Any]) -> None:
     """The project has only the page's files and the example selector, and no checkout."""
     project = docs_project([*blocks(*PLUGINS), *starter_files("demote.py")])

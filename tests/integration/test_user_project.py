@@ -13,7 +13,7 @@ from pytest_kcontroller.infra.timing import scaled
 PROJECT = Path(__file__).parents[1] / "data/user_project"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_fixtures_selector_and_campaign_of_a_user_project_pass(tmp_path):
     project = shutil.copytree(PROJECT, tmp_path / "user_project")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}

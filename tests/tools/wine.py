@@ -98,10 +98,10 @@ class Wine:
 def running_wine(directory: Path) -> Iterator[Wine]:
     """Skips the test if Wine or its Python is missing."""
     if shutil.which("wine") is None:
-        skip_or_fail("wine", "wine is not on the path; `.ci/run jvm` installs it")
+        skip_or_fail("wine", "wine is not on the path; `.ci/run --all jvm` installs it")
     home = Path(os.environ.get(VARIABLE, directory)).absolute()
     if not (home / "python/python.exe").exists():
-        skip_or_fail("wine", f"${VARIABLE}/python has no CPython for Windows; `.ci/run jvm` installs it")
+        skip_or_fail("wine", f"${VARIABLE}/python has no CPython for Windows; `.ci/run --all jvm` installs it")
     wine = Wine(home, directory)
     try:
         wine.start()

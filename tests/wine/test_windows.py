@@ -12,7 +12,7 @@ from tests.tools.programs import run_kcontroller
 from tests.tools.projects import install
 from tests.tools.wine import running_wine
 
-pytestmark = [pytest.mark.slow, pytest.mark.simulated, pytest.mark.timeout(scaled(600))]
+pytestmark = [pytest.mark.exhaustive, pytest.mark.simulated, pytest.mark.timeout(scaled(600))]
 
 GETTING_STARTED = ROOT / "docs/1-manual/1-getting-started.md"
 
@@ -96,7 +96,6 @@ def test_getting_started_gives_the_histories_of_linux(project):
     assert project.histories("builtin-windows") == project.histories("builtin-linux")
 
 
-@pytest.mark.exhaustive
 def test_a_new_plugin_passes_until_it_is_broken_and_the_failure_replays(project):
     project.on_windows("kcontroller", "plugins", "new", "sticky")
     project.path /= "sticky"
@@ -121,7 +120,6 @@ def test_a_new_plugin_passes_until_it_is_broken_and_the_failure_replays(project)
         assert project.histories(folder) == project.histories("linux"), folder
 
 
-@pytest.mark.exhaustive
 def test_a_real_backend_names_the_alternatives(project):
     (project.path / "test_cluster.py").write_text("def test_cluster(kcluster): pass\ndef test_other(): pass\n")
     output = project.on_windows("pytest", "-q", status=1)

@@ -8,12 +8,13 @@ import sys
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 
 MAIN = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("number", [exhaustive(signal.SIGINT), signal.SIGTERM])
 def test_signal_stops_a_download(number, tmp_path):
     os.mkfifo(alive := tmp_path / "alive")
     (tmp_path / "mvn").write_text(

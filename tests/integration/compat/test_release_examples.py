@@ -45,6 +45,15 @@ def statements(step: Step, files: dict[str, str | None]) -> set[str]:
     return set()
 
 
+def tier(version: str, name: str, is_oldest: bool) -> list[pytest.MarkDecorator]:
+    """Each CI run has the oldest form of an example, which is the likeliest to break, and what the last release added."""
+    if name in FAST and version in FAST_RELEASES:
+        return []
+    if is_oldest or version == recording.versions()[-1]:
+        return [pytest.mark.slow]
+    return [pytest.mark.exhaustive]
+
+
 def examples() -> Iterator[Any]:
     """A step that several examples share runs only in the first, unless a later step reads the run that it writes.
 
@@ -52,6 +61,7 @@ def examples() -> Iterator[Any]:
     test file does not run if earlier ones had all of its statements.
     """
     seen = set()
+    names = set()
     for version in recording.versions():
         for name, steps in recording.load(version).examples.items():
             files, unwritten, new = {}, {}, []
@@ -67,8 +77,8 @@ def examples() -> Iterator[Any]:
                     new.append(replace(step, files=unwritten))
                     unwritten = {}
             if new:
-                is_fast = name in FAST and version in FAST_RELEASES
-                yield pytest.param(new, id=f"{version}-{name}", marks=() if is_fast else pytest.mark.slow)
+                yield pytest.param(new, id=f"{version}-{name}", marks=tier(version, name, name not in names))
+                names.add(name)
 
 
 @pytest.mark.parametrize("steps", list(examples()))

@@ -177,6 +177,7 @@ REAL = (
 """One corrupt znode of each kind, all written at once."""
 
 
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(session_timeout_ms=3000)
 def test_real_cluster_survives_corrupt_znodes(kcluster: KCluster) -> None:
     for topic in (VICTIM, HEALTHY):

@@ -172,6 +172,7 @@ def base_without_python(zookeeper_image: str) -> Iterator[str]:
         client.images.remove(name, noprune=True)
 
 
+@pytest.mark.exhaustive
 def test_failed_image_build_reports_the_reason_and_leaves_nothing(
     campaign: list[str], base_without_python: str
 ) -> None:

@@ -101,6 +101,7 @@ def test_log_dirs_and_an_ensemble(kcluster, chaos):
 """
 
 
+@pytest.mark.exhaustive
 def test_disk_faults_affect_one_node_and_data_survives_restarts(
     pytester: pytest.Pytester, in_containers: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -34,6 +34,7 @@ def test_errors_quote_kafkas_output(kafka_release: KafkaReleases, zookeeper: Tes
         release.start_broker(zookeeper, id=2, config={"log.retention.ms": "never"})
 
 
+@pytest.mark.exhaustive
 def test_restarted_broker_keeps_its_address(kafka_release: KafkaReleases, zookeeper: TestZooKeeper) -> None:
     single = kafka_release(RELEASE).start_broker(zookeeper, config={"zookeeper.session.timeout.ms": 3000})
     address = single.bootstrap_server

@@ -82,6 +82,7 @@ def test_a_wrapped_command_that_is_no_jvm(kcontroller: KController) -> None:
         suffer_faults(cluster, "control")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.jvm
 def test_an_image(kcontroller: KController, kafka_image: str) -> None:
     with kcontroller(kafka_release=kafka_image, **SETTINGS) as cluster:

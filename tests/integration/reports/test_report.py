@@ -294,7 +294,7 @@ def test_never_exercised_is_not_counted_as_held(golden_report: tuple[Path, Repor
     ), "violated invariants come first"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_summary_is_bounded_while_the_files_list_everything(spark: SparkSession, tmp_path: Path) -> None:
     """Several partitions, three commits, and more runs, remarks and recoveries than the page shows."""
     total, commits = SHOWN_RUNS + 40, ("bbb", "ccc", "aaa")
@@ -594,7 +594,7 @@ def test_user_program_has_no_assignment(mixed_report: Report) -> None:
     assert "striped" in builtin.setup and "assignment" not in program.setup
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_separates_setups_by_kafka_release_and_compat(spark: SparkSession, tmp_path: Path) -> None:
     """An older run without `kafka_compat` belongs to the same setup as a run with an empty list."""
     facts: list[dict[str, Any]] = [

@@ -283,6 +283,7 @@ def test_the_store_of_a_release_gives_its_summary_and_takes_new_runs(spark: Spar
     assert (merged.added, merged.stored) == (4, 74)
 
 
+@pytest.mark.exhaustive
 def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
     spark: SparkSession, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -299,7 +300,7 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
 
 @pytest.mark.parametrize(
     ("version", "added", "stored"),
-    [("0.5.0", 5, 12), exhaustive("0.6.0", 6, 13), exhaustive("0.7.0", 3, 9), ("0.8.0", 1, 8)],
+    [exhaustive("0.5.0", 5, 12), exhaustive("0.6.0", 6, 13), exhaustive("0.7.0", 3, 9), ("0.8.0", 1, 8)],
 )
 @pytest.mark.fixed_times("it only reads stored runs")
 def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark, tmp_path, version, added, stored):

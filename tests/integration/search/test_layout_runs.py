@@ -15,6 +15,7 @@ from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import FaultAsked
+from tests.tools.tiers import exhaustive
 
 CAMPAIGN = """
 [campaign]
@@ -53,7 +54,7 @@ def file(tmp_path: Path) -> Path:
     return tmp_path / "c.toml"
 
 
-@pytest.mark.parametrize("backend", ["sim", pytest.param("process", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("backend", ["sim", exhaustive("process")])
 def test_faults_target_the_brokers_and_racks_of_the_layout(file: Path, backend: str) -> None:
     (run,) = InProcessExecutor().run([RunSpec.from_file(file, backend=backend, out=file.parent)])
     assert run.verdict == Outcome.HELD and run.directory is not None
@@ -81,7 +82,7 @@ def test_a_stored_run_replays_and_shrinks_without_the_layout_file(file: Path) ->
     assert [fault.target for fault in shrunk.faults] == ["rack:b"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_layout_benchmark_runs() -> None:
     command = [sys.executable, Path(__file__).parents[3] / "benchmarks/layout.py", "--json", "--keep"]
     command += ["--brokers", "6", "--partitions", "100", "--topics", "7"]

@@ -90,7 +90,7 @@ def test_a_plan_completes_in_batches_despite_an_outage(tmp_path: Path, target: s
     assert "reassignments-end-in-target" not in run.never_exercised
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_plan_survives_a_real_failover(tmp_path: Path) -> None:
     campaign = CAMPAIGN.replace("at_s = 4", "at_s = 0") + OUTAGE.format("controller", 0, 1)
     run, history = executed(spec_of(tmp_path, campaign, backend="process"))

@@ -31,6 +31,7 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.run_inputs import FORMAT_1
 from tests.tools.spark_cluster import SPARK_HOME, Cluster
 from tests.tools.stored_runs import DATA
+from tests.tools.tiers import exhaustive
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
@@ -92,6 +93,7 @@ class TestWithLocalSession:
         assert [at.name for at in files] == ["junit.xml", "report.html", "report.md", "summary.json"]
         assert not any(SECRET.encode() in at.read_bytes() for at in files)
 
+    @pytest.mark.exhaustive
     def test_several_shards_on_hdfs_are_read_also_in_hidden_directories(
         self, spark: SparkSession, hdfs: str, tmp_path: Path
     ) -> None:
@@ -108,9 +110,9 @@ class TestWithLocalSession:
         assert read_rows(spark, sources).where("damage is null").count() == 4
         assert sources.remarks == (f"{hdfs}/shards/_hidden{SUFFIX}: {UNREADABLE_NAME}",)
 
-    @pytest.mark.parametrize("is_local", [True, False])
-    def test_location_operations(self, spark: SparkSession, hdfs: str, tmp_path: Path, is_local: bool) -> None:
-        root = Location.of(tmp_path / "a:b") if is_local else Location.of(hdfs)
+    @pytest.mark.parametrize("is_local", [True, exhaustive(False)])
+    def test_location_operations(self, spark, request, tmp_path, is_local):
+        root = Location.of(tmp_path / "a:b") if is_local else Location.of(request.getfixturevalue("hdfs"))
         top = root / "é [x]{y}*%20 #"
         (tmp_path / "source").mkdir()
         (tmp_path / "source" / "file").write_bytes(b"\0\xff")

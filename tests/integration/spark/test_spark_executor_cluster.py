@@ -43,7 +43,7 @@ def kcontroller_faults():
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hunt_finds_a_mutant_although_a_worker_is_killed_during_a_task(tmp_path: Path) -> None:
     (tmp_path / "kct_gate.py").write_text(GATE.format(folder=str(tmp_path)))
     os.mkfifo(tmp_path / "gate")

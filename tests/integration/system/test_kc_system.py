@@ -25,6 +25,7 @@ from pytest_kcontroller.errors import (
 )
 from pytest_kcontroller.fixtures.definitions.clusters import clusters_key
 from pytest_kcontroller.infra.supervision.processes import Leftover, leftovers, session_id
+from tests.tools.tiers import exhaustive_except
 
 ELECT = Path(__file__).parents[2] / "data" / "programs" / "elect.py"
 COMMAND = [sys.executable, ELECT, "{zk}", "{id}", "{session_timeout_ms}"]
@@ -184,7 +185,7 @@ BAD = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("how", BAD)
+@pytest.mark.parametrize("how", exhaustive_except(BAD, "it ends at once", "no znode"))
 def test_start_error_gives_the_reason(kc_system: KSystems, how: str) -> None:
     text, more, message = BAD[how]
     with pytest.raises(StartError, match=f"(?s)^node 0 did not start: .*({message})"):

@@ -16,6 +16,7 @@ from pytest_kcontroller import KSystems
 from pytest_kcontroller.cluster.nodes.program import output
 from pytest_kcontroller.errors import InvariantError
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 
@@ -80,7 +81,7 @@ operations_ok = 0
 """
 
 
-@pytest.mark.parametrize("when", ["begin", "end"])
+@pytest.mark.parametrize("when", [exhaustive("begin"), "end"])
 def test_too_many_json_objects_is_an_environment_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, when: str
 ) -> None:

@@ -28,7 +28,7 @@ SEEDS = {24: None, 120: None, 980: None, 88445: None, 1050: "leaks-its-znode", 1
 
 @pytest.mark.slow
 @pytest.mark.fixed_times("the truth is measured, so any order of events is a valid test")
-@pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 24, 120, 1050))
+@pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 120, 1050))
 def test_the_verdict_is_right(seed, tmp_path):
     result = run_seed(seed, tmp_path / "run")
     assert not result.wrong, str(result)

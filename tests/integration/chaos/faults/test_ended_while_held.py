@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cli import main
+from tests.tools.tiers import exhaustive
 
 CAMPAIGN = """
 [campaign]
@@ -51,7 +52,7 @@ duration_s = 4
         ('kind = "stall"\nmode = "controller-events"', "sim", 7),
         ('kind = "clock_jump"', "sim", 4),
         ('kind = "clock_jump"', "sim", 7),
-        ('kind = "clock_jump"', "process", 4),
+        exhaustive('kind = "clock_jump"', "process", 4),
     ],
 )
 def test_fault_is_healed_if_its_node_is_killed(fault: str, backend: str, held_s: int, tmp_path: Path) -> None:

@@ -156,7 +156,7 @@ def test_answered_trigger_fails_if_the_hold_was_not_applied(tmp_path: Path) -> N
     assert "answered:old can no longer happen" in [event["why"] for event in history.of("fault.not-applied")]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.usefixtures("_kc_image")
 @pytest.mark.sessions

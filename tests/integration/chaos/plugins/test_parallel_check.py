@@ -12,7 +12,6 @@ import pytest
 
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cli.catalogues import plugin_verdict
-from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
@@ -94,9 +93,10 @@ def test_the_result_is_that_of_a_serial_run(check):
     assert check("home", "--json", cpus=3) == check("home", "--json", cpus=1)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("name", "rule", "runs"),
-    [("hangs", "time", 1), exhaustive("hangs-in-scenarios", "time", 1), exhaustive("exits", "exceptions", 0)],
+    [("hangs", "time", 1), ("hangs-in-scenarios", "time", 1), ("exits", "exceptions", 0)],
 )
 def test_a_plugin_that_does_not_return_stops_the_check_early(check, name, rule, runs):
     document = json.loads(check(name, "--limit-s=0.3", "--json", cpus=3, status=1))

@@ -63,6 +63,7 @@ def test_fixtures_run_on_a_container(pytester: pytest.Pytester, options: list[st
     run_in(pytester, *options).assert_outcomes(passed=2)
 
 
+@pytest.mark.exhaustive
 def test_campaign_item_runs_on_a_container_and_keeps_its_txn_log(pytester: pytest.Pytester, options: list[str]) -> None:
     pytester.makefile(".toml", smoke=SMOKE.read_text())
     pytester.makeini("[pytest]\nkc_campaigns = smoke.toml\n")

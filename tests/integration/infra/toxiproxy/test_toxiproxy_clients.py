@@ -7,7 +7,6 @@ import re
 import pytest
 
 from tests.tools.required import skip_or_fail
-from tests.tools.tiers import exhaustive_except
 from tests.tools.toxiproxy_clients import CLIENTS, PROGRAMMED, Client
 from tests.tools.toxiproxy_servers import Server
 
@@ -22,7 +21,8 @@ def _client(name: str) -> Client:
     return CLIENTS[name]
 
 
-@pytest.mark.parametrize("name", exhaustive_except(PROGRAMMED, "node"))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("name", PROGRAMMED)
 def test_client_output_matches_the_recorded_real_server(server: Server, name: str) -> None:
     client = _client(name)
     assert client.run(server).splitlines() == client.recorded.read_text().splitlines()

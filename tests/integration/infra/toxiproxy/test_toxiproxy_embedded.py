@@ -114,7 +114,7 @@ def test_toxicity_depends_on_the_seed() -> None:
     assert {".", "L"} == set(first)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_reset_can_set_a_new_seed(upstream: Upstream) -> None:
     with embedded("--seed", "7") as server:
         client = ToxiproxyClient(f"http://{server.host}:{server.port}")
