@@ -31,18 +31,19 @@ class Timer:
     def __init__(self, memory: mmap.mmap, offset: int) -> None:
         self._memory = memory
         self._numbers = memoryview(memory)[offset : offset + _TIMER_SIZE].cast("d")
-        self._calls = 0
+        self._calls_left = 0
 
-    def timed(self, case: Case, batch: int, call: Callable[[], T]) -> T:
-        """Runs a plugin call in the worker. A new batch starts after every `batch` calls."""
+    def timed(self, case: Case, batch: int, call: Callable[[], T], weight: int = 1) -> T:
+        """Runs a plugin call in the worker. A batch has up to `batch` calls, and this one counts as `weight`."""
         numbers = self._numbers
         data = marshal.dumps(case)
         self._memory[_HEADER : _HEADER + len(data)] = data
-        if self._calls % batch == 0:
+        if weight > self._calls_left:
+            self._calls_left = batch
             numbers[_STARTED] = _IDLE
             numbers[_USED] = 0.0
             numbers[_BATCH] += 1
-        self._calls += 1
+        self._calls_left -= weight
         numbers[_STARTED] = started = time.process_time()
         try:
             return call()

@@ -52,6 +52,10 @@ class Rules(Protocol):
         """The number of consecutive calls that share one time limit."""
         ...
 
+    def weight(self, argument: Any) -> int:
+        """Returns the number of calls that a view or request counts as in a batch."""
+        ...
+
     @property
     def descriptions(self) -> Mapping[str, str]:
         """Rule name -> what the rule requires."""

@@ -99,6 +99,9 @@ class SelectorRules:
     def result_rules(self) -> Collection[str]:
         return ("safety",)
 
+    def weight(self, argument: PartitionView) -> int:
+        return 1
+
     def small_cases(self, names: Names = NO_NAMES) -> Iterator[Case]:
         cases = selector_cases.small_cases(self.reasons, names)
         if self.defines_preferred:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random  # noqa: TID251 - callers pass a seeded generator
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -38,6 +39,8 @@ BALANCE_RULES = {
     "replica-balance": "in an empty cluster without racks, N partitions per broker give all brokers equally many replicas",
 }
 POLICIES = policies.STRATEGY_POLICIES
+_REPLICAS_PER_CALL = 20
+"""A larger request counts as several calls of a batch, because a cluster would give it the whole time limit."""
 _CALL_KEYS = ("seed", "before", "after")
 """The keys of a case that are not arguments of the builder."""
 
@@ -71,6 +74,10 @@ class StrategyRules:
     @property
     def result_rules(self) -> Collection[str]:
         return ("placement", "added-partitions")
+
+    def weight(self, argument: AssignmentRequest) -> int:
+        replicas = argument.partitions * argument.replication_factor
+        return math.ceil(replicas / _REPLICAS_PER_CALL)
 
     def small_cases(self, names: Names = NO_NAMES) -> Iterator[Case]:
         return strategy_cases.small_cases(names)

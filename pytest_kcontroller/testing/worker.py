@@ -186,7 +186,8 @@ class _Checker:
         plugin = self._plugin if plugin is None else plugin
         given = rules.build(case) if given is None else given
         try:
-            return self._progress.calls.timed(case, rules.batch, lambda: rules.call(plugin, case, given))
+            weight = rules.weight(given)
+            return self._progress.calls.timed(case, rules.batch, lambda: rules.call(plugin, case, given), weight)
         except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
             return Outcome(f"raised {format_exception(error)}{at_failed_line(error)}", error=error)
         finally:

@@ -10,12 +10,15 @@ import time
 
 import pytest
 
+from kcontroller_plugins import builtin_strategy
 from kcontroller_plugins.selectors.offline import OfflineSelector
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.testing import checking, watching
 from pytest_kcontroller.testing.progress import Progress
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.selector_rules import SelectorRules
+from pytest_kcontroller.testing.strategy_rules import StrategyRules
+from pytest_kcontroller.testing.worker import _Checker
 
 RULES = SelectorRules((ElectionReason.OFFLINE,), own_rule=True)
 LIMIT_S = 0.05
@@ -95,6 +98,19 @@ def test_a_call_that_waits_for_a_cpu_as_long_as_the_parent_is_within_its_limit(t
             return [meter.exceeded(0.05) for _ in range(1200)]
 
         assert not any(progress.calls.timed({}, 1, poll_for_a_minute))
+
+
+@pytest.mark.parametrize(("partitions", "calls_per_batch"), [(1, 50), (10, 50), (11, 25), (250, 2), (251, 1), (600, 1)])
+def test_fewer_large_requests_share_a_limit(tmp_path, partitions, calls_per_batch):
+    case = {"brokers": [0, 1], "partitions": partitions, "replication_factor": 2}
+    strategy = builtin_strategy("striped")
+    with Progress(tmp_path / "progress") as progress:
+        checker = _Checker(StrategyRules(), (strategy, strategy), progress)
+        for _ in range(calls_per_batch):
+            checker._call(case)
+        assert progress.calls.batch == 1
+        checker._call(case)
+        assert progress.calls.batch == 2
 
 
 @pytest.mark.slow
