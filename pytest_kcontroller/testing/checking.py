@@ -93,7 +93,9 @@ def _run(job: Job, limit_s: float) -> Findings:
         status = worker.process.returncode
         if expired is progress.calls:
             rule = TIME
-            problem = f"the limit of {limit_s:g} s for up to {job.rules.batch:,} consecutive calls expired at this input"
+            problem = (
+                f"the limit of {limit_s:g} s for up to {job.rules.batch:,} consecutive calls expired at this input"
+            )
         elif expired is progress.own_rule:
             rule = OWN_RULE
             problem = f"{METHOD}: {TIMED_OUT} {own_rule_limit_s:g} s"

@@ -40,7 +40,7 @@ class Report:
     noted: Mapping[str, Violation]
     """The broken policy rules that fail only with `strict_policies`."""
     notes: Sequence[str] = ()
-    """Signs that the policy has no effect in the user's cluster."""
+    """Signs that the policy has no effect in the user's cluster, and the requests that its exclusions rejected."""
 
     @property
     def checked_nothing(self) -> bool:

@@ -19,6 +19,7 @@ from typing import Any
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster_view import Input
 from pytest_kcontroller.model.config_input import needs_config
+from pytest_kcontroller.model.exclusions import TooFewAllowedError
 from pytest_kcontroller.model.policies import declared_waivers
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import format_exception
@@ -94,6 +95,7 @@ class _Checker:
         self._inputs = {Input.CONFIG} if needs_config(self._plugin) else set()
         """The inputs to vary: those that the plugin has declared, or has read so far."""
         self._verdicts: dict[str, list[Violation]] = {}
+        self._unplaced: list[Case] = []
         self.findings = Findings(waived=self._waived)
 
     def check(self, names: Names) -> None:
@@ -130,6 +132,12 @@ class _Checker:
         self.findings.evaluated[SAME_PROCESSES] = len(results)
         self._record(sorted(found, key=lambda violation: (len(violation.call), violation.call)))
 
+    def notes(self) -> Iterator[str]:
+        """Counts the requests that no rule judges, because the rules trust a strategy's exclusions."""
+        if self._unplaced:
+            inputs = f"{len(self._unplaced):,} of {len(self.findings.results):,} contract inputs"
+            yield f"allows() left too few brokers for {inputs}, such as {self._rules.source(self._unplaced[0])}"
+
     def _record(self, violations: list[Violation]) -> None:
         for violation in violations:
             self.findings.violations.setdefault(violation.rule, violation)
@@ -150,6 +158,8 @@ class _Checker:
         if self._inputs != inputs:
             return self._violations(plain)
         self.findings.results.append((case, outcome.text))
+        if isinstance(outcome.error, TooFewAllowedError):
+            self._unplaced.append(case)
         if self._effect is not None:
             self._effect.compare(case, _names_in(case), outcome)
         self.findings.evaluated.update(problems.keys())
@@ -212,7 +222,7 @@ def _run(job: Job, progress: Progress) -> Findings:
         return Findings(error=str(error) if isinstance(error, UsageError) else format_exception(error))
     if job.results is None:
         checker.check(names)
-        checker.findings.notes = tuple(effect.notes())
+        checker.findings.notes = (*effect.notes(), *checker.notes())
     else:
         checker.repeat(job.results)
     return checker.findings

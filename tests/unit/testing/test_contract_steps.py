@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kcontroller_plugins import builtin_strategy
+from kcontroller_plugins import RankingStrategy, builtin_strategy
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.testing import AssignmentStrategyContract
 from pytest_kcontroller.testing.attributes import attribute_notes
@@ -56,6 +56,21 @@ def test_the_own_rule_gets_no_invalid_result(tmp_path):
     plugin = PlacesNothing()
     checker = _Checker(StrategyRules(own_rule=True), (plugin, plugin), Progress(tmp_path / "progress"))
     assert [violation.rule for violation in checker._new_violations({"brokers": [0]})] == ["placement"]
+
+
+def test_requests_that_exclusions_reject_get_a_note(tmp_path):
+    class Cordon(RankingStrategy):
+        def allows(self, slot, broker):
+            return broker.id != 0
+
+    checker = _Checker(StrategyRules(), (Cordon(), Cordon()), Progress(tmp_path / "progress"))
+    assert checker._new_violations({"brokers": [0, 1], "replication_factor": 1}) == []
+    assert list(checker.notes()) == []
+
+    assert checker._new_violations({"brokers": [0, 1], "replication_factor": 2}) == []
+    (note,) = checker.notes()
+    assert note.startswith("allows() left too few brokers for 1 of 2 contract inputs, such as ")
+    assert "replication_factor=2" in note
 
 
 def test_scenarios_give_the_brokers_different_roles():
