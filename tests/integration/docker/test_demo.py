@@ -12,6 +12,7 @@ import pytest
 from tests.tools.mock_engine import VERSION, MockEngine, on_unix_socket
 
 pytest.importorskip("docker")
+pytestmark = pytest.mark.skipif(not shutil.which("make"), reason="make is not on the path")
 
 ROOT = Path(__file__).parents[3]
 

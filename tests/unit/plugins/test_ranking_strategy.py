@@ -187,6 +187,7 @@ def test_rebalance_counts_an_excluded_broker_as_drained(tmp_path, capsys):
 
 
 @pytest.mark.exhaustive
-def test_a_cordon_passes_the_contract_and_the_scenarios(tmp_path, monkeypatch):
+def test_a_cordon_passes_the_contract_and_the_scenarios(tmp_path, monkeypatch, pytestconfig):
+    monkeypatch.syspath_prepend(pytestconfig.rootpath)  # the workers import this module
     monkeypatch.chdir(tmp_path)
     assert main(["plugins", "check", "cordon", "--plugin", __name__, "--scenarios", "--balanced"]) == 0
