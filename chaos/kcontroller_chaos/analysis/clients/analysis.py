@@ -5,7 +5,6 @@ The result is the key `records` of verdicts.json, whose counts are listed in doc
 
 from __future__ import annotations
 
-import signal
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import cache, lru_cache
@@ -25,6 +24,7 @@ from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stuck import producer_outages
 from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.faults import applied_faults, workload_faults
+from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
@@ -77,7 +77,7 @@ def _command_notes(history: History, commands: Mapping[str, Application]) -> lis
 
 def _forced_stop_notes(history: History) -> Iterator[str]:
     for fault in workload_faults(history):
-        if fault.kind == "graceful_stop" and -signal.SIGKILL in (fault.evidence or {}).get("statuses", ()):
+        if fault.kind == "graceful_stop" and SIGKILLED in (fault.evidence or {}).get("statuses", ()):
             yield f"{fault.name} ended {fault.target} with SIGKILL; if it needs longer to exit, increase `stop_s`"
 
 
