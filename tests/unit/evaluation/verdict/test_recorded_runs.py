@@ -1,0 +1,30 @@
+"""Recorded runs of real programs get the verdicts that follow from their code (tests/data/recorded_runs/README.md)."""
+
+import pytest
+
+from kcontroller_chaos.evaluation.verdict import evaluate_run
+from tests.tools.recorded_runs import DATA, read_expected, unpack
+
+pytestmark = pytest.mark.slow
+
+EXPECTED = read_expected()
+
+
+@pytest.mark.parametrize("name", EXPECTED)
+def test_a_recorded_run_gets_its_verdict(name, tmp_path):
+    expected = EXPECTED[name]
+    verdicts = evaluate_run(unpack(name, tmp_path))
+    violated = {entry["name"] for entry in verdicts["invariants"] if entry["verdict"] == "violated"}
+    assert (verdicts["overall"], violated) == (expected["status"], set(expected["violated"])), expected["why"]
+
+
+def test_every_archive_has_a_campaign_and_an_explained_verdict():
+    archives = {file.relative_to(DATA).as_posix() for file in DATA.glob("*/*.tar.xz")}
+    assert archives == {f"{name}.tar.xz" for name in EXPECTED}
+    for name, expected in EXPECTED.items():
+        assert (DATA / f"{name}.toml").exists()
+        assert expected["why"]
+
+
+def test_the_archives_stay_small():
+    assert 0 < sum(file.stat().st_size for file in DATA.glob("*/*.tar.xz")) < 3_000_000
