@@ -1,1 +1,30 @@
-"""Runs a schedule on a cluster."""
+"""Runs a schedule on a cluster.
+
+The run:
+    run                the entry point: runs one seed into a run directory, and evaluates it
+    engine             running the schedule, and recording the history
+    initial_topics     creating the campaign's topics
+    rest               waiting for periodic work at the end, and recording whether the cluster recovered
+    final_wait         waiting for the invariants that more time can decide
+    provenance         the commit and CI job that run.json records
+    unused             notes on campaign keys that have no effect
+
+When and where a fault starts:
+    triggers           waiting for the triggers of `when` and `until`
+    znode_triggers     the triggers that changes to znodes fire
+    order              keeping the campaign's order when faults take longer than planned
+    admission          whether a fault may start now
+    claims             the resources that active faults hold exclusively
+    targets            resolving a target, such as `controller`, to nodes
+
+How a fault runs:
+    fault_runner       injecting, observing and healing one fault, also for the `chaos` fixture
+    wrappers           running a fault on several nodes, at a crash point, or without injecting it
+    interruption       a fault on a node that is still recovering from an earlier fault
+
+Client workloads:
+    workload_runner    starting and stopping workloads, and their final reads
+    workload_faults    killing, stopping and pausing the copies of a `command` workload
+    consumer_limits    extending the default time limits after a fault has ended a consumer
+    expected_messages  waiting for the messages that a `command` workload expects
+"""
