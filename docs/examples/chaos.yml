@@ -30,16 +30,16 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # each run records the ancestors of its commit
           filter: tree:0 # without the files of those commits
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
       - run: pip install "${WHEEL}[process]"
       - run: pip install . # your plugin, which its entry point loads
-      - uses: actions/cache@v5 # the downloaded jars of ZooKeeper and Kafka
+      - uses: actions/cache@v6 # the downloaded jars of ZooKeeper and Kafka
         with:
           path: ~/.cache/pytest-kcontroller/kafka
           key: jars-${{ github.job }}-${{ hashFiles('_vendor/*.whl', '**/*.toml') }}
@@ -70,16 +70,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           filter: tree:0
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
       - run: pip install "${WHEEL}[process,testing]"
       - run: pip install . # your plugin, which its entry point loads
-      - uses: actions/cache@v5 # the downloaded jars of ZooKeeper and Kafka
+      - uses: actions/cache@v6 # the downloaded jars of ZooKeeper and Kafka
         with:
           path: ~/.cache/pytest-kcontroller/kafka
           key: jars-${{ github.job }}-${{ hashFiles('_vendor/*.whl', '**/*.toml') }}
@@ -113,8 +113,8 @@ jobs:
       # actionlint 1.7.12 does not know this valid key: run it with -ignore 'unexpected key "queue"'
       queue: max # by default, a third job cancels the one that waits; now up to 100 wait
     steps:
-      - uses: actions/checkout@v6 # for the wheel
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7 # for the wheel
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
       - run: pip install "${WHEEL}[reports]"
@@ -123,7 +123,7 @@ jobs:
           pattern: runs-*
           path: shards
       - run: mkdir -p shards # if no shard uploaded anything, the report fails with "there is nothing to report"
-      - uses: actions/cache@v5 # restores the newest store, and saves it under a new key when the job succeeds
+      - uses: actions/cache@v6 # restores the newest store, and saves it under a new key when the job succeeds
         with:
           path: store
           key: chaos-store-${{ github.run_id }}-${{ github.run_attempt }}

@@ -82,4 +82,4 @@ def test_the_project_is_installed_from_a_wheel_and_never_by_name(capsys: pytest.
     assert [text for text in texts if BY_NAME.search(text) or re.search(r"^dependencies", text, re.MULTILINE)] == []
     steps = yaml.safe_load(Path("mine/.github/workflows/ci.yml").read_text())["jobs"]["test"]["steps"]
     install, *_ = (step["run"] for step in steps if "run" in step)
-    assert install == f'pip install "./vendor/pytest_kcontroller-{__version__}-py3-none-any.whl[testing]" .'
+    assert install == f'pip install "./_vendor/pytest_kcontroller-{__version__}-py3-none-any.whl[testing]" .'
