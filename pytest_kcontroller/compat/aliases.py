@@ -1,4 +1,7 @@
-"""The tables of former names. A test checks that docs/3-reference/compatibility.md lists every entry."""
+"""The tables of former names.
+
+A test checks that the manual lists the former keys in `JSON_KEYS`. No test compares the other tables with the manual.
+"""
 
 MODULES = {
     "pytest_kcontroller.chaos_fixture": "pytest_kcontroller.fixtures.cluster.chaos",
