@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
@@ -235,8 +236,8 @@ def _replacements(
 ) -> dict[Lifetime, Lifetime]:
     """Maps lost znodes to new ones: with the same path, or else with a new name from the same node.
 
-    A new name replaces one znode. A session's sequential znodes in one directory count as one, whether lost or new,
-    because a retry or a loop creates several.
+    A new name replaces one znode. A session's lost sequential znodes in one directory count as one, because a retry
+    can leave a duplicate. Its new ones count separately only if they exist together, because a loop creates many.
     """
     result: dict[Lifetime, Lifetime] = {}
     options: list[tuple[Lifetime, Lifetime]] = []
@@ -252,12 +253,29 @@ def _replacements(
             options += [(old, new) for new in own if _succeeds(new, old, disruptions)]
 
     # In order of creation, each new znode goes to its own directory if that still lacks one.
-    replaced: dict[tuple[str, str], str] = {}
+    replaced: dict[tuple[str, str, int], str] = {}
+    older_siblings = _count_older_siblings(matching)
+    lost_per_directory = Counter((old.session, old.lock) for old in lost)
     options.sort(key=lambda pair: (pair[1].from_zxid, pair[0].lock != pair[1].lock))
     for old, new in options:
-        if old not in result and replaced.setdefault((new.session, new.lock), old.lock) == old.lock:
+        # Only the znodes beyond those that their directory lost can stand for another directory's.
+        is_surplus = older_siblings[new] >= lost_per_directory[old.session, new.lock]
+        slot = (new.session, new.lock, older_siblings[new] if is_surplus else 0)
+        if old not in result and replaced.setdefault(slot, old.lock) == old.lock:
             result[old] = new
     return result
+
+
+def _count_older_siblings(znodes: Sequence[Lifetime]) -> dict[Lifetime, int]:
+    """Maps each znode to the number that its session already had in the same lock when it was created."""
+    counts: dict[Lifetime, int] = {}
+    existing: dict[tuple[str, str], list[Lifetime]] = {}
+    for znode in znodes:
+        earlier = existing.get((znode.session, znode.lock), [])
+        siblings = [other for other in earlier if other.to_zxid is None or other.to_zxid > znode.from_zxid]
+        counts[znode] = len(siblings)
+        existing[znode.session, znode.lock] = [*siblings, znode]
+    return counts
 
 
 def _first_of_their_name(znodes: Sequence[Lifetime]) -> list[Lifetime]:

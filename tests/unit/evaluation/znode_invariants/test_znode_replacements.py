@@ -8,6 +8,7 @@ from tests.tools.histories.service_events import (
     LEADER,
     OWNS,
     candidate,
+    candidate_path,
     closed,
     create,
     delete,
@@ -79,12 +80,37 @@ def test_a_new_candidate_replaces_those_of_one_directory(rejoined, missing):
         assert result["witness"]["path"].startswith(f"/my/{missing}/")
 
 
-@pytest.mark.parametrize(("joined", "verdict"), [("aa", VIOLATED), ("cc", VIOLATED), ("aab", HELD), ("aac", HELD)])
-def test_new_candidates_in_one_directory_count_as_one(joined, verdict):
-    old = [candidate(1, "0xa", 0, "/my/a"), candidate(2, "0xa", 0, "/my/b")]
-    new = [candidate(6 + number / 2, "0xc", 1 + number, f"/my/{name}") for number, name in enumerate(joined)]
+def rejoin(lost, joined, *, together):
+    """Each letter is a candidate in the directory of that name."""
+    events = [candidate(1 + number, "0xa", number, f"/my/{name}") for number, name in enumerate(lost)]
+    for number, name in enumerate(joined, start=len(lost)):
+        created_s = 6 + number / 4
+        events.append(candidate(created_s, "0xc", number, f"/my/{name}"))
+        if not together:
+            events.append(delete(created_s + 0.1, "0xc", candidate_path(number, f"/my/{name}")))
     (invariant,) = ephemeral_back_within("/my/*/*", "3s")
-    assert invariant.evaluate(run_of(*old, expired(5, "0xa"), granted(5.5, 0, "0xc"), *new))["verdict"] == verdict
+    return invariant.evaluate(run_of(*events, expired(5, "0xa"), granted(5.5, 0, "0xc")))["verdict"]
+
+
+@pytest.mark.parametrize(("joined", "verdict"), [("aa", VIOLATED), ("cc", VIOLATED), ("aab", HELD), ("aac", HELD)])
+def test_successive_candidates_in_one_directory_count_as_one(joined, verdict):
+    assert rejoin("ab", joined, together=False) == verdict
+
+
+@pytest.mark.parametrize(
+    ("lost", "joined", "verdict"),
+    [
+        ("ab", "aa", HELD),
+        ("ab", "bb", HELD),
+        ("ab", "cc", HELD),
+        ("abc", "aab", HELD),
+        ("abc", "aa", VIOLATED),
+        ("aab", "aa", VIOLATED),
+        ("aab", "aaa", HELD),
+    ],
+)
+def test_candidates_that_exist_together_count_separately(lost, joined, verdict):
+    assert rejoin(lost, joined, together=True) == verdict
 
 
 def test_a_late_znode_is_reported_with_its_times():
