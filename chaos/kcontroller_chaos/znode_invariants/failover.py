@@ -7,12 +7,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from kcontroller_chaos.analysis.faults import describe_faults, fault_periods
-from kcontroller_chaos.analysis.intervals import FOREVER, end_us, seconds
+from kcontroller_chaos.analysis.intervals import FOREVER, Stretches, end_us, seconds
 from kcontroller_chaos.analysis.judge import Obligation, Ruling, count, decide, worst
 from kcontroller_chaos.analysis.ownership.owners import unowned_znodes
 from kcontroller_chaos.analysis.ownership.terms import Term, terms
 from kcontroller_chaos.analysis.ownership.timelines import timelines
-from kcontroller_chaos.analysis.ownership.vacancies import Vacancy, vacancies
+from kcontroller_chaos.analysis.ownership.vacancies import Chance, Vacancy, vacancies
 from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
@@ -126,8 +126,8 @@ class FailoverWithin(ZnodeInvariant):
         seen = (
             f"node {node} {stopped} at {seconds(late.from_us)}, "
             f"{describe_faults(history, late.from_us, late.from_us)}; {_describe_end(late)}, "
-            f"although node {chance.node} could lead from {seconds(start_us)} to {seconds(until_us)}; "
-            f"the limit is {self.within_s:g} s"
+            f"although node {chance.node} could lead from {seconds(start_us)} to {seconds(until_us)}"
+            f"{_describe_delays(history, chance)}; the limit is {self.within_s:g} s"
         )
         t_us = until_us - chance.free_us + self._limit_us
         witness = {
@@ -166,6 +166,21 @@ def _describe_excuse(vacancy: Vacancy, main_cause: str) -> str:
     if not faults and not stretch.spans:
         return f"{period}, when no other node could lead"
     return f"{period}, excused by {abridge(faults or [main_cause], ' and ', limit=3)}"
+
+
+def _describe_delays(history: History, chance: Chance) -> str:
+    """Returns a clause that names the faults whose delay was subtracted, or nothing if there are none."""
+    start_us, until_us = chance.stretch.spans[0]
+    faults = {fault.name: str(fault) for fault in fault_periods(history) if fault.asked_us <= until_us}
+    causes = []
+    for slowdown in chance.stretch.slowdowns:
+        if Stretches(slowdowns=(slowdown,)).delay_us(start_us, until_us):
+            causes.append(faults.get(slowdown.cause, slowdown.cause))
+    if not causes:
+        return ""
+    subtracted_us = until_us - start_us - chance.free_us
+    named = " and ".join(dict.fromkeys(causes))
+    return f"; {seconds(chance.free_us)} count, after subtracting {seconds(subtracted_us)} for {named}"
 
 
 def _describe_end(vacancy: Vacancy) -> str:

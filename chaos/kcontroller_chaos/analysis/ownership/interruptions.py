@@ -1,7 +1,7 @@
 """What a fault on a node that may be next in line excuses of a failover.
 
-It subtracts the delay that it can have caused: its own length or, after a lost connection, the takeover so far. The time
-restarts only if the node lost its process or session, or ZooKeeper itself failed.
+A fault that only holds the node up subtracts the delay that it can have caused. The time restarts if the node lost its
+process, its session or its connection to ZooKeeper. `vacancies` has an example.
 """
 
 from __future__ import annotations
@@ -25,6 +25,10 @@ class Turn(NamedTuple):
     from_us: int
     to_us: int
     certain: bool
+    likely: bool = True
+    """False for a bystander: nothing shows that it is next, and nothing rules that out."""
+    session: str | None = None
+    """The session whose znode gives the node this turn, if there is one."""
 
 
 class Interruption(NamedTuple):
@@ -44,32 +48,61 @@ def interruptions(history: History, turn: Turn, block: Block, takeover_us: int) 
     lost = [session for session in exposed if _was_lost(history, turn, block, session)]
     kept = [session for session in exposed if session not in lost]
     reconnects_us = [t_us for session in kept for t_us in _reconnects_us(history, block, session)]
-    from_us = block.start_us
     to_us = max([block.end_us, *reconnects_us])
 
     if fault and held and not lost and _only_delays(history, fault, held, reconnected=bool(reconnects_us)):
-        # The connections between nodes are not recorded.
-        between_nodes = any(effect.link in (CONTROL, DATA) for effect in fault.effects_of(LinkEffect))
-        if reconnects_us or between_nodes:
-            from_us = min(from_us, takeover_us)
-            lost_us = block.start_us
-            back_us = block.end_us
-            if not between_nodes and all(isinstance(effect, LinkReset) for effect in fault.effects):
-                # A reset leaves the link usable, so the outage is only the recorded one.
-                changes_us = (event["t_us"] for session in kept for event in _connection_events(history, session))
-                lost_us = min(t_us for t_us in changes_us if t_us >= block.start_us)
-                back_us = min(back_us, max(reconnects_us))
-            backoff_us = min(back_us - lost_us, REACTION_US)
-            to_us = max(to_us, back_us + backoff_us)
+        # A client retries after a lost connection, and no record shows for how long it pauses first.
+        restarts = turn.likely and bool(reconnects_us)
+        from_us = block.start_us
+        if reconnects_us or _is_between_nodes(fault):
+            to_us = max(to_us, _backoff_end_us(history, fault, block, kept))
+            if not restarts:
+                from_us = min(from_us, takeover_us)  # the node may repeat its takeover
         excused = Block(max(from_us, turn.from_us), min(to_us, turn.to_us), block.cause)
         if excused.start_us < excused.end_us:
-            yield Interruption(block.start_us, excused, restarts=False)
+            yield Interruption(block.start_us, excused, restarts)
     elif to_us > turn.from_us or any((session.to_us or FOREVER) > turn.from_us for session in lost):
         if not turn.certain and not reconnects_us:
             # The limit covers a session timeout, so the time restarts when the node fell silent.
             silences_us = [session.to_us - session.timeout_us for session in lost if session.to_us]
-            to_us = min(to_us, max([from_us, fault.applied_us if fault else from_us, *silences_us]))
-        yield Interruption(from_us, Block(from_us, min(to_us, turn.to_us), block.cause), restarts=True)
+            applied_us = fault.applied_us if fault else block.start_us
+            to_us = min(to_us, max([block.start_us, applied_us, *silences_us]))
+        downtime = Block(block.start_us, min(to_us, turn.to_us), block.cause)
+        yield from _within_turn(turn, downtime, held)
+
+
+def _within_turn(turn: Turn, downtime: Block, held: Sequence[Session]) -> Iterator[Interruption]:
+    """Yields what a downtime excuses. The other nodes did not wait for the part before the node's turn."""
+    begun_us = downtime.start_us
+    if turn.session is None or begun_us >= turn.from_us:
+        yield Interruption(begun_us, downtime, restarts=True)
+        return
+
+    # A node that joined the line only after it went down has no takeover to repeat.
+    was_in_line = any(session.id == turn.session for session in held)
+    if downtime.end_us > turn.from_us:
+        yield Interruption(begun_us, downtime._replace(start_us=turn.from_us), restarts=was_in_line)
+    elif was_in_line:
+        # The turn passes to a znode that the node left behind, so the wait for a second session begins.
+        yield Interruption(begun_us, downtime._replace(start_us=downtime.end_us), restarts=True)
+
+
+def _is_between_nodes(fault: FaultPeriod) -> bool:
+    """Such a fault can cost a connection that is not recorded."""
+    return any(effect.link in (CONTROL, DATA) for effect in fault.effects_of(LinkEffect))
+
+
+def _backoff_end_us(history: History, fault: FaultPeriod, block: Block, kept: Sequence[Session]) -> int:
+    """A client may back off for as long as its outage lasted, up to REACTION_US."""
+    lost_us = block.start_us
+    back_us = block.end_us
+    if not _is_between_nodes(fault) and all(isinstance(effect, LinkReset) for effect in fault.effects):
+        # A reset leaves the link usable, so the outage is only the recorded one.
+        changes_us = (event["t_us"] for session in kept for event in _connection_events(history, session))
+        reconnects_us = (t_us for session in kept for t_us in _reconnects_us(history, block, session))
+        lost_us = min(t_us for t_us in changes_us if t_us >= block.start_us)
+        back_us = min(back_us, max(reconnects_us))
+    return back_us + min(back_us - lost_us, REACTION_US)
 
 
 def _only_delays(history: History, fault: FaultPeriod, held: Sequence[Session], *, reconnected: bool) -> bool:

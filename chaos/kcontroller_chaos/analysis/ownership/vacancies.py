@@ -1,9 +1,32 @@
-"""The periods in which a lock had no leader, and for how long another node could have taken over."""
+"""The periods in which a lock had no leader, and for how long another node could have taken over.
+
+For example, nodes 0, 1 and 2 queue for a lock in that order, with a session timeout of 4 s:
+
+     2 s  Node 0, the leader, is killed. The vacancy begins.
+     5 s  Node 1 is killed.
+     6 s  Node 0's session expires. The lock passes to the znode that node 1 left behind.
+     9 s  Node 1's session expires. The lock passes to node 2.
+    10 s  Node 2 is paused for 1 s, and keeps its connection.
+    16 s  Node 2 claims the lock. The vacancy ends, after 14 s.
+
+`Vacancy.best_chance` finds the time that counts, in four steps:
+
+1. List the nodes that the others had to wait for. Node 1 has a `Turn` from 6 s to 9 s, and node 2 from 9 s to 16 s.
+   While a lock has no owner, `places` infers the turns from other znodes.
+2. Find what each fault excuses (an `Interruption`). A fault always excuses its own node, but the other nodes only in
+   that node's turn. So the second kill excuses node 2 from 6 s to 9 s, and the time restarts after it. The pause only
+   delays: it excuses 10 s to 11 s, and the time goes on.
+3. For each node but the old leader, split the vacancy where the time restarts, and subtract the delays from each part
+   (a `Chance`). Node 1 has 3 s, until its kill. Node 2 has 4 s until 6 s, and then 16 - 9 - 1 = 6 s.
+4. Take the longest chance. It is 6 s, so this failover violates a limit of 5 s, and is excused under a limit of 6 s.
+
+The kinds of excuse are closed: repair the existing ones, and add none. Each one can hide a slow failover.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
@@ -49,46 +72,62 @@ class Vacancy:
 
     @cached_property
     def best_chance(self) -> Chance:
-        timeline = self.term.timeline
-        candidates = set(nodes_of_sessions(timeline.history).values())
-        if timeline.lock == CONTROLLER and timeline.history.controllers:
-            candidates = set(timeline.history.controllers)
-        line = list(self._line())
-        waits = list(self._waits())
-        shared = [found for turn in line for found in self._shared_interruptions(turn)]
-
-        chances = []
-        blocks = list(waits)
-        for node in sorted(candidates - {self.term.node}):
+        """The longest time that any other node had to take over. Its `node` is None if no node had any."""
+        chances: list[Chance] = []
+        obstacles = list(self._waits)
+        for node in self._candidates():
             own = Turn(node, self.from_us, self.to_us, certain=True)
-            found = [*shared, *self._interruptions(own, timeline.able(node).blocks)]
-            restarts = (*waits, *(excuse.excused for excuse in found if excuse.restarts))
-            blocks += restarts
-            for start, end in ALWAYS.blocked(restarts).within([(self.from_us, self.to_us)]).spans:
-                # A fault does not excuse a limit that had passed before it began.
-                for until in (end, *(excuse.begun_us for excuse in found if start < excuse.begun_us < end)):
-                    slowdowns = (*_standstills(found, start, until), *self._slow_links([own, *line], start, until))
-                    stretch = Stretches(((start, until),), slowdowns, (*waits, *(excuse.excused for excuse in found)))
-                    chances.append(Chance(node, stretch, stretch.free_us(start, until)))
-        return max(chances, key=lambda chance: chance.free_us, default=Chance(None, Stretches(blocks=tuple(blocks)), 0))
+            own_excuses = self._interruptions(own, self.term.timeline.able(node).blocks)
+            excuses = [*self._shared_excuses, *own_excuses]
+            chances += self._chances_of(own, excuses)
+            obstacles += _restarts(excuses)
+        if not chances:
+            return Chance(None, Stretches(blocks=tuple(obstacles)), 0)
+        return max(chances, key=lambda chance: chance.free_us)
 
-    def _line(self) -> Iterator[Turn]:
-        """Yields the nodes that the others may have to wait for. Without a znode, that is any node."""
+    def _candidates(self) -> list[int]:
+        """Returns the nodes that may replace the leader."""
+        timeline = self.term.timeline
+        nodes = set(nodes_of_sessions(timeline.history).values())
+        if timeline.lock == CONTROLLER and timeline.history.controllers:
+            nodes = set(timeline.history.controllers)
+        return sorted(nodes - {self.term.node})
+
+    def _chances_of(self, own: Turn, excuses: Sequence[Interruption]) -> Iterator[Chance]:
+        """Splits the vacancy where the time restarts for one node, and subtracts the delays from each part."""
+        unblocked = ALWAYS.blocked([*self._waits, *_restarts(excuses)])
+        parts = unblocked.within([(self.from_us, self.to_us)])
+        causes = (*self._waits, *(excuse.excused for excuse in excuses))
+        for start_us, part_end_us in parts.spans:
+            # A fault does not excuse a limit that had passed before it began, so a chance also ends at each fault.
+            fault_starts_us = [excuse.begun_us for excuse in excuses if start_us < excuse.begun_us < part_end_us]
+            for until_us in (part_end_us, *fault_starts_us):
+                standstills = _standstills(excuses, start_us, until_us)
+                slow_links = self._slow_links([own, *self._line], start_us, until_us)
+                stretch = Stretches(((start_us, until_us),), (*standstills, *slow_links), causes)
+                yield Chance(own.node, stretch, stretch.free_us(start_us, until_us))
+
+    @cached_property
+    def _line(self) -> list[Turn]:
+        """The turns of the nodes that the others may have to wait for. Without a znode, that is any node."""
         term = self.term
         history = term.timeline.history
-        nodes = nodes_of_sessions(history)
+        turns = []
         if self.stepped_down:
             released_us = term.owned.to_us if term.owned else None
-            yield Turn(term.node, term.from_us, min(self.to_us, released_us or FOREVER), certain=True)
+            turns.append(Turn(term.node, term.from_us, min(self.to_us, released_us or FOREVER), certain=True))
         for owned in self._owners[1:]:
             if owned.node is not None:
-                yield Turn(owned.node, owned.from_us, min(self.to_us, owned.to_us or FOREVER), certain=True)
+                until_us = min(self.to_us, owned.to_us or FOREVER)
+                turns.append(Turn(owned.node, owned.from_us, until_us, certain=True, session=owned.session))
         for place in dict.fromkeys(self._queued_elsewhere()):
-            yield Turn(place.node, place.from_us, place.to_us, certain=False)
+            turns.append(Turn(place.node, place.from_us, place.to_us, certain=False, session=place.session))
         if term.owned is None:
             targets = (node for fault in fault_periods(history) for node in fault.nodes)
-            for node in sorted({*nodes.values(), *targets}):
-                yield Turn(node, self.from_us, self.to_us, certain=False)
+            for node in sorted({*nodes_of_sessions(history).values(), *targets}):
+                likely = node in self._likely_claimants
+                turns.append(Turn(node, self.from_us, self.to_us, certain=False, likely=likely))
+        return turns
 
     @cached_property
     def _owners(self) -> list[Ownership]:
@@ -126,12 +165,17 @@ class Vacancy:
         )
         return {self.successor, *(place.node for place in handover.first_places())}
 
-    def _shared_interruptions(self, turn: Turn) -> Iterator[Interruption]:
+    @cached_property
+    def _shared_excuses(self) -> list[Interruption]:
+        """What the faults on the nodes in line excuse for every node."""
+        excuses: list[Interruption] = []
+        for turn in self._line:
+            found = self._interruptions(turn, self._excusable(turn))
+            excuses += found if turn.likely else self._narrow_for_bystander(turn, found)
+        return excuses
+
+    def _narrow_for_bystander(self, turn: Turn, found: Iterable[Interruption]) -> Iterator[Interruption]:
         """If nothing shows that the node was next, a fault on it must stop it, and a restart counts from its start."""
-        found = self._interruptions(turn, self._excusable(turn))
-        if turn.certain or self.term.owned or turn.node in self._likely_claimants:
-            yield from found
-            return
         faults = [fault for fault in reversed(fault_periods(self.term.timeline.history)) if turn.node in fault.nodes]
         for excuse in found:
             begun = (fault for fault in faults if fault.asked_us <= excuse.begun_us)
@@ -142,16 +186,19 @@ class Vacancy:
                 until_us = max(excuse.begun_us, fault.applied_us) if excuse.restarts else FOREVER
                 yield excuse._replace(excused=excuse.excused._replace(end_us=min(excuse.excused.end_us, until_us)))
 
-    def _waits(self) -> Iterator[Block]:
-        """Yields the waits for sessions that no node uses: of another client, or given up in an outage of ZooKeeper."""
+    @cached_property
+    def _waits(self) -> list[Block]:
+        """The waits for sessions that no node uses: of another client, or given up in an outage of ZooKeeper."""
         history = self.term.timeline.history
         awaited = {owned.session for owned in self._owners if owned.from_us < self.to_us}
         awaited |= {place.session for place in self._queued_elsewhere()}
+        waits: list[Block] = []
         for session in sorted(awaited if self.term.owned else nodes_of_sessions(history)):
-            yield from expiry_waits(history, session)
+            waits += expiry_waits(history, session)
         for owned in self._owners:
             if owned.node is None:
-                yield Block(owned.from_us, owned.to_us or FOREVER, "an owner that is no node")
+                waits.append(Block(owned.from_us, owned.to_us or FOREVER, "an owner that is no node"))
+        return waits
 
     def _excusable(self, turn: Turn) -> list[Block]:
         """A node's own crash excuses no other node. Nor does the old leader, until it is back in line."""
@@ -169,7 +216,7 @@ class Vacancy:
         """Whether a claimant that znodes put first in line has since lost its sessions, and another one takes over."""
         if self.term.owned or turn.certain or turn.node == self.successor or t_us <= self._released_us:
             return False
-        return turn.node in self._likely_claimants and not sessions_at(self.term.timeline.history, turn.node, t_us)
+        return turn.likely and not sessions_at(self.term.timeline.history, turn.node, t_us)
 
     def _interruptions(self, turn: Turn, blocks: Iterable[Block]) -> Iterator[Interruption]:
         for block in blocks:
@@ -196,6 +243,10 @@ class Vacancy:
                 delays[slow.cause] += alone.delay_us(max(from_us, turn.from_us), min(to_us, turn.to_us))
             longest |= delays
         return [Slowdown(from_us, to_us, delay_us, cause) for cause, delay_us in longest.items()]
+
+
+def _restarts(excuses: Iterable[Interruption]) -> list[Block]:
+    return [excuse.excused for excuse in excuses if excuse.restarts]
 
 
 def _standstills(found: Iterable[Interruption], from_us: int, to_us: int) -> Iterator[Slowdown]:

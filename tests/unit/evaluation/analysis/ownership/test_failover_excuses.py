@@ -75,9 +75,9 @@ COUNTED = {
     "three pauses": ([*paused(7, 9, 1), *paused(8, 10, 2), *paused(11, 12, 1)], 1, (9, 9, 10, 8)),
     "a slow link": (SLOW_LINK, 1, (10, 10, 12, 10)),
     "a cut that keeps the connection": (fault(8, 9, "partition:zookeeper", node=1), 1, (11, 11, 12, 11)),
-    "a reconnection": (cut(8, 1), 1, (9, 9, 12, 9)),
+    "a reconnection": (cut(8, 1), 1, (6, 6, 12, 6)),
     "a reconnection of the last": (cut(8, 2), 1, (12, 12, 12, 9)),
-    "a reconnection before the expiry": (cut(3, 1), 1, (12, 12, 12, 11)),
+    "a reconnection before the expiry": (cut(3, 1), 1, (12, 12, 12, 10)),
     "a reconnection after the limit": (cut(12, 1), 1, (10, 10, 12, 10)),
     "a short pause before a reconnection": ([*paused(9, 10, 1), *cut(12, 1)], 1, (9, 9, 12, 9)),
     "a longer pause can have caused it": ([*paused(9, 11, 1), *cut(12, 1)], 1, (7, 7, 12, 7)),
@@ -96,9 +96,14 @@ COUNTED = {
     "a reset needs no backoff": (
         [*applied_at(8, fault(7, 9, "reset:zookeeper", node=1)), granted(8, 1, "0xb")],
         1,
-        (10, 10, 12, 10),
+        (6, 6, 12, 6),
     ),
-    "a cut may need one": ([*fault(7, 9, "partition:zookeeper", node=1), granted(9, 1, "0xb")], 1, (7, 7, 12, 7)),
+    "a cut may need one": ([*fault(7, 9, "partition:zookeeper", node=1), granted(9, 1, "0xb")], 1, (5, 5, 12, 5)),
+    "a backoff lasts as long as the cut": (
+        [*fault(6, 7, "partition:zookeeper", node=1), granted(7, 1, "0xb")],
+        1,
+        (6, 6, 12, 6),
+    ),
     "a crash": ([exited(5, 1), expired(9, "0xb")], 2, (12, 12, 12, 12)),
     "faults without a node": (
         [*fault(7, 8, "kill", node=None), *fault(9, 10, "pause", node=None)],
@@ -168,6 +173,42 @@ def test_an_excused_failover_names_only_the_faults_that_excuse_it():
     result = evaluate(failover("queue", 1, [*paused(8, 9, 1), *paused(10, 11, 2)]), 11)
     assert result["seen"].endswith("to 14.000 s, excused by fault f8 (pause on node 1), 8.000 s to 9.000 s")
     assert result["obligations"]["waived"] == {"f8 (pause)": 1}
+
+
+def test_a_violation_names_only_the_faults_whose_delay_was_subtracted():
+    result = evaluate(failover("queue", 1, [*paused(8, 9, 1), *paused(10, 11, 2)]), 9)
+    subtracted = "11.000 s count, after subtracting 1.000 s for fault f8 (pause on node 1), 8.000 s to 9.000 s"
+    assert result["seen"].endswith(f"; {subtracted}; the limit is 9 s")
+    assert "subtracting" not in evaluate(failover("queue", 1, []), 9)["seen"]
+
+
+def test_the_example_in_the_docstring_of_vacancies():
+    line = [candidate(0.5 + node / 10, session, node) for node, session in enumerate(SESSIONS)]
+    faults = [*killed(2, 0), *killed(5, 1), *paused(10, 11, 2)]
+    run = run_of(granted(0.1, 2, "0xd"), *line, leads(0, 1.5), *faults, leads(2, 16))
+    assert evaluate(run, 5.99)["verdict"] == VIOLATED
+    assert evaluate(run, 6)["verdict"] == IDLE
+
+
+@pytest.mark.parametrize("kind", ["kill", "graceful_stop", "pause", "partition:zookeeper"])
+@pytest.mark.parametrize(("node", "down_s"), [(0, 2), (1, 1.7), (1, 7), (1, 11)])
+@pytest.mark.parametrize("queues", [False, True], ids=["race", "queue"])
+def test_a_downtime_before_the_turn_does_not_excuse_a_standby_that_never_stands(queues, node, down_s, kind):
+    """The node takes the lock in a new session at 13 s, and its fault is healed at 13.5 s. Node 2 does nothing."""
+    events = [granted(0.1, 2, "0xd"), leads(0, 1.5), granted(12.9, node, "0xc"), leads(node, 14)]
+    events += [*fault(down_s, 13.5, kind, node=node), expired(down_s + 4, SESSIONS[node])]
+    if kind in ("kill", "graceful_stop"):
+        events.append(exited(down_s, node))
+    else:
+        events.append(follows(node, 12.8))
+    if node != 0:
+        events += killed(2, 0)
+    if queues:
+        events += [candidate(1, "0xa", 0), candidate(13, "0xc", 1)]
+    else:
+        events += [OWNS, create(13, "0xc", LEADER)]
+    assert evaluate(run_of(*events), 11.4)["verdict"] == VIOLATED
+    assert evaluate(run_of(*events), 11.5)["verdict"] != VIOLATED
 
 
 def test_a_verdict_of_held_names_the_fault_too():
