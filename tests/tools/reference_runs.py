@@ -175,7 +175,9 @@ def write_scenario(seed: int, directory: Path) -> tuple[Scenario, Path]:
 
 
 def draw_scenario(seed: int) -> Scenario:
-    """Four of five seeds have faults inside a failover."""
+    """Of ten seeds, seven have faults inside a failover, and one has standbys that never stand."""
+    if seed % 10 == 3:
+        return draw_idle_standby_scenario(seed)
     if seed % 5:
         return draw_failover_scenario(seed)
     return replace(draw_general_scenario(seed // 5), seed=seed)
@@ -209,6 +211,22 @@ def draw_failover_scenario(seed: int) -> Scenario:
 
     limit_s = max(failover_s - 3, timeout_s + 1) if takeover_s == SLOW_S else timeout_s + takeover_s + 1.2
     cluster = {"session_timeout_ms": timeout_s * 1000, "zookeeper": 3 if set(names) & set(BETWEEN_SERVERS) else 1}
+    return Scenario(seed, design, None, cluster, faults, {"failover_within": limit_s})
+
+
+def draw_idle_standby_scenario(seed: int) -> Scenario:
+    """Only node 0 ever stands, and it is stopped for longer than the limit. A standby may get a short pause."""
+    draw = Random(seed)
+    timeout_s = 3
+    takeover_s = draw.choice((0, 1.5))
+    design = draw_failover_design(draw, "znode", takeover_s)
+    design |= {"standbys": "idle", "prepares": "as-owner", "claims": "yes"}
+    limit_s = timeout_s + takeover_s + 1.2
+    stop = draw_fault(draw, draw.choice(("kill", "graceful_stop")), "node:0")
+    faults = [stop | {"at_s": 0.7, "duration_s": limit_s + 3}]
+    if draw.random() < 0.5:
+        faults.append({"kind": "pause", "target": "node:1", "at_s": 4.5, "duration_s": 0.3})
+    cluster = {"session_timeout_ms": timeout_s * 1000, "zookeeper": 1}
     return Scenario(seed, design, None, cluster, faults, {"failover_within": limit_s})
 
 

@@ -33,6 +33,7 @@ REJOINS = os.environ["REJOINS"]
 TAKEOVER_S = float(os.environ.get("TAKEOVER_S", "0"))
 PREPARES = os.environ.get("PREPARES", "as-owner")
 JOINS = os.environ.get("JOINS", "at-once")
+STANDBYS = os.environ.get("STANDBYS", "stand")
 MEMBER_NAME = os.environ.get("MEMBER_NAME", "node")
 BUG = os.environ["BUG"]
 WORK = os.environ["WORK"]
@@ -178,6 +179,8 @@ class Candidate:
         in_background(self.stay_registered)
         if JOINS == "in-order":
             self.wait_for_turn()
+        if STANDBYS == "idle" and NODE != "0":
+            return
         set_up_session = None
         while not self.closed and not (BUG == "stands-once" and self.expired):
             with contextlib.suppress(KazooException):
@@ -195,6 +198,10 @@ class Candidate:
                 if HAD_LEADER.exists() and (RECIPE == "znode" or len(self.client.get_children(QUEUE)) >= int(NODE)):
                     joined.touch()
             time.sleep(STEP_S)
+        if STANDBYS == "idle" and NODE == "0":
+            # The node takes the znode before it is ready, and so before its fault counts as healed.
+            with contextlib.suppress(KazooException):
+                self.client.create(PATH, ephemeral=True, makepath=True)
         with self.role.mutex:
             print(json.dumps({"joined": True, "at_ns": time.monotonic_ns()}), flush=True)
 

@@ -22,7 +22,7 @@ from tests.tools.reference_work import NO_WORK, OVERLAP, Delay
 from tests.tools.service_truth import Result, evaluate_again, run_seed, summarize
 from tests.tools.tiers import exhaustive_except
 
-SEEDS = {24: None, 120: None, 980: None, 88445: None, 1050: "leaks-its-znode", 1030: "same-epoch"}
+SEEDS = {3: None, 24: None, 120: None, 980: None, 88445: None, 1050: "leaks-its-znode", 1030: "same-epoch"}
 """The bug of each tested seed. Their sessions last 3 s. Choose again if a new fault or switch changes the draw."""
 
 
@@ -45,6 +45,7 @@ def test_the_fixed_seeds_have_their_bugs_designs_and_faults():
     correct = [scenario for scenario in scenarios if not scenario.bug]
     assert any(scenario.limits and scenario.design["first_leader"] == "exits" for scenario in correct)
     assert any(scenario.design["claims"] == "no" for scenario in correct)
+    assert any(scenario.design.get("standbys") == "idle" for scenario in correct)
     assert any("steps_down_within" in scenario.limits for scenario in correct)
     assert any(scenario.takeover_s == SLOW_S and "pause" in scenario.fault_names[1:] for scenario in correct)
     for name in BETWEEN_SERVERS:
