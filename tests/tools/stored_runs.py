@@ -27,7 +27,17 @@ LEGACY = DATA / "schema-1-release-0.1.0"
 CURRENT = DATA / f"schema-{SCHEMA}"
 FORMAT = DATA / f"schema-{SCHEMA}.txt"
 RUNS = sorted(path.parent for path in DATA.glob("*/run.json"))
-RELEASED_SCHEMAS = {"0.1.0": 1, "0.2.0": 2, "0.3.0": 4, "0.4.0": 6, "0.5.0": 8, "0.6.0": 10, "0.7.0": 12, "0.8.0": 13}
+RELEASED_SCHEMAS = {
+    "0.1.0": 1,
+    "0.2.0": 2,
+    "0.3.0": 4,
+    "0.4.0": 6,
+    "0.5.0": 8,
+    "0.6.0": 10,
+    "0.7.0": 12,
+    "0.8.0": 13,
+    "0.9.0": 14,
+}
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
     "0.4.0": dict.fromkeys(("drain", "durable", "explore", "records"), "held")
@@ -45,13 +55,17 @@ RELEASED_VERDICTS = {
     | dict.fromkeys(("declined", "own-rules", "strict"), "violated"),
     "0.8.0": dict.fromkeys(("controlled", "plugins", "triggered"), "held")
     | dict.fromkeys(("accepted", "ranked", "strict"), "violated"),
+    "0.9.0": dict.fromkeys(("everywhere", "flagged.undone", "restarted"), "held")
+    | dict.fromkeys(("flagged", "sited", "tolerated"), "violated"),
 }
-"""The archive of a release has one complete run of each of these campaigns.
+"""The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
 The archives of 0.4.0 and 0.6.0 also have `election.py`, the program of their kazoo runs. That of 0.4.0 has a recording in
 `conformance`, and its `zombie` run has a shrunk campaign and a regression test. `smoke` of 0.6.0 has chosen plugins.
 That of 0.7.0 has `team_rules.py`, the plugin of `own-rules`, and that of 0.8.0 has `team_ranks.py`, the plugin of `ranked`.
-`controlled` ran on Kafka's brokers. `declined` and `accepted` have an `[[expected]]` entry.
+`controlled` ran on Kafka's brokers. `declined`, `accepted` and `tolerated` have an `[[expected]]` entry.
+That of 0.9.0 has `team_rules.py`, the plugin of `sited`, and `client.py`, the `command` workload of `restarted`. In both
+runs of `flagged`, `--selector` replaces the file's `all`: with `noop`, and in `flagged.undone` with the default selector.
 """
 
 _FREE_FORM = (

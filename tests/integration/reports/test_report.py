@@ -523,7 +523,8 @@ def test_stored_runs_of_every_schema_are_reported_alike(
     result = report(spark, tmp_path / "out", stored_runs.DATA, *released)
     assert result.remarks == ()
     expected = [("stored", "violated")] * len(stored_runs.RUNS)
-    expected += [pair for verdicts in stored_runs.RELEASED_VERDICTS.values() for pair in verdicts.items()]
+    for verdicts in stored_runs.RELEASED_VERDICTS.values():
+        expected += [(folder.partition(".")[0], verdict) for folder, verdict in verdicts.items()]
     assert sorted((run.campaign, run.verdict) for run in result.summary.runs) == sorted(expected)
     faults = spark.read.parquet(str(tmp_path / "out/tables/faults.parquet")).where("campaign = 'stored'").collect()
     assert {(row["kind"], row["mode"]) for row in faults} == {("kill", None), ("graceful_stop", None)}
@@ -594,7 +595,7 @@ def test_user_program_has_no_assignment(mixed_report: Report) -> None:
     assert "striped" in builtin.setup and "assignment" not in program.setup
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_separates_setups_by_kafka_release_and_compat(spark: SparkSession, tmp_path: Path) -> None:
     """An older run without `kafka_compat` belongs to the same setup as a run with an empty list."""
     facts: list[dict[str, Any]] = [

@@ -300,7 +300,13 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
 
 @pytest.mark.parametrize(
     ("version", "added", "stored"),
-    [exhaustive("0.5.0", 5, 12), exhaustive("0.6.0", 6, 13), exhaustive("0.7.0", 3, 9), ("0.8.0", 1, 8)],
+    [
+        exhaustive("0.5.0", 6, 13),
+        exhaustive("0.6.0", 7, 14),
+        exhaustive("0.7.0", 4, 10),
+        exhaustive("0.8.0", 2, 9),
+        ("0.9.0", 1, 8),
+    ],
 )
 @pytest.mark.fixed_times("it only reads stored runs")
 def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark, tmp_path, version, added, stored):
@@ -311,6 +317,7 @@ def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark,
     assert with_keys_of(expected, actual) == expected
 
     night = stored_runs.unpacked(version, tmp_path / "runs")
+    shutil.copytree(stored_runs.CURRENT, night / "current")  # a store may have all runs of its release
     merged = call(spark, store, night)
     assert (merged.added, merged.stored) == (added, stored)
 
