@@ -74,7 +74,7 @@ def run_job(job, workspace, artifacts):
             assert "does not provide the extra" not in done.stderr
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 @pytest.mark.jvm
 def test_every_shell_step_runs_as_written(tmp_path):
     for module in ("pip", "pyspark", "matplotlib", "toxiproxy"):

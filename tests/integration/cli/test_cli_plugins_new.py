@@ -12,10 +12,11 @@ import yaml
 
 from tests.tools.programs import run_kcontroller, run_pytest
 from tests.tools.projects import install
+from tests.tools.tiers import exhaustive
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("kind", ["selector", "strategy"])
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [exhaustive("selector"), "strategy"])
 def test_it_passes_as_generated(kind: str, tmp_path: Path) -> None:
     assert run_kcontroller("plugins", "new", "my-rule", "--kind", kind, cwd=tmp_path).returncode == 0
     project, site = tmp_path / "my-rule", tmp_path / "site"

@@ -270,7 +270,6 @@ def states(node: int) -> set[str]:
     return found
 
 
-@pytest.mark.exhaustive
 def test_pause_stops_forked_processes_in_a_container(kc_system: KSystems, image: str) -> None:
     command = ["-c", FORKING, "{zk}", "{id}", "{session_timeout_ms}"]
     system = kc_system(command, image=image, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=4000)
@@ -291,7 +290,6 @@ def test_pause_stops_forked_processes_in_a_container(kc_system: KSystems, image:
     system.check(owned_after_healing(LEADER), exists_after_healing("/my/members/*", count=2))
 
 
-@pytest.mark.exhaustive
 def test_container_fault_heals_after_the_container_was_replaced(kc_system: KSystems, image: str) -> None:
     command = ["/srv/elect.py", "{zk}", "{id}", "{session_timeout_ms}"]
     more: dict[str, Any] = {"nodes": 1, "ready": "znode:/my/members/{id}", "session_timeout_ms": 3000, "respawn": True}

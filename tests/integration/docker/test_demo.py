@@ -64,7 +64,6 @@ def test_environment_does_not_choose_the_backend(checkout, value, is_noted):
     assert ("make demo BACKEND=docker" in done.stderr) == is_noted
 
 
-@pytest.mark.exhaustive
 @pytest.mark.jvm
 @pytest.mark.timeout(900)
 def test_the_demo_ends_with_a_report(checkout, in_containers, image_with_toxiproxy):

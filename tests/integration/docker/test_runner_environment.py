@@ -165,7 +165,6 @@ def test_an_option_accepts_both_differences(incomplete):
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.exhaustive
 def test_a_mapped_name_comes_from_the_bases_index_and_no_password_stays(tmp_path, monkeypatch):
     wheel = write_wheel(tmp_path / "base/index/supplied", "supplied", {"supplied.py": ""})
     append(wheel.with_name("index.html"), f'<a href="{wheel.name}">wheel</a>')

@@ -110,7 +110,6 @@ def test_a_fixed_bug_keeps_its_title_and_names_its_branch(spark, project):
     assert [failure.title for failure in overview.failures if not failure.past] == [OWN_RULE]
 
 
-@pytest.mark.exhaustive
 def test_a_hidden_bug_is_not_called_fixed(spark, project):
     overview = report_until(spark, project, "hidden").overview
 

@@ -125,7 +125,7 @@ def kcontroller_leader_selectors():
 """
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_suggested_command_has_the_options_that_the_file_lacks(tmp_path: Path) -> None:
     """A selector with options has no command-line form, so it must stay in the file."""
 

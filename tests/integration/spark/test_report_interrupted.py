@@ -110,8 +110,8 @@ sys.exit(main())
 """
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.slow
+@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM)])
 def test_interrupt_during_spark_call_prints_one_line(number: signal.Signals, tmp_path: Path) -> None:
     os.mkfifo(fifo := tmp_path / "fifo")
     argv = [WAITING if word == PROGRAM else word for word in report_command(tmp_path)]
