@@ -8,14 +8,17 @@ from kcontroller_chaos.analysis.clients.applications import Application, applica
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
-from kcontroller_chaos.history.operations import CLIENT_PRODUCE, INVOKE, OK, PRODUCE, Operation
+from kcontroller_chaos.history.operations import CLIENT_CONSUME, CLIENT_PRODUCE, INVOKE, OK, PRODUCE, Operation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import WorkloadExited
 from pytest_kcontroller.model.workload_target import targets_of_copy
 
+_IN_FLIGHT_US = 100_000
+"""A step that is read this soon after an injection may describe work from before it."""
+
 
 def exited_consumer(history: History) -> str:
-    """Describes the first such consumer whose producers still ran. Empty if there is none."""
+    """Describes the first such consumer whose producers still ran, unless it had finished. Empty if there is none."""
     commands = applications(history)
     for exited in history.of(WorkloadExited):
         name = exited["workload"]
@@ -29,22 +32,67 @@ def exited_consumer(history: History) -> str:
         if has_other_copy and _has_later_record(sends, exited["t_us"]):
             continue  # the invariants show whether the other copies took over
 
+        if _has_finished(history, commands, exited, fault, sends):
+            continue
+
         producers = {send["workload"] for send in sends}
         producers.update(other for other, command in commands.items() if topics.intersection(command.outputs))
         # A producer that has finished may take longer to exit than the consumer of its last record.
         limit_us = exited["t_us"] + step_us(history)
         if any(_finished_us(history, commands, producer) > limit_us for producer in producers - {name}):
             what = f"copy {exited['copy']} of the consumer {name} exited by itself at {seconds(exited['t_us'])}"
-            return f"{what} while its producers still ran, during {fault}"
+            hint = "keep it running until SIGTERM, or let its producers exit when they have finished"
+            return f"{what} while its producers still ran, during {fault}; {hint}"
     return ""
 
 
 def _active_fault(history: History, exited: Event) -> FaultPeriod | None:
+    """Returns the fault that began last, among those that were active at the exit."""
     own = targets_of_copy(exited["workload"], exited["copy"])
-    for fault in all_fault_periods(history):
+    for fault in sorted(all_fault_periods(history), key=lambda period: -period.asked_us):
         if fault.asked_us <= exited["t_us"] <= fault.to_us and (not fault.on_workload or fault.target in own):
             return fault
     return None
+
+
+def _has_finished(
+    history: History,
+    commands: Mapping[str, Application],
+    exited: Event,
+    fault: FaultPeriod,
+    sends: Collection[Operation],
+) -> bool:
+    """Whether the copy worked during the fault, everything was processed, and nobody tried to send more."""
+    name = exited["workload"]
+    consumer = commands[name]
+    work = _work(history, name, consumer, sends)
+    own_us = [step["t_us"] for step in work if step["process"] % consumer.copies == exited["copy"]]
+    last_us = max(own_us, default=0)
+    if last_us <= fault.applied_us + _IN_FLIGHT_US:
+        return False
+
+    processed = {(step["topic"], step.get("value")) for step in work}
+    unprocessed = [send for send in sends if (send["topic"], send.get("value")) not in processed]
+    if any(send["type"] == OK or send["t_us"] > last_us for send in unprocessed):
+        return False
+    if not any(command.expect for command in commands.values()):
+        return True
+    from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+
+    return arrivals(history).lost == 0
+
+
+def _work(history: History, name: str, consumer: Application, sends: Collection[Operation]) -> list[Operation]:
+    """Returns a step for each processed record, at or before the time of its processing.
+
+    A relay need not print steps. If its output is complete, it processed each acknowledged record after its invoke.
+    """
+    steps = [step for step in history.operations() if step["workload"] == name]
+    work = [step for step in steps if step["f"] == CLIENT_CONSUME and step["type"] == OK]
+    if consumer.copies > 1:  # an invoke does not show which copy got the record
+        return work
+    relayed = {send["id"] for send in sends if send["type"] == OK and send["topic"] not in consumer.consumes}
+    return work + [send for send in sends if send["type"] == INVOKE and send["id"] in relayed]
 
 
 def _sends(history: History, topics: Collection[str]) -> list[Operation]:
