@@ -56,6 +56,8 @@ class WorkloadSpec:
     topics: tuple[str, ...]
     processes: int
     stop_s: float
+    stated_keys: tuple[str, ...] = field(default=(), repr=False, compare=False)
+    """The keys that the campaign file sets."""
 
     @property
     def parameters(self) -> dict[str, Any]:

@@ -144,7 +144,8 @@ def _workload_row(catalogue: Catalogue, section: Section, index: int, table: Row
         raise InvalidEntryError("workload", index, "kind", f"{kind!r} is not known", hint)
     if isinstance(kind, str) and kind in catalogue.workloads:
         arguments = {name: value for name, value in table.items() if name != "kind"}
-        return {"admin_action": None, "clients": catalogue.workloads[kind].workload(arguments)}
+        clients = catalogue.workloads[kind].workload(arguments)
+        return {"admin_action": None, "clients": clients, "stated_keys": tuple(arguments)}
     _reject_unknown_keys(section, index, table)
     row, parameters = _split(section, index, table, common)
     if row["kind"] == "none":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -43,7 +44,7 @@ def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue) -> tuple
             what = f"{workload.kind} would run {spec.processes:,} clients; the limit is {MAX_PROCESSES}"
             raise InvalidEntryError("workload", index, "kind", what, "use fewer partitions or fewer clients")
         _check_topics_stay(spec, rows["workload"])
-        specs.append(spec)
+        specs.append(replace(spec, stated_keys=row["stated_keys"]))
     return tuple(specs)
 
 

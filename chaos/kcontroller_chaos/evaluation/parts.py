@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from kcontroller_chaos.analysis.clients.exited_consumers import exited_consumer
+from kcontroller_chaos.analysis.clients.rejoining import aborted_while_rejoining
 from kcontroller_chaos.analysis.clients.write_availability import stuck_clients
-from kcontroller_chaos.analysis.faults import all_attempts
+from kcontroller_chaos.analysis.faults import all_attempts, workload_faults
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import OK, Plan, choice_shortfall, fault_shortfall, operation_shortfall
 from kcontroller_chaos.evaluation.documents import Operation, Part
@@ -29,7 +30,10 @@ def injected_part(
         part["of"] = len(set(planned))
 
     failures = history.of(RunFailed)
-    if failures and not _explained_read_failure(history, entries):
+    too_early = aborted_while_rejoining(history)
+    if too_early and all(fault.applied_us is not None or fault.status == SKIPPED for fault in faults):
+        part.update({"verdict": Outcome.UNKNOWN, "detail": too_early})
+    elif failures and not _explained_read_failure(history, entries):
         part.update({"verdict": Outcome.ENVIRONMENT, "detail": f"the cluster failed: {_error_line(failures[-1])}"})
     elif part["verdict"] == Outcome.ENVIRONMENT:
         violated = _violated(entries)
@@ -95,9 +99,14 @@ def invariants_part(
     return Part(verdict=verdict, count=exercised, of=len(entries), detail=detail)
 
 
-def healed_part(faults: Sequence[FaultRecord]) -> Part:
+def healed_part(history: History, faults: Sequence[FaultRecord]) -> Part:
     """Whether each applied fault was healed."""
-    return _fault_part(faults, _applied(faults), lambda fault: fault.healed_us, ("not-healed",))
+    part = _fault_part(faults, _applied(faults), lambda fault: fault.healed_us, ("not-healed",))
+    unhealed = {fault.id for fault in _applied(faults) if fault.healed_us is None and fault.status != SKIPPED}
+    on_workloads = {period.fault for period in workload_faults(history)}
+    if unhealed and unhealed <= on_workloads and aborted_while_rejoining(history):
+        part["verdict"] = Outcome.UNKNOWN
+    return part
 
 
 def _fault_part(

@@ -248,7 +248,7 @@ class Engine:
             noop=self._is_noop(action),
             if_possible=action.if_possible,
             wrapper=steps,
-            restart_s=steps.command.ready_s,
+            restart_s=steps.ready_s,
         )
         runner.announce()
         try:

@@ -48,9 +48,11 @@ class ExpectedMessages:
                 if await is_unwritten(self._cluster, topic, scaled(LEADER_S)):
                     self._empty_when_healed.add(topic)
 
-    async def wait(self, since_us: int, is_running: Callable[[], bool]) -> None:
+    async def wait(self, since_us: int, is_running: Callable[[], bool], catch_up_s: Mapping[str, float]) -> None:
         """Returns once nothing is missing, the clients have exited, or `catch_up_s` has passed since `since_us`."""
-        timeout_s = max(command.catch_up_s for command in self._commands.values() if command.expect or command.consumes)
+        timeout_s = max(
+            catch_up_s[name] for name, command in self._commands.items() if command.expect or command.consumes
+        )
         deadline_us = since_us + scaled(timeout_s) * 1e6
         while True:
             logs = {topic: await read_topic(self._cluster, topic) for topic in self._topics}

@@ -27,6 +27,7 @@ from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.evaluation.verdict import evaluate_run, noting_write_error
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.rundir import RunDirectory
+from kcontroller_chaos.runner.consumer_limits import overtime_s
 from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.runner.final_wait import awaited_in
 from kcontroller_chaos.runner.provenance import provenance
@@ -221,7 +222,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     directory = RunDirectory.create(options.out, text=campaign.text, **facts)
     schedule.save(directory.schedule)
     invariants = campaign.invariants
-    limit_s = scale_timeout(campaign.duration_s + campaign.overtime_s)
+    limit_s = scale_timeout(campaign.duration_s + overtime_s(campaign, schedule))
 
     async def work(run: Run) -> None:
         if DATA_LINKS in campaign.needs and not run.cluster.has(DATA_LINKS):  # an image or a command shows it only now

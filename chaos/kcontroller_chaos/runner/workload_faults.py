@@ -29,8 +29,9 @@ from pytest_kcontroller.runtime.ports import Clock
 class _OnCopies:
     """The steps of a fault on the running ones of these copies. Raises EnvironmentFailure if all have exited."""
 
-    def __init__(self, command: Command, copies: Sequence[Copy]) -> None:
+    def __init__(self, command: Command, copies: Sequence[Copy], ready_s: float) -> None:
         self.command = command
+        self.ready_s = ready_s
         self._clients = {copy: copy.client for copy in copies if copy.client is not None and copy.client.is_running}
         if not self._clients:
             raise EnvironmentFailure("the workload's process has already exited by itself")
@@ -59,6 +60,7 @@ class _Kill(_OnCopies):
         copies = [copy for copy, client in self._clients.items() if client.interrupted]
         for copy in copies:
             copy.ready.clear()
+            copy.ready_again_s = self.ready_s
             copy.restart.set()
         while any(copy.is_starting for copy in copies):
             await on.clock.sleep_us(POLL_US)
@@ -125,7 +127,7 @@ class WorkloadAdmission:
             raise EnvironmentFailure(f"{fault.kind} cannot target {target!r} in this campaign")
         command, copies = self._workloads.targets[target]
         await self._wait_until_free(action, copies)
-        steps = _STEPS[fault.kind](command, copies)
+        steps = _STEPS[fault.kind](command, copies, self._workloads.ready_again_s(copies[0]))
         self._holders.update(dict.fromkeys(copies, action))
         return steps
 

@@ -11,12 +11,14 @@ from typing import TYPE_CHECKING
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.history.operations import CATCH_UP, EXITED
+from kcontroller_chaos.runner.consumer_limits import is_consumer, limit_after_kills_s
 from kcontroller_chaos.runner.fault_runner import describe_exception
 from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
 from kcontroller_chaos.workloads.workload import Workload, recorded_keys
+from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
@@ -74,6 +76,7 @@ class WorkloadRunner:
         self._ids: list[str] = []
         """The workloads that this runner started. In a test, several runners share the recorder."""
         self._final: list[tuple[WorkloadSpec, Process]] = []
+        self._specs: dict[Copy, WorkloadSpec] = {}
         self.targets: dict[str, tuple[Command, list[Copy]]] = {}
         """The workload and the copies that each `workload:` target names."""
 
@@ -100,6 +103,7 @@ class WorkloadRunner:
                 process = self._process(spec, seed, number)
                 if isinstance(spec.workload, Command):
                     copy = self._add_copy(spec.workload, process)
+                    self._specs[copy] = spec
                     work = self._run_copy(spec, spec.workload, process, copy)
                 else:
                     work = _call(spec, "run", spec.workload.run, process)
@@ -129,13 +133,27 @@ class WorkloadRunner:
         for ready in self._ready:
             await ready.wait()
 
+    def ready_again_s(self, copy: Copy) -> float:
+        """Returns the time for a copy to meet `ready` again, if a fault ends its process now."""
+        return limit_after_kills_s(self._specs[copy], "ready_s", self._killed_members(planned=1))
+
+    def _catch_up_s(self) -> dict[str, float]:
+        kills = self._killed_members()
+        return {spec.id: limit_after_kills_s(spec, "catch_up_s", kills) for spec in self._specs.values()}
+
+    def _killed_members(self, planned: int = 0) -> int:
+        """Counts over all consumers, because they may share a group. Built-in brokers have no groups."""
+        if self._cluster.has(REPORTS):
+            return 0
+        return planned + sum(copy.restarts for copy, spec in self._specs.items() if is_consumer(spec))
+
     async def mark_healed(self) -> None:
         """Call it once the last fault has healed."""
         if self._expected is not None:
             await self._expected.find_empty_outputs()
 
     def _group(self, spec: WorkloadSpec) -> _Group:
-        return self._last if isinstance(spec.workload, Command) and spec.workload.catches_up else self._first
+        return self._last if is_consumer(spec) else self._first
 
     def _process(self, spec: WorkloadSpec, seed: int, number: int, *, final: bool = False) -> Process:
         return Process(
@@ -159,7 +177,7 @@ class WorkloadRunner:
             for task in catch_ups:
                 await wait_done(task)
             if self._expected is not None:
-                await self._expected.wait(since_us, self._last.is_running)
+                await self._expected.wait(since_us, self._last.is_running, self._catch_up_s())
             await self._stop(self._last)
 
     async def _stop(self, group: _Group) -> None:
@@ -185,7 +203,7 @@ class WorkloadRunner:
         consumer = self._consumers[name]
         recorder = self._recorder
         operation = recorder.invoke(name, 0, CATCH_UP, {})
-        deadline_us = self._clock.now_us() + round(scaled(consumer.catch_up_s) * 1e6)
+        deadline_us = self._clock.now_us() + round(scaled(self._catch_up_s()[name]) * 1e6)
         missing = {topic: recorder.acknowledged[topic] for topic in consumer.consumes}
         while True:
             missing = {topic: values - recorder.processed[name, topic] for topic, values in missing.items()}

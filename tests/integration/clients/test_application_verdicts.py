@@ -104,7 +104,7 @@ class Clients:
                 recorder.invoke("own", 0, CLIENT_CONSUME, {"topic": topic.name, "value": report.value.decode()}).ok()
         commands = {"own": Command(command="billing", expect=(entry,))}
         expected = ExpectedMessages(backend.run.cluster, backend.run.clock, recorder, commands)
-        backend.driver.call(expected.wait(0, is_running=lambda: False))
+        backend.driver.call(expected.wait(0, is_running=lambda: False, catch_up_s={"own": 0}))
         backend.driver.call(expected.store_logs())
         return violated_checks(evaluate(entry, list(steps), consumes=[topic.name for topic in consumed]))
 

@@ -32,6 +32,7 @@ class Application:
     expect: Sequence[Mapping[str, Any]] = ()
     has_ready: bool = False
     copies: int = 1
+    catch_up_s: float = 30
     processed: defaultdict[tuple[str, str | None], list[int]] = field(default_factory=lambda: defaultdict(list))
     """When it processed each topic and value."""
     catch_up: list[Operation] = field(default_factory=list)
@@ -89,5 +90,6 @@ def applications(history: History) -> dict[str, Application]:
                 arguments.get("expect", ()),
                 bool(arguments.get("ready")),
                 arguments.get("processes", 1),
+                arguments.get("catch_up_s", 30),
             )
     return commands

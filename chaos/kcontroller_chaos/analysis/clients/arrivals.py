@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
@@ -13,6 +13,7 @@ from kcontroller_chaos.analysis.clients.expectation import Expectation, as_bytes
 from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
 from kcontroller_chaos.analysis.clients.messages import Messages
+from kcontroller_chaos.analysis.clients.rejoining import stopped_while_rejoining
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stored_logs import load_logs
 from kcontroller_chaos.analysis.clients.topic import Topic
@@ -30,6 +31,7 @@ from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
     EXPECT,
+    INVOKE,
     OK,
     PRODUCE,
     TOPIC_READ,
@@ -63,6 +65,7 @@ class Arrivals:
         self._printed = defaultdict[str, list[object]](list)
         self._acknowledged = defaultdict[str, set[str]](set)
         self._processed = defaultdict[tuple[str, str], list[Mention]](list)
+        self._first_sent_us: dict[tuple[str, bytes | None], int] = {}
         self.findings: list[Finding] = []
         self.notes: list[str] = []
         self.empty_when_healed: set[str] = set()
@@ -71,6 +74,8 @@ class Arrivals:
         for step in history.operations():
             if step["type"] == OK:
                 self._add(step)
+            elif step["type"] == INVOKE and step["f"] in (PRODUCE, CLIENT_PRODUCE):
+                self._first_sent_us.setdefault((step["topic"], as_bytes(step.get("value"))), step["t_us"])
         entries = [Expectation(**keys) for application in self._applications.values() for keys in application.expect]
         self._entries_by_output = Counter(name for entry in entries for name in entry.outputs)
         for entry in entries:
@@ -126,10 +131,11 @@ class Arrivals:
                 topic.consumers = {}
                 yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {topic.name!r}")
 
+        unreached = self._unreached(entry, topics)
         checks = []
         for topic in route(topics):
             check = TopicCheck(topic, self._history)
-            yield from self._check_topic(entry, topic, check)
+            yield from self._check_topic(entry, topic, check, unreached)
             checks.append(check)
         if any(log.doubt for topic in topics for log in topic.logs.values()):
             return  # the findings say so, and the unread records may have keys
@@ -158,17 +164,47 @@ class Arrivals:
                 yield _doubt(NOTHING_LOST, f"the consumer {name} processed nothing, and {self._missing_feature}")
         topic.consumers = {name: reports for name, reports in topic.consumers.items() if name in working}
 
-    def _check_topic(self, entry: Expectation, topic: Topic, check: TopicCheck) -> Iterator[Finding]:
+    def _check_topic(
+        self, entry: Expectation, topic: Topic, check: TopicCheck, unreached: Mapping[Hashable, str]
+    ) -> Iterator[Finding]:
         optional = {NO_DUPLICATES: entry.no_duplicates, IN_ORDER: entry.in_order, FINAL_VALUES: entry.final_values}
         requested = [NOTHING_LOST, NOTHING_UNEXPECTED, *(name for name in optional if optional[name])]
         excuses = self._excuses(entry, topic) if entry.source else {}
+        if unreached:
+            excuses[FINAL_VALUES] = next(iter(unreached.values()))
+        rejoining = {name: stopped_while_rejoining(self._history, name) for name in topic.consumers}
         for finding in check.findings():
             if finding.check in requested:
-                excuse = excuses.get(finding.check)
+                excuse = unreached.get(finding.absent) or rejoining.get(finding.behind) or excuses.get(finding.check)
                 if finding.kind == DECLARED and not finding.is_doubt:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
         self.notes += check.omissions(requested)
+
+    def _unreached(self, entry: Expectation, topics: list[Topic]) -> dict[Hashable, str]:
+        """Returns the missing messages that a killed writer may deliver once it has rejoined its group, with the reason.
+
+        A message is lost all the same if a later one of its source partition has arrived.
+        """
+        writers = [name for name, writer in self._applications.items() if entry.topic in writer.outputs]
+        if not any(stopped_while_rejoining(self._history, name) for name in writers):
+            return {}
+        arrived = {message.identity for topic in topics for message in Messages(topic).all if message.copies}
+        inputs = entry.inputs(self._logs)
+        reached: dict[int, int] = {}
+        worked_us = 0
+        for identity, record in inputs.items():
+            if identity in arrived:
+                reached[record.partition] = record.offset
+                worked_us = max(worked_us, self._first_sent_us.get((entry.source, record.value), 0))
+        passed = {identity for identity, record in inputs.items() if record.offset < reached.get(record.partition, 0)}
+        settled = arrived | passed
+
+        for name in writers:
+            why = stopped_while_rejoining(self._history, name, worked_us if len(writers) == 1 else 0)
+            if why:
+                return {identity: why for identity in topics[0].expected or () if identity not in settled}
+        return {}
 
     def _consumers(self, topic: str) -> dict[str, list[Mention]]:
         names = [name for name, application in self._applications.items() if topic in application.consumes]

@@ -10,8 +10,9 @@ from kcontroller_chaos.analysis.clients.entries import (
 )
 from kcontroller_chaos.analysis.clients.ledger import Ledger
 from kcontroller_chaos.analysis.clients.progress import Progress, Skip
+from kcontroller_chaos.analysis.clients.rejoining import stopped_while_rejoining
 from kcontroller_chaos.analysis.clients.tally import Tally
-from kcontroller_chaos.analysis.health.model import step_us
+from kcontroller_chaos.analysis.health.model import STEP_US, step_us
 from kcontroller_chaos.history.operations import EXITED, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -102,6 +103,8 @@ class Consumers:
                 behind.append(f"{value!r} at offset {offset}")
         if behind and not application.processed and (why := missing_feature(self._history)):
             self.tally.doubt(f"the consumer {name} processed nothing, and {why}")
+        elif behind and (why := stopped_while_rejoining(self._history, name)):
+            self.tally.doubt(f"the consumer {name} lacks {abridge(behind, limit=1)} in {tp}; {why}")
         elif behind:
             end = "it exited" if ended.get("error") == EXITED else "its `catch_up_s` had passed"
             self.tally.doubt(
@@ -111,5 +114,8 @@ class Consumers:
     def _is_final(self, skip: Skip, application: Application) -> bool:
         """A consumer with several threads may finish a record after later ones, so it gets time for that."""
         began, ended = application.catch_up
-        wait_us = max(self._step_us, (ended["t_us"] - began["t_us"]) // 2)
+        scale = self._step_us / STEP_US
+        limit_us = round(application.catch_up_s * scale * 1e6)  # the wait is longer after a kill
+        waited_us = min(ended["t_us"] - began["t_us"], limit_us)
+        wait_us = max(self._step_us, waited_us // 2)
         return ended.get("error") == EXITED or skip.to_us + wait_us <= ended["t_us"]

@@ -49,6 +49,10 @@ class Finding(NamedTuple):
     kind: str
     text: str
     is_doubt: bool = False
+    absent: Hashable = None
+    """The identity of the expected message that did not arrive, if that is the finding."""
+    behind: str = ""
+    """The consumer that has not reached a record, if that is the finding."""
 
 
 def format_data(value: object, limit: int = MAX_VALUE_CHARS) -> str:
@@ -320,7 +324,7 @@ class TopicCheck:
                 findings = self._check_acknowledged(sent, message.identity, is_delivered=message in self._delivered)
                 yield from self._with_identity_error(findings, [sent])
             if not message.sends:
-                yield self._not_arrived(message)
+                yield self._not_arrived(message)._replace(absent=message.identity)
 
     def _check_acknowledged(self, sent: Sent, identity: Hashable, *, is_delivered: bool) -> Iterator[Finding]:
         what = f"{_describe(sent.value, identity)} was acknowledged {self._place(sent)} by {seconds(sent.t_us)}"
@@ -485,7 +489,7 @@ class TopicCheck:
             else:
                 faults = self._during(min((sent.sent_us for sent in message.sends), default=0), FOREVER)
                 why = f"it has not got that far, {faults}; if it is only slow, increase `catch_up_s`"
-                yield Finding(NOTHING_LOST, f"not reached by {name!r}", f"{what}: {why}")
+                yield Finding(NOTHING_LOST, f"not reached by {name!r}", f"{what}: {why}", behind=name)
         if self._topic.identity is not None and name not in self._topic.expected_by:
             yield from self._unread(NOTHING_LOST)
 

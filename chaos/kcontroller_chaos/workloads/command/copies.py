@@ -18,6 +18,10 @@ class Copy:
     """The latest process."""
     restart: asyncio.Event = field(default_factory=asyncio.Event)
     """Set by the healing of the fault that ended the process."""
+    restarts: int = 0
+    """How many of its processes faults have ended."""
+    ready_again_s: float | None = None
+    """The time for the next process to meet `ready`, if it is not the workload's `ready_s`."""
     finished: bool = False
     """Whether the workload's task has ended, so that no process follows."""
 

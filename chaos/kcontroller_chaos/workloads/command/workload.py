@@ -156,6 +156,7 @@ class Command(Workload):
             steps += client.steps
             if not client.interrupted:
                 break
+            copy.restarts += 1
             await copy.restart.wait()
             copy.restart.clear()
         if not steps and not self.consumes and not self.expect:  # a member of a group may get no partition
@@ -168,7 +169,7 @@ class Command(Workload):
             printed = [entry["topic"] for entry in self.expect if "source" not in entry and "messages" not in entry]
             parser = replace(parser, declares=printed)
         pairing = self._pairing(on, parser, final=False)
-        readiness = self._readiness(on, launch)
+        readiness = self._readiness(on, launch, copy.ready_again_s or self.ready_s)
         status = 0
         async with running(launch, on.clock, parser) as client, Nursery() as tasks:
 
@@ -194,13 +195,13 @@ class Command(Workload):
             await readiness.check_after_exit()
         return client
 
-    def _readiness(self, on: Process, launch: Launch) -> ClientReadiness | None:
+    def _readiness(self, on: Process, launch: Launch, ready_s: float) -> ClientReadiness | None:
         if not self.ready:
             return None
         ready = parse_client_ready(self.ready)
         words = split_command(ready.argument, key="ready") if ready.kind == "command" else [ready.argument]
         arguments = [substitute(word, _values(on, launch.work)) for word in words]
-        return ClientReadiness(launch, ready.kind, arguments, self.ready_s, on._ready)
+        return ClientReadiness(launch, ready.kind, arguments, ready_s, on._ready)
 
     async def final_read(self, on: Process) -> None:
         """Retries `final_command` until it succeeds. Records only that attempt, since a partial read looks like a loss."""
