@@ -55,7 +55,9 @@ OTHER_MEANINGS = {
             "invariants/_duties/clients",
             "invariants/_duties/facts",
             "analysis/clients/availability",
+            "analysis/clients/exited_consumers",
             "analysis/clients/ledger",
+            "analysis/clients/rejoining",
             "analysis/clients/writes",
             "workloads/process",
         )
