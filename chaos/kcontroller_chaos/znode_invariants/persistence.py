@@ -253,15 +253,22 @@ def _replacements(
             options += [(old, new) for new in own if _succeeds(new, old, disruptions)]
 
     # In order of creation, each new znode goes to its own directory if that still lacks one.
-    replaced: dict[tuple[str, str, int], str] = {}
+    replaced: dict[tuple[str, str], str] = {}
+    used_slots: set[tuple[str, str, int]] = set()
     older_siblings = _count_older_siblings(matching)
     lost_per_directory = Counter((old.session, old.lock) for old in lost)
     options.sort(key=lambda pair: (pair[1].from_zxid, pair[0].lock != pair[1].lock))
     for old, new in options:
-        # Only the znodes beyond those that their directory lost can stand for another directory's.
-        is_surplus = older_siblings[new] >= lost_per_directory[old.session, new.lock]
-        slot = (new.session, new.lock, older_siblings[new] if is_surplus else 0)
-        if old not in result and replaced.setdefault(slot, old.lock) == old.lock:
+        if old in result:
+            continue
+        directory = replaced.setdefault((new.session, new.lock), old.lock)
+        # Each znode beyond the number that this directory lost can replace one znode of another directory.
+        is_surplus = older_siblings[new] >= max(1, lost_per_directory[old.session, directory])
+        slot = (new.session, new.lock, older_siblings[new])
+        if directory == old.lock:
+            result[old] = new
+        elif is_surplus and slot not in used_slots:
+            used_slots.add(slot)
             result[old] = new
     return result
 

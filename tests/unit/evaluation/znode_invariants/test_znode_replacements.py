@@ -107,6 +107,9 @@ def test_successive_candidates_in_one_directory_count_as_one(joined, verdict):
         ("abc", "aa", VIOLATED),
         ("aab", "aa", VIOLATED),
         ("aab", "aaa", HELD),
+        ("aab", "cc", VIOLATED),
+        ("abb", "cc", VIOLATED),
+        ("abb", "ccc", HELD),
     ],
 )
 def test_candidates_that_exist_together_count_separately(lost, joined, verdict):
