@@ -84,8 +84,8 @@ def _blocking_kill(history: History, name: str, t_us: int) -> FaultPeriod | None
 
 
 def _is_kill(fault: FaultPeriod) -> bool:
-    """A `graceful_stop` counts too if the process did not shut down cleanly."""
-    return any((fault.evidence or {}).get("statuses", ()))
+    """A `graceful_stop` counts too, because a process can exit with status 0 without leaving its group."""
+    return bool((fault.evidence or {}).get("statuses"))
 
 
 def _exited_us(kill: FaultPeriod) -> int:

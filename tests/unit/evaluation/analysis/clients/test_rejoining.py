@@ -70,7 +70,10 @@ BORDERS = {
     "no kill": ({}, {"events": []}),
     "pause": ({}, {"events": fault(10, "pause")}),
     "target": ({"events": fault(10, target="workload:own/0")}, {"events": fault(10, target="workload:other")}),
-    "stop": ({"events": fault(10, "graceful_stop", status=-15)}, {"events": fault(10, "graceful_stop", status=0)}),
+    "stop": (
+        {"events": fault(10, "graceful_stop", status=0), "end_s": 59},
+        {"events": fault(10, "graceful_stop", status=0), "end_s": 60},
+    ),
     "built-in brokers": ({}, {"events": [engine("node.started", t_us=0, node=0, pid=1), *KILL]}),
     "killed while joining": (
         {"events": KILL + fault(20), "end_s": 104},
