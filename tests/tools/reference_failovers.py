@@ -65,18 +65,18 @@ def node_of(member: str) -> int:
 
 
 def measure_own_delay(
-    records: list[Record], faults: list[Fault], stalls: list[Fault], *, successor_is_visible: bool
+    records: list[Record], faults: list[Fault], stalls: list[Fault], *, successor_is_visible: bool, races: bool = False
 ) -> Delay:
     """`successor_is_visible` is whether a node already owns the leader's path while it prepares.
 
-    `stalls` are those of the machine, which may count or not.
+    `stalls` are those of the machine, which may count or not. If the design `races`, no standby has to wait for another.
     """
     without_work = find_gaps(list(replay(records, faults + stalls)), lambda record: bool(record.term))
     without_connected_work = find_gaps(
         list(replay(records, faults)), lambda record: bool(record.term) and record.connected
     )
     least_s = max((measure_undisturbed(gap, successor_is_visible) for gap in without_work), default=0)
-    most_s = max(map(measure_one_attempt, without_connected_work), default=0)
+    most_s = max((measure_one_attempt(gap, races) for gap in without_connected_work), default=0)
     return Delay(max(least_s - RESOLUTION_S, 0), most_s + RESOLUTION_S)
 
 
@@ -94,7 +94,7 @@ def find_gaps(moments: list[Moment], leads: Callable[[Record], bool]) -> list[li
     return [moments[start:end] for start, end in itertools.pairwise((*starts, len(moments)))]
 
 
-def measure_one_attempt(gap: list[Moment]) -> float:
+def measure_one_attempt(gap: list[Moment], races: bool) -> float:
     """Returns how long the failover took without the repetitions and standstills that further faults caused.
 
     That is the wait for one session, one preparation, and any time in which healthy nodes did nothing. A limit must cover
@@ -104,6 +104,7 @@ def measure_one_attempt(gap: list[Moment]) -> float:
     start_s = min([leader.contact_s, *(fault.from_s for fault in gap[0].faults if fault.node == leader.node)])
     waited_s = leader.time_s - start_s
     idle_s = 0.0
+    enough = any if races else all
     prepared_s: Counter[float | None] = Counter()
     for moment in gap:
         if leader.member in moment.members:
@@ -112,7 +113,7 @@ def measure_one_attempt(gap: list[Moment]) -> float:
             for record in moment.preparing:
                 if moment.runs(record.node) or not moment.has_fault(record.node):
                     prepared_s[record.next_since_s] += moment.length_s
-        elif moment.members and all(map(moment.is_healthy, moment.members)):
+        elif moment.members and enough(map(moment.is_healthy, moment.members)):
             idle_s += moment.length_s
     return max(waited_s, measure_expiry_wait(gap)) + max(prepared_s.values(), default=0) + idle_s
 

@@ -157,7 +157,8 @@ def compare(directory: Path, verdict: str) -> Result:
     work = [record for record in work if record.time_s < end_s]
     faults = list(read_faults(verdicts, start_s))
     stalls = list(read_stalls(history, start_s))
-    delay = measure_own_delay(work, faults, stalls, successor_is_visible=scenario.successor_is_visible)
+    races = scenario.design.get("standbys") == "idle"
+    delay = measure_own_delay(work, faults, stalls, successor_is_visible=scenario.successor_is_visible, races=races)
     return replace(result, delays={FAILOVER: delay}, wrong_limits=tuple(try_limits(history, delay)))
 
 
