@@ -158,6 +158,10 @@ class WaitTimeoutError(EnvironmentFailure, TimeoutError):
         super().__init__(f"condition not met within {timeout_s:g} s: {what}: {seen}", hint=hint)
 
 
+class SessionEndedError(EnvironmentFailure):
+    """A ZooKeeper session cannot be closed, because it has already ended."""
+
+
 class WorkloadError(EnvironmentFailure):
     """A method of a workload failed."""
 

@@ -187,14 +187,14 @@ class Tree:
             controller_owner=hex(self.controller_owner) if self.controller_owner else None,
             epoch=self.epoch,
             brokers=sorted(self.brokers),
-            partitions=[_partition_fields(tp, info) for tp, info in sorted(self.partitions.items())],
+            partitions=[partition_fields(tp, info) for tp, info in sorted(self.partitions.items())],
             deleting=list(self.deleting),
             electing=[str(tp) for tp in self.electing],
             requested={str(tp): list(target) for tp, target in sorted(self.requested.items())},
         )
 
 
-def _partition_fields(tp: TopicPartition, info: PartitionInfo) -> dict[str, object]:
+def partition_fields(tp: TopicPartition, info: PartitionInfo) -> dict[str, object]:
     state = info.state
     return {
         "topic": tp.topic,

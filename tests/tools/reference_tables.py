@@ -54,7 +54,8 @@ FAULT_GROUPS = {
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("3-reference/fixtures", "inspect"): [
         (KCluster, "", "controller controller_epoch nodes controllers racks"),
-        (KCluster, "", "leader describe bootstrap_servers zk zookeeper session_timeout_ms"),
+        (KCluster, "", "leader describe describe_partition broker_metadata"),
+        (KCluster, "", "bootstrap_servers zk zookeeper session_timeout_ms"),
         (KCluster, "", "metrics history directory"),
         (Net, "net.", "cut_off is_whole is_cut is_slow"),
     ],
@@ -69,7 +70,7 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
         (KCluster, "", "restore"),
     ],
     ("3-reference/fixtures", "wait"): [
-        (KCluster, "", "wait_for_controller wait_until_online wait_until_known wait_until_converged"),
+        (KCluster, "", "wait_for_controller wait_for_partition wait_until_online wait_until_known wait_until_converged"),
         (KCluster, "", "wait_until sleep check"),
     ],
     ("3-reference/fixtures", "chaos"): [
@@ -175,7 +176,7 @@ def _parameters(member: object) -> str:
         return ""
     _, *parameters = inspect.signature(member).parameters.values()
     text = str(inspect.Signature([parameter.replace(annotation=parameter.empty) for parameter in parameters]))
-    return re.sub(r"\.0\b", "", text).replace("'", '"')
+    return re.sub(r"\.0\b", "", text).replace("'", '"').replace("=Ellipsis", "=...")
 
 
 def _option(flags: str, separator: str, values: Sequence[str], help: str, default: str = "") -> tuple[str, str, str]:

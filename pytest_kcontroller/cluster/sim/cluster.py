@@ -17,7 +17,7 @@ from pytest_kcontroller.cluster.usage_errors import (
     already_running,
     session_to_close,
 )
-from pytest_kcontroller.errors import EnvironmentFailure, StartError
+from pytest_kcontroller.errors import EnvironmentFailure, SessionEndedError, StartError
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.plugin.manager import Plugins
@@ -220,7 +220,7 @@ class SimCluster(BaseCluster):
         try:
             self._world.zookeeper.expire(session.session_id)
         except KeyError:
-            raise EnvironmentFailure(f"the session of node {node} has already ended") from None
+            raise SessionEndedError(f"the session of node {node} has already ended") from None
         return session.session_id
 
     def _exited(self, node: int, status: int) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 from kazoo.protocol.serialization import CloseInstance, Connect, int_int_struct
 
-from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.errors import EnvironmentFailure, SessionEndedError
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access, connect_request, frame, read_frame
 from pytest_kcontroller.infra.zookeeper.server import find_serving
 from pytest_kcontroller.model.cluster import Address
@@ -54,7 +54,7 @@ async def close_session(
                     server = await find_serving([server, *others], access=access)
                     continue
                 if not resumed and not retried:
-                    raise EnvironmentFailure("the session had already ended", where=where)
+                    raise SessionEndedError("the session had already ended", where=where)
                 return
     except TimeoutError:
         raise EnvironmentFailure(f"could not close the session within {timeout_s:g} s", where=where) from None
