@@ -26,7 +26,7 @@ import pytest
 @pytest.mark.kcontroller(nodes=3, selectors={{"offline": "my-rule"}})
 def test_failover(kcluster):
     kcluster.create_topic("orders", assignment={{0: (0, 1, 2)}})
-    kcluster.kill(0)
+    kcluster.kill(0, end_session=True)
     kcluster.wait_until(lambda: kcluster.leader("orders") in (1, 2))
     assert kcluster.leader("orders") == {successor}
 """

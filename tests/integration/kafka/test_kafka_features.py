@@ -72,7 +72,7 @@ def test_features(kcluster):
 
     asyncio.run(create_during_the_wait())
     kcluster.wait_until_converged()
-    kcluster.kill(coordinator_of(kcluster, "billing"))
+    kcluster.kill(coordinator_of(kcluster, "billing"), end_session=True)
     kcluster.wait_for_group("billing", ["orders", "prices"], timeout_s=60)  # the coordinator moves; "prices" is empty
     kcluster.wait_until_converged()
 

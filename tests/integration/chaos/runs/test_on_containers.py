@@ -52,7 +52,7 @@ def test_fixtures_run_on_a_container(pytester: pytest.Pytester, options: list[st
         def test_failover(kcluster):
             kcluster.create_topic("orders", partitions=3, replication_factor=3)
             old = kcluster.controller
-            kcluster.kill(old)
+            kcluster.kill(old, end_session=True)
             assert kcluster.wait_for_controller(other_than=old) != old
             kcluster.restart(old)
             kcluster.wait_until_converged()
