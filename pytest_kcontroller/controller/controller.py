@@ -267,6 +267,7 @@ class Controller:
             self.put,
             self._config,
             log_ends,
+            self._metrics.count_unclean_election,
             self._controllers,
             self._default_strategy,
         )

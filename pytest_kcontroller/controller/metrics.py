@@ -16,6 +16,25 @@ from pytest_kcontroller.controller.transitions import ReplicaState
 from pytest_kcontroller.model.cluster import TopicPartition
 
 QUEUE_TIME = "EventQueueTimeMs"
+TIMERS = (
+    QUEUE_TIME,
+    "AutoLeaderBalanceRateAndTimeMs",
+    "ControlledShutdownRateAndTimeMs",
+    "ControllerChangeRateAndTimeMs",
+    "IsrChangeRateAndTimeMs",
+    "LeaderAndIsrResponseReceivedRateAndTimeMs",
+    "LeaderElectionRateAndTimeMs",
+    "ListPartitionReassignmentRateAndTimeMs",
+    "LogDirChangeRateAndTimeMs",
+    "ManualLeaderBalanceRateAndTimeMs",
+    "PartitionReassignmentRateAndTimeMs",
+    "TopicChangeRateAndTimeMs",
+    "TopicDeletionRateAndTimeMs",
+    "TopicUncleanLeaderElectionEnableRateAndTimeMs",
+    "UncleanLeaderElectionEnableRateAndTimeMs",
+    "UpdateMetadataResponseReceivedRateAndTimeMs",
+)
+"""As in Kafka, these exist before their first event."""
 
 
 @dataclass(slots=True)
@@ -37,9 +56,14 @@ class Timer:
 
 @dataclass(slots=True)
 class Metrics:
-    """The controller's timing metrics, accumulated since the node's process started."""
+    """The controller's timers and counters, accumulated since the node's process started."""
 
-    timers: dict[str, Timer] = field(default_factory=lambda: {QUEUE_TIME: Timer()})
+    timers: dict[str, Timer] = field(default_factory=lambda: {name: Timer() for name in TIMERS})
+    unclean_elections: int = 0
+
+    def count_unclean_election(self) -> None:
+        """Counts a partition that got a leader from outside its ISR."""
+        self.unclean_elections += 1
 
     def waited(self, us: int) -> None:
         """Adds the time that an event spent in the queue."""
@@ -55,7 +79,12 @@ class Metrics:
     def to_json(self, context: Context | None, queue_size: int) -> dict[str, object]:
         """Returns all metrics by name. Without a `context` (not the active controller) the gauges are 0, as in Kafka."""
         timers = {name: timer.to_json() for name, timer in sorted(self.timers.items())}
-        return {**_gauges(context), "EventQueueSize": queue_size, **timers}
+        return {
+            **_gauges(context),
+            "EventQueueSize": queue_size,
+            "UncleanLeaderElectionsPerSec": self.unclean_elections,
+            **timers,
+        }
 
 
 def _gauges(context: Context | None) -> dict[str, int]:

@@ -42,6 +42,7 @@ class Term:
         put: Callable[[Event], None],
         config: Mapping[str, Any],
         log_ends: LogEndReader,
+        on_unclean_election: Callable[[], None],
         controllers: Collection[int] = (),
         default_strategy: AssignmentStrategy | None = None,
     ) -> None:
@@ -63,7 +64,16 @@ class Term:
         unclean = UNCLEAN_LEADER_ELECTION.of(config)
         self.configs = configs = Configs(store, node, skipped, unclean=unclean)
         self.partitions = PartitionMachine(
-            context, self.states, elections, self.requests, configs, state_change_log, runtime.record, skipped, log_ends
+            context,
+            self.states,
+            elections,
+            self.requests,
+            configs,
+            state_change_log,
+            runtime.record,
+            skipped,
+            log_ends,
+            on_unclean_election,
         )
         self.replicas = ReplicaMachine(context, self.states, self.requests, state_change_log)
 

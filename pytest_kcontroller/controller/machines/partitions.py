@@ -6,7 +6,7 @@ initializeLeaderAndIsrForPartition, and `_elect` is electLeaderForPartition.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from dataclasses import replace
 
@@ -45,6 +45,7 @@ class PartitionMachine:
         record: Record,
         skipped: Skipped,
         log_ends: LogEndReader,
+        on_unclean_election: Callable[[], None],
     ) -> None:
         self._context = context
         self._states = states
@@ -54,6 +55,7 @@ class PartitionMachine:
         self._state_change_log = state_change_log
         self._record = record
         self._skipped, self._log_ends = skipped, log_ends
+        self._on_unclean_election = on_unclean_election
         self._elected: dict[TopicPartition, None] = {}
 
     def take_elected(self) -> list[TopicPartition]:
@@ -205,9 +207,11 @@ class PartitionMachine:
         unelected: Failures = {}
         declined: States = {}
         initial: States = {}
+        replaced: States = {}
         rewrite = self._states.rewrite(tps)
         while states := await rewrite.states():
             initial = initial or states
+            replaced |= states
             unclean, unreadable = await self._unclean(states, to)
             cluster = await self._batch_cluster(states, to.election)
             ends = await self._read_log_ends(states, to.election, unclean)
@@ -243,6 +247,8 @@ class PartitionMachine:
             self._on_elected(dict(written), to.election.value)
             for tp, state in written:
                 batch.leader_and_isr(recipients[tp], tp, state, is_new=False)
+                if state.leader not in replaced[tp].isr:
+                    self._on_unclean_election()
         failures = unelected | changed.failed
         if to.election is ElectionReason.OFFLINE:
             # Only the last attempt counts: the selector may have declined a stale state and accepted the reread one.
