@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self, cast
 
@@ -13,16 +12,14 @@ from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.injection import format_ids
 from pytest_kcontroller.cluster.admin.reassignments import (
-    check_reassignment_response,
+    check_target,
     original_replicas,
     partitions_of,
     replica_list_error,
-    request_of,
-    request_reassignment,
+    submit_reassignment,
 )
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
-from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import HistoryEvent
 
 MAX_REPLICAS = 3
@@ -65,14 +62,9 @@ class Reassign(_PartitionAction):
     replicas: tuple[int, ...] = parameter(help="node ids of the new replicas, preferred leader first")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        if (why := replica_list_error(self.replicas, cluster.nodes)) is not None:
-            raise UsageError(f"replicas of {self.topic!r}: {why}", hint="list distinct node ids")
+        check_target(self.topic, self.replicas, cluster.nodes)
         targets = dict.fromkeys(partitions_of(await cluster.tree(), self.topic, self._number), self.replicas)
-        if self.by_request:
-            check_reassignment_response(await cluster.send_to_controller(request_of(targets)))
-        else:
-            what = f"a reassignment of {self.topic!r} was requested"
-            await cluster.write(what, partial(request_reassignment, targets=targets))
+        await submit_reassignment(cluster, self.topic, targets, by_request=self.by_request)
         return ()
 
     def pending_reason(self, tree: Tree) -> str | None:
@@ -117,11 +109,7 @@ class CancelReassignment(_PartitionAction):
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         tree = await cluster.tree()
         targets = original_replicas(tree, partitions_of(tree, self.topic, self._number))
-        if self.by_request:
-            check_reassignment_response(await cluster.send_to_controller(request_of(dict.fromkeys(targets))))
-        else:
-            what = f"a reassignment of {self.topic!r} was cancelled"
-            await cluster.write(what, partial(request_reassignment, targets=targets))
+        await submit_reassignment(cluster, self.topic, targets, by_request=self.by_request, cancels=True)
         return ()
 
     def pending_reason(self, tree: Tree) -> str | None:

@@ -6,8 +6,10 @@ sends an AlterPartitionReassignments request.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
+from functools import partial
 
+from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
@@ -58,17 +60,44 @@ def replica_list_error(replicas: Sequence[int], nodes: Sequence[int]) -> str | N
     return f"there is no node {unknown_ids[0]!r}" if unknown_ids else None
 
 
-def original_replicas(tree: Tree, tps: Sequence[TopicPartition]) -> dict[TopicPartition, tuple[int, ...]]:
+def check_target(topic: str, replicas: Sequence[int], nodes: Sequence[int]) -> None:
+    """Raises UsageError if `replicas` is not a valid replica list."""
+    if (why := replica_list_error(replicas, nodes)) is not None:
+        raise UsageError(f"replicas of {topic!r}: {why}", hint="list distinct node ids")
+
+
+def original_replicas(
+    tree: Tree, tps: Sequence[TopicPartition], *, requested: Container[TopicPartition] = ()
+) -> dict[TopicPartition, tuple[int, ...]]:
     """Returns the original replicas of the partitions that are being reassigned. Reassigning to those cancels the move.
 
-    Raises UsageError if none of the partitions is being reassigned.
+    Those in `requested` count even if their move has not started. Raises UsageError if there is no move.
     """
     found = {tp: tree.partitions[tp].assignment for tp in tps}
-    in_progress = {tp: assignment.origin for tp, assignment in found.items() if assignment.reassigning}
+    in_progress = {
+        tp: assignment.origin for tp, assignment in found.items() if assignment.reassigning or tp in requested
+    }
     if not in_progress:
         names = ", ".join(map(str, tps))
         raise UsageError(f"no reassignment of {names} is in progress", hint="it may have already completed")
     return in_progress
+
+
+async def submit_reassignment(
+    cluster: Cluster, topic: str, targets: Targets, *, by_request: bool, cancels: bool = False
+) -> dict[TopicPartition, str]:
+    """Writes the znode, or sends a request and returns its errors. Raises UsageError if every partition has one."""
+    if not by_request:
+        what = f"a reassignment of {topic!r} was {'cancelled' if cancels else 'requested'}"
+        await cluster.write(what, partial(request_reassignment, targets=targets))
+        return {}
+    response = await cluster.send_to_controller(request_of(dict.fromkeys(targets) if cancels else targets))
+    check_reassignment_response(response)
+    errors: dict[TopicPartition, str] = {}
+    for result in response.responses[0].partitions:
+        if result.error_code not in (ErrorCode.NONE, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS):
+            errors[TopicPartition(topic, result.partition_index)] = result.error_message or f"error {result.error_code}"
+    return errors
 
 
 async def request_reassignment(session: ZkSession, targets: Targets) -> None:
