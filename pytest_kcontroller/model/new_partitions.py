@@ -71,8 +71,8 @@ def check_replicas(assignment: Replicas) -> None:
         _check_partition(partition, replicas)
     if sorted(assignment) != list(range(len(assignment))):
         raise InvalidReplicaAssignmentError(
-            f"invalid partition numbers {', '.join(map(str, sorted(assignment)))}",
-            hint="number them consecutively from 0",
+            f"invalid partition numbers {', '.join(map(str, sorted(assignment)))}: they must be consecutive from 0",
+            hint="renumber the partitions",
         )
 
 

@@ -60,7 +60,7 @@ class ControllerResigned(HistoryEvent):
 
 @event
 class ControllerFenced(HistoryEvent):
-    """ZooKeeper rejected a write of the controller because the controller epoch had changed."""
+    """ZooKeeper rejected a write of partition states because the controller epoch had changed."""
 
     kind = "controller.fenced"
     text = "a write with the stale controller epoch {epoch} was fenced ({count} operations)"
