@@ -13,7 +13,6 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 SUITE = """
@@ -35,9 +34,9 @@ def measure(tests: int, backend: str, *, end_session: bool) -> float:
     command = [sys.executable, "-m", "pytest", "-qx", f"--kc-backend={backend}", "--kc-require=java,toxiproxy"]
     with tempfile.TemporaryDirectory() as directory:
         Path(directory, "test_suite.py").write_text(SUITE.format(tests=tests, end_session=end_session))
-        start_s = time.monotonic()
+        start_s = os.times().elapsed
         result = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
-        elapsed_s = time.monotonic() - start_s
+        elapsed_s = os.times().elapsed - start_s
     if f"{tests} passed" not in result.stdout or result.returncode:
         sys.exit(result.stdout + result.stderr)
     return elapsed_s
