@@ -1,0 +1,1 @@
+../../../tests/fidelity/upstream/test_preferred_election.py

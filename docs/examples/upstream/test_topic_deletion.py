@@ -1,0 +1,1 @@
+../../../tests/fidelity/upstream/test_topic_deletion.py

@@ -1,0 +1,1 @@
+../../../tests/fidelity/upstream/test_unclean_election.py
