@@ -136,3 +136,11 @@ def test_a_strategy_places_the_best_allowed_replicas_and_rejects_only_if_there_a
         assert placement == reference_placement(strategy, request), seed
         check_strategy_call(strategy, **case)
     assert 30 < rejected < 200
+
+
+def test_taking_turns_keeps_the_rules_under_any_exclusions():
+    for seed in range(100):
+        rng = random.Random(seed)
+        strategy = TableStrategy(rng)
+        strategy.take_turns = True
+        check_strategy_call(strategy, **random_request(rng))

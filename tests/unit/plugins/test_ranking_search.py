@@ -7,7 +7,7 @@ import pytest
 from kcontroller_plugins import RankingStrategy
 from pytest_kcontroller.model.assignment import InvalidReplicationFactorError
 from pytest_kcontroller.model.exclusions import TooFewAllowedError
-from pytest_kcontroller.testing import assignment_request, seeded_draw
+from pytest_kcontroller.testing import assignment_request, check_strategy_call, seeded_draw
 
 
 class LowestId(RankingStrategy):
@@ -52,3 +52,30 @@ def test_a_finished_search_blames_the_exclusions():
 
 def test_the_only_broker_for_the_last_of_many_slots_is_kept_for_it():
     assert place(LowestId(reserved=[7]), 8, replication_factor=8) == {0: (1, 2, 3, 4, 5, 6, 7, 0)}
+
+
+class InOneRack(RankingStrategy):
+    name = "in-one-rack"
+
+    def __init__(self, avoided=None):
+        self.avoided = avoided
+
+    def allows(self, slot, broker):
+        return not slot.chosen or broker.rack == slot.chosen[0].rack
+
+    def rank(self, slot, broker):
+        return broker.rack == self.avoided
+
+
+TWO_RACKS = {"brokers": range(5), "racks": dict(enumerate("aabbb")), "partitions": 100}
+
+
+@pytest.mark.parametrize("avoided", [None, "a"], ids=["tried by the search", "never tried"])
+@pytest.mark.parametrize("seed", range(3))
+def test_a_rack_that_is_too_small_does_not_break_spread(seed, avoided):
+    check_strategy_call(InOneRack(avoided), **TWO_RACKS, replication_factor=3, seed=seed)
+
+
+def test_an_unused_rack_that_is_large_enough_breaks_spread():
+    with pytest.raises(AssertionError, match=r"brokers \[0, 1\] get no replica"):
+        check_strategy_call(InOneRack("a"), **TWO_RACKS, replication_factor=2)
