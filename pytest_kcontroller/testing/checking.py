@@ -8,6 +8,7 @@ import pickle
 import subprocess
 import sys
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, UsageError
@@ -23,6 +24,7 @@ from pytest_kcontroller.testing.progress import Progress
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.report import Report
 from pytest_kcontroller.testing.rules import EXCEPTIONS, SAME_CALLS, SAME_INSTANCES, TIME, Rules, Violation
+from pytest_kcontroller.testing.series_effect import STOPPED
 from pytest_kcontroller.testing.watching import CLOCK_ERROR_S, watch
 from pytest_kcontroller.testing.worker import FINDINGS, JOB, PROGRESS, Findings, Job
 
@@ -67,6 +69,22 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
     used = {kind: [name for name in found[kind] if (kind, name) in first.exercised] for kind in found}
     unused = {kind: [name for name in found[kind] if (kind, name) not in first.exercised] for kind in found}
     return Report(rules, violations, len(first.results), unchecked, evaluated, used, unused, waived, noted, first.notes)
+
+
+def check_with_series(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES) -> Report:
+    """Checks a strategy, and adds its effect. The series has its own process, so that it cannot change a verdict."""
+    report = check(recipe, rules, limit_s, names)
+    if TIME in (*report.violations, *report.unchecked):  # the strategy hung, or ended its process
+        return report
+    try:
+        findings = _run(Job(recipe, rules, 1, names=names, series=True), scale_timeout(limit_s))
+    except _StoppedError as stopped:
+        timed_out = stopped.violation.rule == TIME
+        problem = "the strategy exceeded its time limit" if timed_out else stopped.violation.problem
+        findings = Findings(notes=(f"{STOPPED}: {problem}",))
+    except (UsageError, EnvironmentFailure) as error:
+        findings = Findings(notes=(f"{STOPPED}: {error}",))
+    return replace(report, series=findings.series, notes=(*report.notes, *findings.notes))
 
 
 def _run(job: Job, limit_s: float) -> Findings:

@@ -9,6 +9,7 @@ from enum import StrEnum
 from pytest_kcontroller.model.policies import waiver_hint
 from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.testing.rules import Rules, Violation
+from pytest_kcontroller.testing.series_effect import SeriesEffect
 
 MAX_LISTED = 20
 
@@ -41,6 +42,7 @@ class Report:
     """The broken policy rules that fail only with `strict_policies`."""
     notes: Sequence[str] = ()
     """Signs that the policy has no effect in the user's cluster, and the requests that its exclusions rejected."""
+    series: SeriesEffect | None = None
 
     @property
     def checked_nothing(self) -> bool:

@@ -43,6 +43,7 @@ from pytest_kcontroller.testing.rules import (
     Violation,
     sampled_cases,
 )
+from pytest_kcontroller.testing.series_effect import SeriesEffect, measure_series
 
 JOB = "job"
 FINDINGS = "findings"
@@ -63,6 +64,8 @@ class Job:
     results: list[tuple[Case, str]] | None = None
     names: Names = field(default_factory=Names)
     """The names that the user listed. The worker adds those that it finds in the plugin."""
+    series: bool = False
+    """Whether to place the series of topics instead of checking the rules."""
 
 
 @dataclass(slots=True)
@@ -80,6 +83,7 @@ class Findings:
     waived: frozenset[str] = frozenset()
     """The policy rules that the plugin or the contract waives."""
     notes: tuple[str, ...] = ()
+    series: SeriesEffect | None = None
 
 
 class _Checker:
@@ -131,6 +135,9 @@ class _Checker:
                 found.append(Violation(SAME_PROCESSES, problem, self._rules.source(case), expected))
         self.findings.evaluated[SAME_PROCESSES] = len(results)
         self._record(sorted(found, key=lambda violation: (len(violation.call), violation.call)))
+
+    def place_series(self, configured: Names, given: Names) -> None:
+        self.findings.series, self.findings.notes = measure_series(self._plugin, self._call, configured, given)
 
     def notes(self) -> Iterator[str]:
         """Counts the requests that no rule judges, because the rules trust a strategy's exclusions."""
@@ -215,13 +222,15 @@ def _run(job: Job, progress: Progress) -> Findings:
     try:
         create: Callable[[], Any] = job.recipe.load()
         plugins = create(), create()
-        names = job.names + discover_names(plugins[0], job.recipe.options)
+        configured = discover_names(plugins[0], job.recipe.options)
         effect = PolicyEffect(plugins[0], job.recipe.options, job.rules, job.names)
         checker = _Checker(job.rules, plugins, progress, effect)
     except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
         return Findings(error=str(error) if isinstance(error, UsageError) else format_exception(error))
-    if job.results is None:
-        checker.check(names)
+    if job.series:
+        checker.place_series(configured, job.names)
+    elif job.results is None:
+        checker.check(job.names + configured)
         checker.findings.notes = (*effect.notes(), *checker.notes())
     else:
         checker.repeat(job.results)

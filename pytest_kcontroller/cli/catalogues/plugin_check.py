@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import argparse
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -87,7 +87,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.runtime.own_rule import has_own_rule
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
-    from pytest_kcontroller.testing.checking import check
+    from pytest_kcontroller.testing.checking import check, check_with_series
     from pytest_kcontroller.testing.name_discovery import matching_topics
     from pytest_kcontroller.testing.recipe import Recipe
     from pytest_kcontroller.testing.rules import checked_waivers
@@ -117,7 +117,8 @@ def run(args: argparse.Namespace) -> int:
     if args.scenarios:
         names += matching_topics(choice)
     recipe = Recipe.registered(args.plugin, kind == _SELECTOR, choice)
-    contract = partial(check, recipe, rules, args.limit_s or LIMIT_S, names)
+    check_plugin = check if kind == _SELECTOR else check_with_series
+    contract = partial(check_plugin, recipe, rules, args.limit_s or LIMIT_S, names)
     heading = {"name": args.name, "kind": kind}
     if args.scenarios:
         from kcontroller_chaos.evaluation.outcome import exit_code
@@ -173,6 +174,7 @@ def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
 
 
 def _lines(subject: str, report: Report) -> list[str]:
+    from pytest_kcontroller.cli.catalogues.series_table import series_lines
     from pytest_kcontroller.testing.report import Verdict
 
     rules = report.rules.descriptions
@@ -180,6 +182,8 @@ def _lines(subject: str, report: Report) -> list[str]:
     broken = report.rules_with(Verdict.FAILED)
     for rule in (*broken, *report.noted):
         lines += ["", *report.explain(rule, "--strict-policies").splitlines()]
+    if report.series:
+        lines += ["", *series_lines(report.series)]
     lines += [f"note: {note}" for note in report.notes]
     if report.checked_nothing:
         return [*lines, "", *report.explain_nothing("--brokers, --rack-names or --layout").splitlines()]
@@ -211,5 +215,6 @@ def _document(report: Report) -> dict[str, Any]:
         "waived": report.rules_with(Verdict.WAIVED),
         "names": report.used,
         "unused_names": report.unused,
+        "series": asdict(report.series) if report.series else None,
         "notes": list(report.notes),
     }

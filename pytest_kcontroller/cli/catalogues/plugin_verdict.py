@@ -13,6 +13,7 @@ from kcontroller_chaos.campaign.layout import read_layout
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.outcome import exit_code, worst_exit_code
 from kcontroller_chaos.search import RunSpec, describe
+from pytest_kcontroller.cli.catalogues.series_table import series_lines
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.model.choice_rules import AVAILABILITY
@@ -133,6 +134,7 @@ class PluginVerdict:
                 f"layout     {failure.reason} for broker {failure.broker}: {failure.calls:,} of {failure.partitions:,} "
                 f"partitions; slowest batch {failure.slowest_batch_s:.2f} s, plugin_limit_s {self.limit_s:g} s"
             )
+        yield from series_lines(self.report.series)
         yield from (f"note: {note}" for note in self.notes)
         yield f"{self.outcome}: {subject}"
 
