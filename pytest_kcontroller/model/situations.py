@@ -19,6 +19,11 @@ NEW_TOPIC = "new-topic"
 ADDED_PARTITIONS = "added-partitions"
 SPARSE_IDS = "sparse-ids"
 
+# Only a rejected request has these. They are not in `POSSIBLE`, because no run needs to cover them.
+REJECTED = "rejected"
+ALLOWS_NONE = "allows-returned-none"
+ALLOWS_VALUE = "allows-returned-value"
+
 _OF_ANY_ELECTION = (OUT_OF_SYNC, STOPPING_BROKER, FAILED_LOG_DIR, UNEVEN_RACKS)
 POSSIBLE: dict[str | None, tuple[str, ...]] = {
     ElectionReason.OFFLINE: (UNCLEAN, NO_LIVE_ISR, REASSIGNMENT, NEW_CONTROLLER, *_OF_ANY_ELECTION),

@@ -6,11 +6,13 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
+from pytest_kcontroller.model.allows_results import collecting_allows
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.exclusions import Exclusions, exclusions_of
 from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
 from pytest_kcontroller.model.results import plain_placement
+from pytest_kcontroller.model.situations import REJECTED
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
@@ -82,20 +84,23 @@ class Assigner:
         excluded: Exclusions = {}
         problem = None
         traceback = ""
+        allows_results: set[str] = set()
+
+        def call_strategy() -> tuple[dict[int, tuple[int, ...]], Exclusions, str | None]:
+            with collecting_allows(allows_results):
+                return self._assign_and_validate(strategy, given, request)
+
         if not is_fallback:
             self.record(StrategyCalled(plugin=strategy.name, topic=request.topic))
-        if judge is not None:
-            self.record(judge.called(request))
         try:
             if is_fallback:
                 replicas, excluded, problem = self._assign_and_validate(self._fallback, given, request)
             else:
-                replicas, excluded, problem = call_with_timeout(
-                    self._limit_s, lambda: self._assign_and_validate(strategy, given, request)
-                )
+                replicas, excluded, problem = call_with_timeout(self._limit_s, call_strategy)
         except AssignmentError as rejection:
             rejection.by = strategy.name
             if judge is not None:
+                self.record(judge.called(request, [REJECTED, *sorted(allows_results)]))
                 self._record_all(judge.rejected(request, rejection))
             raise
         except CallTimeoutError as timeout:
@@ -105,6 +110,8 @@ class Assigner:
         except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
             problem = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
             traceback = format_traceback(error)
+        if judge is not None:
+            self.record(judge.called(request))
         if problem is not None:
             replicas, _, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
         elif judge is not None:

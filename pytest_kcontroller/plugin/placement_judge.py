@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import islice
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
@@ -28,9 +28,10 @@ class PlacementJudge:
         self._waived = policies.declared_waivers(strategy, policies.STRATEGY_POLICIES)
         self._own_rule = OwnRule(strategy) if has_own_rule(strategy) else None
 
-    def called(self, request: AssignmentRequest) -> HistoryEvent:
-        counts = Counter(situations.of_request(request))
-        has_choice = len(request.brokers) > request.replication_factor
+    def called(self, request: AssignmentRequest, rejection: Collection[str] = ()) -> HistoryEvent:
+        """`rejection` has the further situations of a rejected request, which is no real choice."""
+        counts = Counter([*situations.of_request(request), *rejection])
+        has_choice = not rejection and len(request.brokers) > request.replication_factor
         return PluginJudged(
             plugin=self._name,
             reason=None,

@@ -18,6 +18,10 @@ from pytest_kcontroller.testing.selector_rules import SelectorRules
 
 Name = tuple[str, int | str]
 """A kind, and a name of that kind."""
+_HINT = (
+    "give your names with --brokers, --rack-names or --layout, and your size limits with --option "
+    "(in a contract class: broker_ids, rack_names, layout_file, options)"
+)
 
 
 class _EqualRanks(RankingSelector):
@@ -73,7 +77,8 @@ class PolicyEffect:
             inputs = f"{self._inputs:,} contract inputs"
             if self._absent:
                 inputs += " without " + " or ".join(names for _, names in _listed(self._absent))
-            yield f"the policy never acted: it chose the same {results} as {next(iter(self._baselines))} in all {inputs}"
+            baseline = next(iter(self._baselines))
+            yield f"the policy never acted: it chose the same {results} as {baseline} in all {inputs}; {_HINT}"
 
 
 def _baselines(plugin: object, *, is_selector: bool) -> dict[str, object]:
@@ -83,7 +88,9 @@ def _baselines(plugin: object, *, is_selector: bool) -> dict[str, object]:
         label = "equal ranks" if isinstance(plugin, RankingSelector) else "the replica order"
         return {"the built-in rule": _BuiltinRule(), label: _EqualRanks()}
     if isinstance(plugin, RankingStrategy):
-        return {"equal ranks": RankingStrategy()}
+        equal_ranks = RankingStrategy()
+        equal_ranks.take_turns = plugin.take_turns
+        return {"equal ranks": equal_ranks}
     return {f"the built-in {name}": builtin_strategy(name) for name in ("rack-aware", "striped")}
 
 

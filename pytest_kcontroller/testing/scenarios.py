@@ -19,7 +19,8 @@ from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.documents import PluginCalls
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
-from kcontroller_chaos.history.read import read_history
+from kcontroller_chaos.evaluation.rejections import MOSTLY_REJECTED, Rejections, judged_requests
+from kcontroller_chaos.history.read import Event, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.search import InProcessExecutor, LocalExecutor, RunSpec, RunSummary
 from kcontroller_chaos.search.executor import WAIT_SLICE_S
@@ -66,6 +67,7 @@ class Scenarios:
     runs: list[ScenarioRun] = field(default_factory=list)
     used: dict[str, set[Any]] = field(default_factory=dict)
     """The brokers, racks and topics of all runs."""
+    _requests: list[Event] = field(default_factory=list)
     _planned: dict[int, _Planned] = field(default_factory=dict)
     _finished: dict[int, ScenarioRun] = field(default_factory=dict)
     """The keys of both are the seeds."""
@@ -78,14 +80,19 @@ class Scenarios:
         return [entry for entry in totals if bool(entry["reason"]) == bool(self.spec.selectors)]
 
     @property
+    def rejections(self) -> Rejections:
+        return Rejections(self._requests)
+
+    @property
     def notes(self) -> list[str]:
         """The notes of the runs, without those on the built-in controller's audit and on policy rules.
 
-        The command either waives a policy rule, or reports its breach as a violation.
+        The command either waives a policy rule, or reports its breach as a violation. Rejections count over all runs.
         """
-        omitted = [f"not checked by {controller_responses.NAME}:", *map(waiver_hint, POLICIES)]
+        omitted = [f"not checked by {controller_responses.NAME}:", MOSTLY_REJECTED, *map(waiver_hint, POLICIES)]
         notes = dict.fromkeys(note for run in self.runs for note in run.summary.notes)
-        return [note for note in notes if not any(text in note for text in omitted)]
+        kept = [note for note in notes if not any(text in note for text in omitted)]
+        return [*kept, *self.rejections.notes()]
 
     def progress(self) -> str:
         return f"{len(self._finished)} of {len(self._planned)} scenarios"
@@ -150,6 +157,8 @@ class Scenarios:
             sys.stderr.write(run.summary.output)
             for kind, names in names_in(self._planned[seed].document).items():
                 self.used.setdefault(kind, set()).update(names)
+            if not self.spec.selectors and run.summary.directory and run.summary.details:
+                self._requests += judged_requests(read_history(run.summary.directory / "history"))
             self.runs.append(run if run.verdict == Outcome.HELD else replace(run, summary=self._save(run.summary)))
             if run.timed_out:
                 return

@@ -43,7 +43,9 @@ from pytest_kcontroller.testing.rules import (
     Violation,
     sampled_cases,
 )
+from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.series_effect import SeriesEffect, measure_series
+from pytest_kcontroller.testing.uncalled_methods import UncalledMethods
 
 JOB = "job"
 FINDINGS = "findings"
@@ -221,7 +223,9 @@ def _run(job: Job, progress: Progress) -> Findings:
     random.seed(job.seed)
     try:
         create: Callable[[], Any] = job.recipe.load()
-        plugins = create(), create()
+        first = create()
+        uncalled = UncalledMethods(type(first), is_selector=isinstance(job.rules, SelectorRules))
+        plugins = first, create()  # the second one shows the calls from `__init__`
         configured = discover_names(plugins[0], job.recipe.options)
         effect = PolicyEffect(plugins[0], job.recipe.options, job.rules, job.names)
         checker = _Checker(job.rules, plugins, progress, effect)
@@ -231,7 +235,7 @@ def _run(job: Job, progress: Progress) -> Findings:
         checker.place_series(configured, job.names)
     elif job.results is None:
         checker.check(job.names + configured)
-        checker.findings.notes = (*effect.notes(), *checker.notes())
+        checker.findings.notes = (*effect.notes(), *checker.notes(), *uncalled.notes())
     else:
         checker.repeat(job.results)
     return checker.findings

@@ -45,7 +45,9 @@ def _run_selector_command(choice: Mapping[str, Any], view: str) -> str:
 
 
 def without_call(witness: Any) -> Any:
-    """Returns the witness without the part that `call_lines` shows."""
+    """Returns the witness without the part that `call_lines` shows, and without a strategy's null partition."""
+    if isinstance(witness, dict):
+        witness = {key: value for key, value in witness.items() if (key, value) != ("partition", None)}
     if not _call_of(witness):
         return witness
     return {key: value for key, value in witness.items() if key != WITNESS_KEY}

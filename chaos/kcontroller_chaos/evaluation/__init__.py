@@ -20,6 +20,7 @@ The explanation:
     respawns         the exits after which a node was restarted automatically
     server_lines     the nodes that a fault on a ZooKeeper server reached
     plugin_calls     the calls and results of the chosen selectors and strategies
+    rejections       the requests that the chosen strategy rejected
     cluster_states   the cluster's state when each fault was injected
 
 The measurements:

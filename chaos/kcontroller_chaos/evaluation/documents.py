@@ -107,7 +107,7 @@ class PluginCalls(TypedDict):
     noted: NotRequired[dict[str, int]]
     """Rule -> the number of breaches that only got a note."""
     with_choice: NotRequired[int]
-    """The number of calls with two or more candidates. For a strategy: with more brokers than replicas."""
+    """The number of calls with two or more candidates. For a strategy: accepted, with more brokers than replicas."""
     situations_with_choice: NotRequired[dict[str, int]]
     """`situations` for those calls."""
 

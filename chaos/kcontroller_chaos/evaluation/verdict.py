@@ -41,6 +41,7 @@ from kcontroller_chaos.evaluation.parts import (
 from kcontroller_chaos.evaluation.plugin_calls import breach_notes, plugin_calls
 from kcontroller_chaos.evaluation.recovery import elections, fault_records
 from kcontroller_chaos.evaluation.refusals import refusal_notes
+from kcontroller_chaos.evaluation.rejections import Rejections, judged_requests
 from kcontroller_chaos.evaluation.respawns import respawn_notes
 from kcontroller_chaos.evaluation.run_kinds import MeasuredRun, measure_cluster, measure_program
 from kcontroller_chaos.evaluation.server_lines import server_notes
@@ -282,6 +283,7 @@ def _notes(
     """Yields the notes in display order."""
     yield from (run.get("campaign") or {}).get("notes", ())
     yield from breach_notes(history)
+    yield from Rejections(judged_requests(history)).notes()
     yield from refusal_notes(history)
     yield from respawn_notes(measured.respawns)
     yield from write_notes(history, measured.figures)

@@ -37,6 +37,10 @@ from pytest_kcontroller.testing.selector_rules import SelectorRules
 
 _OUTCOMES = (Outcome.HELD, Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.ENVIRONMENT)
 _MAX_LISTED = 12
+_ONLY_NONE = (
+    "None from allows() excludes the broker, so look for a missing `return True`; "
+    "if it allows only your own names, give them with --brokers, --rack-names or --layout"
+)
 
 
 @dataclass(slots=True)
@@ -95,11 +99,14 @@ class PluginVerdict:
             statuses.append(ExitCode.VIOLATED)
         if self.report.checked_nothing or any(failure.undecided for failure in self.failures):
             statuses.append(ExitCode.UNKNOWN)
+        if self.scenarios.rejections.allows_returned_only_none:
+            statuses.append(ExitCode.UNKNOWN)
         return next(outcome for outcome in _OUTCOMES if exit_code(outcome) == worst_exit_code(statuses))
 
     @property
     def notes(self) -> list[str]:
-        return [*self.scenarios.notes, *self.report.notes]
+        hints = [_ONLY_NONE] if self.scenarios.rejections.allows_returned_only_none else []
+        return [*self.scenarios.notes, *hints, *self.report.notes]
 
     def _violations(self) -> list[tuple[str, Violation]]:
         """Returns the first breach of each rule, with its origin. A layout's timeout is shown beside the contract's."""
@@ -136,7 +143,8 @@ class PluginVerdict:
             )
         yield from series_lines(self.report.series)
         yield from (f"note: {note}" for note in self.notes)
-        yield f"{self.outcome}: {subject}"
+        caveat = "; the scenarios placed nothing" if self.scenarios.rejections.placed_nothing else ""
+        yield f"{self.outcome}: {subject}{caveat}"
 
     def _problem_lines(self) -> Iterator[str]:
         for origin, violation in self._violations():

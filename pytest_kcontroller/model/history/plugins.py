@@ -24,7 +24,7 @@ class PluginJudged(HistoryEvent):
     plugin: Plugin
     reason: Reason
     situations: Annotated[Mapping[str, int], About("situation -> the number of calls in it")]
-    with_choice: Annotated[int, About("the calls with two or more candidates, or with more brokers than replicas")] = 0
+    with_choice: Annotated[int, About("the calls with two or more candidates, or accepted with spare brokers")] = 0
     situations_with_choice: Annotated[Mapping[str, int], About("`situations` for those calls")] = field(
         default_factory=dict
     )

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 from unittest.mock import Mock
 
 import pytest
 
+from kcontroller_chaos.evaluation.rejections import Rejections
+from kcontroller_plugins import RankingStrategy
 from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
 from kcontroller_plugins.assignments.striped import StripedStrategy
 from pytest_kcontroller.errors import UsageError
@@ -79,6 +81,46 @@ def waiving(strategy, *rules):
 )
 def test_policy_rules(strategy, requests, rules):
     assert broken(strategy, *requests) == rules
+
+
+@pytest.mark.parametrize(("strategy", "choices"), [(FirstTwo, 1), (Rejects, 0)])
+def test_a_rejected_request_is_no_real_choice(strategy, choices):
+    (call,) = (event for event in judged(strategy, NEW) if event.kind == "plugin.judged")
+    assert call.with_choice == call.situations_with_choice.get("new-topic", 0) == choices
+    assert call.situations["new-topic"] == 1
+
+
+class ByTopic(RankingStrategy):
+    name = "mine"
+
+    def allows(self, slot, broker):
+        return {"yes": True, "no": False, "one": broker.id == 0 or None}.get(slot.request.topic)
+
+    def assign(self, request, draw):
+        if request.topic == "unasked":
+            raise AssignmentError("not this topic")
+        return super().assign(request, draw)
+
+
+@pytest.mark.parametrize(
+    ("topics", "noted", "placed_nothing", "only_none"),
+    [
+        ("", False, False, False),
+        ("none yes", False, False, False),
+        ("none none yes", True, False, False),
+        ("none no", True, True, False),
+        ("none one", True, True, False),
+        ("unasked", True, True, False),
+        ("none unasked", True, True, True),
+        ("none none", True, True, True),
+    ],
+)
+def test_the_events_show_why_nothing_was_placed(topics, noted, placed_nothing, only_none):
+    events = judged(ByTopic, *(replace(NEW, topic=topic) for topic in topics.split()))
+    rejections = Rejections([asdict(event) for event in events if event.kind == "plugin.judged"])
+    assert any(rejections.notes()) == noted
+    assert rejections.placed_nothing == placed_nothing
+    assert rejections.allows_returned_only_none == only_none
 
 
 def test_the_own_rule_gets_copies_and_draws_nothing():

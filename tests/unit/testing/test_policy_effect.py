@@ -38,6 +38,10 @@ class Cordon(ForRack, RankingStrategy):
         return broker.rack != self.rack
 
 
+class CordonInTurn(Cordon):
+    take_turns = True
+
+
 class Rejects(ForRack):
     def assign(self, request, draw):
         if any(broker.rack == self.rack for broker in request.brokers):
@@ -67,6 +71,7 @@ def notes_on(plugin, given=CLUSTER):
         (Home, "leaders as equal ranks"),
         (Declines, "leaders as the built-in rule"),
         (Cordon, "replicas as equal ranks"),
+        (CordonInTurn, "replicas as equal ranks"),
         (Rejects, "replicas as the built-in rack-aware"),
     ],
 )
@@ -74,7 +79,7 @@ def test_only_a_policy_for_a_missing_rack_never_acts(policy, baseline):
     (note,) = notes_on(policy("fra-1"))
 
     assert note.startswith(f"the policy never acted: it chose the same {baseline} in all ")
-    assert note.endswith(" contract inputs without fra-1")
+    assert " contract inputs without fra-1; give your names with --brokers, --rack-names or --layout" in note
     assert notes_on(policy("fra1")) == []
     assert notes_on(policy("fra-1"), given=Names()) == []
 

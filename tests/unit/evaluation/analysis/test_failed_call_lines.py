@@ -51,3 +51,8 @@ def test_the_rest_of_a_witness_omits_the_call():
 def test_a_witness_of_another_shape_stays_whole(witness):
     assert call_lines(witness) == []
     assert without_call(witness) == witness
+
+
+def test_a_witness_shows_a_partition_only_if_it_has_one():
+    assert without_call({"topic": "t", "partition": None}) == {"topic": "t"}
+    assert without_call({"topic": "t", "partition": 0}) == {"topic": "t", "partition": 0}

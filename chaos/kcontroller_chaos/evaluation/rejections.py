@@ -1,0 +1,42 @@
+"""Counts the requests that the chosen assignment strategy rejected."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.model.history import PluginJudged
+from pytest_kcontroller.model.situations import ALLOWS_NONE, ALLOWS_VALUE, REJECTED
+
+MOSTLY_REJECTED = "rejected most requests"
+
+
+def judged_requests(history: History) -> list[Event]:
+    """Returns one event for each call of the strategy."""
+    return [event for event in history.of(PluginJudged) if event["reason"] is None]
+
+
+class Rejections:
+    """Sums up the `judged_requests` of one or more runs. Runs of 0.9.0 and earlier mark no request as rejected."""
+
+    def __init__(self, requests: Sequence[Event]) -> None:
+        self._requests = requests
+        self._counts = Counter[str]()
+        for request in requests:
+            self._counts.update(request["situations"])
+
+    @property
+    def placed_nothing(self) -> bool:
+        return 0 < self._counts[REJECTED] == len(self._requests)
+
+    @property
+    def allows_returned_only_none(self) -> bool:
+        return self.placed_nothing and self._counts[ALLOWS_NONE] > 0 and not self._counts[ALLOWS_VALUE]
+
+    def notes(self) -> Iterator[str]:
+        rejected = self._counts[REJECTED]
+        if rejected > len(self._requests) / 2:
+            name = self._requests[0]["plugin"]
+            note = f"the assignment strategy {name} {MOSTLY_REJECTED}: {rejected:,} of {len(self._requests):,}"
+            yield f"{note}; every call of allows() returned None" if self.allows_returned_only_none else note
