@@ -17,7 +17,10 @@ from pytest_kcontroller.testing.rules import Case, Outcome
 Call = Callable[[Case, AssignmentRequest], Outcome]
 """Calls a strategy with a request. The case holds only the seed of the draws."""
 
-SMALL, LARGE, ADDED = PARTS = ("the small topics", "the large topic", "the added partitions")
+SMALL = "the small topics"
+LARGE = "the large topic"
+ADDED = "the added partitions"
+PARTS = (SMALL, LARGE, ADDED)
 MAX_BROKERS = 24
 _DEFAULT_BROKERS = 6
 _DEFAULT_RACKS = ("a", "b", "c")
