@@ -89,7 +89,7 @@ def test_a_bug_about_a_named_broker_is_found_beside_waived_rules(capsys):
     document = json.loads(capsys.readouterr().out)
     assert [breach["rule"] for breach in document["breaches"]] == ["own-rule"]
     assert {run["verdict"] for run in document["scenarios"]["runs"]} == {"violated"}
-    assert document["notes"] == []
+    assert [note.partition(":")[0] for note in document["notes"]] == ["skewed placement"]
     for run in document["scenarios"]["runs"]:
         assert Path(run["directory"], "verdicts.json") in Path("runs").glob("plugins/*/*")
     assert document["scenarios"]["names"]["racks"] == ["x", "y"]
