@@ -70,7 +70,11 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
         (KCluster, "", "restore"),
     ],
     ("3-reference/fixtures", "wait"): [
-        (KCluster, "", "wait_for_controller wait_for_partition wait_until_online wait_until_known wait_until_converged"),
+        (
+            KCluster,
+            "",
+            "wait_for_controller wait_for_partition wait_until_online wait_until_known wait_until_converged",
+        ),
         (KCluster, "", "wait_until sleep check"),
     ],
     ("3-reference/fixtures", "chaos"): [
