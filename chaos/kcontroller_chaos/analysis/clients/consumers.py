@@ -12,7 +12,8 @@ from kcontroller_chaos.analysis.clients.ledger import Ledger
 from kcontroller_chaos.analysis.clients.progress import Progress, Skip
 from kcontroller_chaos.analysis.clients.rejoining import stopped_while_rejoining
 from kcontroller_chaos.analysis.clients.tally import Tally
-from kcontroller_chaos.analysis.health.model import STEP_US, step_us
+from kcontroller_chaos.analysis.health.model import step_us
+from kcontroller_chaos.analysis.tolerances import STEP_US
 from kcontroller_chaos.history.operations import EXITED, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
