@@ -31,8 +31,12 @@ class Rejections:
         return 0 < self._counts[REJECTED] == len(self._requests)
 
     @property
+    def placed_nothing_after_none(self) -> bool:
+        return self.placed_nothing and self._counts[ALLOWS_NONE] > 0
+
+    @property
     def allows_returned_only_none(self) -> bool:
-        return self.placed_nothing and self._counts[ALLOWS_NONE] > 0 and not self._counts[ALLOWS_VALUE]
+        return self.placed_nothing_after_none and not self._counts[ALLOWS_VALUE]
 
     def notes(self) -> Iterator[str]:
         rejected = self._counts[REJECTED]

@@ -37,7 +37,7 @@ from pytest_kcontroller.testing.selector_rules import SelectorRules
 
 _OUTCOMES = (Outcome.HELD, Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.ENVIRONMENT)
 _MAX_LISTED = 12
-_ONLY_NONE = (
+_NONE_HINT = (
     "None from allows() excludes the broker, so look for a missing `return True`; "
     "if it allows only your own names, give them with --brokers, --rack-names or --layout"
 )
@@ -105,7 +105,7 @@ class PluginVerdict:
 
     @property
     def notes(self) -> list[str]:
-        hints = [_ONLY_NONE] if self.scenarios.rejections.allows_returned_only_none else []
+        hints = [_NONE_HINT] if self.scenarios.rejections.placed_nothing_after_none else []
         return [*self.scenarios.notes, *hints, *self.report.notes]
 
     def _violations(self) -> list[tuple[str, Violation]]:
