@@ -3,10 +3,12 @@
 import sys
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.docker.locality import require_local_engine
+from pytest_kcontroller.infra.docker.locality import find_locality, require_local_engine
 
 if __name__ == "__main__":
     try:
         require_local_engine()
+        if not find_locality().shares_files:
+            sys.exit("SELinux denies containers the mounts that BACKEND=docker needs. `make demo` needs no engine.")
     except EnvironmentFailure as error:
         sys.exit(f"{error}\nBACKEND=docker needs a local engine that runs as root on Linux. `make demo` needs none.")

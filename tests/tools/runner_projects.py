@@ -120,13 +120,13 @@ def create_environment(folder):
     return os.environ | {"PATH": f"{folder / 'bin'}:{BIN}:{os.environ['PATH']}"}
 
 
-def write_wheel(folder, name, files=None):
+def write_wheel(folder, name, files=None, version=1):
     folder.mkdir(parents=True, exist_ok=True)
-    path = folder / f"{name}-1-py3-none-any.whl"
+    path = folder / f"{name}-{version}-py3-none-any.whl"
     metadata = {
-        f"{name}-1.dist-info/METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n",
-        f"{name}-1.dist-info/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
-        f"{name}-1.dist-info/RECORD": "",
+        f"{name}-{version}.dist-info/METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n",
+        f"{name}-{version}.dist-info/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
+        f"{name}-{version}.dist-info/RECORD": "",
     }
     with zipfile.ZipFile(path, "w") as wheel:
         for file, text in (metadata | (files or {})).items():

@@ -1,4 +1,5 @@
-# uv.lock must include pytest-kcontroller with its extras. Add your secrets to .dockerignore.
+# uv.lock must include pytest-kcontroller with its extras, as a wheel in _vendor: the build has no git, and sees
+# nothing outside the project. Add your secrets to .dockerignore.
 ARG BASE=python:3.13-slim
 FROM ${BASE}
 RUN python3 -m pip install --no-cache-dir uv

@@ -28,6 +28,7 @@ NOT_FOUND = 127
 PATH_FILE = "~kcontroller_runner.pth"  # Python reads it after all others
 INSTALLED = Path(".kcontroller-runner/installed.json")
 """Maps each file that the project's install wrote to its SHA-256."""
+MOUNTED_SOCKET = Path("/kcontroller-docker.sock")  # some engines reject a mount below a link, such as /var/run
 SCRIPT = f"""#!{sys.executable}
 from pytest_kcontroller.cli import main
 if __name__ == "__main__":
@@ -50,6 +51,8 @@ def main() -> NoReturn:
     packages, project, *command = sys.argv[1:]
     setup: Setup = json.loads(Path(__file__).with_suffix(".json").read_bytes())
     os.chdir(project)
+    if MOUNTED_SOCKET.exists():
+        _link_socket(Path("/var/run/docker.sock"))
     if setup["kind"] == "image":
         _outrank_image(packages)
     elif not site.ENABLE_USER_SITE:
@@ -73,6 +76,12 @@ def main() -> NoReturn:
         os.execvp(command[0], command)
     except (OSError, ValueError) as error:
         _fail(f"cannot run {command[0]!r}: {error}", "correct the name, or add it to the requirements", NOT_FOUND)
+
+
+def _link_socket(link: Path) -> None:
+    link.parent.resolve().mkdir(parents=True, exist_ok=True)
+    link.unlink(missing_ok=True)
+    link.symlink_to(MOUNTED_SOCKET)
 
 
 def _outrank_image(packages: str) -> None:

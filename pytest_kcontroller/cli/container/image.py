@@ -70,7 +70,7 @@ def with_layer(client: Any, parent: str, lines: Sequence[str], mapped: Sequence[
 
 
 def _install(client: Any, parent: str, settings: dict[str, Any], tag: str) -> None:
-    proxies = client.api._proxy_configs.get_environment()  # as variables of the container, the image would keep them
+    proxies = _proxies(client)  # as variables of the container, the image would keep them
     options = {"user": "0", "environment": PIP_SETTINGS, "labels": {LABEL: ""}, "use_config_proxy": False}
     with python_container(client, parent, ["-P", PROGRAM, SETTINGS], **options) as container:
         with uploading(container, Path("/"), owner=0) as upload:
@@ -83,3 +83,11 @@ def _install(client: Any, parent: str, settings: dict[str, Any], tag: str) -> No
                 "choose a --base with pip, and with the index, certificates and tools that they need; or use --image",
             )
         container.commit(REPOSITORY, tag)
+
+
+def _proxies(client: Any) -> dict[str, str]:
+    try:
+        return dict(client.api._proxy_configs.get_environment())
+    except AttributeError:
+        print_note("with this version of the Docker SDK, the install gets no proxies from Docker's config.json")
+        return {}

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from pytest_kcontroller.cli.container.entry import MOUNTED_SOCKET
 from pytest_kcontroller.cli.container.lifetime import GRACE_S, owner_labels, supervised, uninterrupted
 from pytest_kcontroller.cluster.hosts.local import SHARED_TEMP_VARIABLE
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -57,7 +58,7 @@ def with_engine(client: Any) -> Iterator[Isolation]:
         with uninterrupted():
             volume = client.volumes.create(name, labels=owner_labels())
         path = volume.attrs["Mountpoint"]
-        mounts = [Mount(path, name), Mount(DEFAULT_URL.removeprefix(UNIX), url.removeprefix(UNIX), type="bind")]
+        mounts = [Mount(path, name), Mount(MOUNTED_SOCKET.as_posix(), url.removeprefix(UNIX), type="bind")]
         variables = {"DOCKER_HOST": DEFAULT_URL, "TMPDIR": path, SHARED_TEMP_VARIABLE: path}
         options = {"pid_mode": "host", "network_mode": "host", "mounts": mounts, "stop_signal": "SIGINT"}
         yield Isolation(0, Path(path), Path(path, "project"), variables, options)

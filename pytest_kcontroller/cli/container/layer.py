@@ -5,26 +5,33 @@ from __future__ import annotations
 import importlib.metadata
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
+
+PIN = "constraint: "
+"""Precedes each line that comes from a constraints file."""
+_PUBLIC_INDEX = re.compile(r"(?i)//(www\.)?pypi(\.python)?\.org[:/]")
 
 
 def main(file: Path) -> int:
     settings = json.loads(file.read_bytes())
     file.unlink()
     os.environ.update(settings["proxies"])
-    lines = settings["lines"]
+    lines = [line for line in settings["lines"] if not line.startswith(PIN)]
+    constraints = [line.removeprefix(PIN) for line in settings["lines"] if line.startswith(PIN)]
+    lines += filter(_is_installed, constraints)  # an earlier layer may have chosen another version
     options = [line for line in lines if line.startswith("-")]
     urls = [line for line in lines if "/" in line and line not in options]
     if settings["mapped"] and urls:  # one of them may supply a mapped name
-        _install(options + urls, [], "--no-deps", "-qqq")
-    constraints = []  # so that no other package fetches a mapped name
+        _install(options + urls, constraints, "--no-deps", "-qqq")
     for name, naming in settings["mapped"]:
-        if _install([*_private_sources(lines), *(naming or [name])], [], "--no-deps", "-qqq"):
+        if _install([*_private_sources(lines), *(naming or [name])], constraints, "--no-deps", "-qqq"):
             lines = [line for line in lines if line not in naming]
         supplied = next(iter(importlib.metadata.distributions(name=name)), None)
+        # No other package may fetch a mapped name.
         constraints.append(f"{name}=={supplied.version}" if supplied else f"{name}<0")
     status = _install(lines, constraints)
     for distribution in importlib.metadata.distributions():
@@ -35,15 +42,23 @@ def main(file: Path) -> int:
     return status
 
 
+def _is_installed(line: str) -> bool:
+    name = re.match(r"\w[\w.-]*", line)
+    return name is not None and any(importlib.metadata.distributions(name=name[0]))
+
+
 def _private_sources(lines: list[str]) -> list[str]:
     """Returns the options that leave pip every source of the image and of `lines`, except the public index."""
-    from pip._internal.commands import create_command
-    from pip._internal.models.index import PyPI
+    try:
+        from pip._internal.commands import create_command
 
-    configured, _ = create_command("install").parse_args([])
-    options = [f"--extra-index-url {url}" for url in (configured.index_url, *configured.extra_index_urls)]
+        configured, _ = create_command("install").parse_args([])
+        options = [f"--extra-index-url {url}" for url in (configured.index_url, *configured.extra_index_urls)]
+    except (ImportError, AttributeError, TypeError) as error:
+        hint = "choose a --base with another version of pip, or use --image"
+        sys.exit(f"kcontroller: in the runner: cannot read which indexes pip uses: {error}\n  -> {hint}")
     options += [line for line in lines if line.startswith("-")]
-    return ["--index-url file:///nonexistent", *(line for line in options if f"//{PyPI.netloc}/" not in line)]
+    return ["--index-url file:///nonexistent", *(line for line in options if not _PUBLIC_INDEX.search(line))]
 
 
 def _install(lines: list[str], constraints: list[str], *options: str) -> int:

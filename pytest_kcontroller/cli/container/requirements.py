@@ -8,7 +8,7 @@ from __future__ import annotations
 import importlib.metadata
 import re
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -18,6 +18,7 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from pytest_kcontroller.cli.container.entry import Kind
+from pytest_kcontroller.cli.container.layer import PIN
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
@@ -27,6 +28,7 @@ _OWN = re.compile(r"(?i)(^|/|egg=)pytest[-_.]kcontroller(-\d|/?$|[.\s\[<>=!~@;#&
 _PROJECT = re.compile(r"((-e|--editable)[ =]*)?(file:)?\./?(\[.*\])?")
 _NAMED_URL = re.compile(r"[\w.-]+(\[.*?\])?\s*@")
 _INCLUDE = re.compile(r"(?:-r|--requirement)[ =]*(.+)")
+_CONSTRAIN = re.compile(r"""(?:-c|--constraint)[ =]*["']?(.+?)["']?""")
 _EDITABLE_URL = re.compile(r"^(-e|--editable)[ =]*(?=\w+\+)")
 _UNREAD_FILES = ("uv.lock", "poetry.lock", "pdm.lock", "pylock.toml", "Pipfile")
 _UNREAD_TABLES = (
@@ -68,7 +70,8 @@ def of_extras(names: str) -> list[str]:
     return sorted(found)
 
 
-def of_package(root: Path) -> Package:
+def of_package(root: Path, listed: Sequence[str] = ()) -> Package:
+    """The constraints among the `listed` lines also apply to the project's dependencies."""
     file = root / "pyproject.toml"
     try:
         tables = tomllib.loads(read_text(file)) if file.exists() else {}
@@ -82,12 +85,20 @@ def of_package(root: Path) -> Package:
         raise UsageError(f"cannot read the dependencies: {error}", where=str(file), hint=hint) from None
     if any(line.startswith("hatchling") for line in found):
         found.append("editables")  # hatchling declares it only during an editable build
+    found += _shared_pins(listed, building)
     builds = "build-system" in tables or (root / "setup.py").exists()
     if not builds and "project" not in tables:
         return Package("loose", [], mapped, unread)
     opts_out = False in (_get(tables, "tool.uv.package"), _get(tables, "tool.poetry.package-mode"))
     is_package = (builds or _get(tables, "project.entry-points")) and not opts_out
     return Package("package" if is_package else "maybe-package", found, mapped, unread)
+
+
+def _shared_pins(listed: Sequence[str], building: list[str]) -> list[str]:
+    """Exempts build tools, as pip does. Omits hashes, because pip would then demand one for every package."""
+    tools = set(map(name_in_index, building))
+    pins = [re.split(r"\s+--hash", line)[0] for line in listed if line.startswith(PIN)]
+    return [pin for pin in pins if name_in_index(pin.removeprefix(PIN)) not in tools]
 
 
 def _get(table: Any, path: str) -> Any:
@@ -117,7 +128,7 @@ def unread_files(root: Path, listed: list[str]) -> Iterator[str]:
     """Yields the requirements files that have more than the `listed` lines."""
     for file in sorted([*root.glob("*requirements*.txt"), *root.glob("requirements/*.txt")]):
         with suppress(UsageError):
-            if set(listed_in(file)) <= set(listed):
+            if all(line in listed or PIN + line in listed for line in listed_in(file)):
                 continue
         yield str(file.relative_to(root))
 
@@ -128,22 +139,30 @@ def name_in_index(line: str) -> str:
     return canonicalize_name(name[0]) if name and not _NAMED_URL.match(line) else ""
 
 
-def listed_in(file: Path, including: tuple[Path, ...] = ()) -> list[str]:
-    """Returns the lines of a requirements file and of the files that it includes."""
+def listed_in(file: Path, including: tuple[Path, ...] = (), prefix: str = "") -> list[str]:
+    """Returns the lines of a requirements file and of the files that it includes. A constraint starts with PIN."""
     if file.resolve() in including:
-        raise UsageError("the file includes itself", where=str(file), hint="remove the -r line that names it")
+        raise UsageError("the file includes itself", where=str(file), hint="remove the -r or -c line that names it")
     found = []
     content = re.sub(r"(?m)^\s*#.*", "", read_text(file))  # a comment line has no continuation
     for text in content.replace("\\\n", "").splitlines():
         line = re.sub(r"(^|\s)#.*", "", text).strip()
         if included := _INCLUDE.fullmatch(line):
             found += listed_in(file.parent / included[1], (*including, file.resolve()))
+        elif (included := _CONSTRAIN.fullmatch(line)) and not _is_left_to_pip(included[1]):
+            found += listed_in(file.parent / included[1], (*including, file.resolve()), PIN)
         elif _PROJECT.fullmatch(line) and line.endswith("]"):
             hint = "list their packages in a file, and pass it as --requirements"
             raise UsageError(f"the runner cannot install the extras of `{line}`", where=str(file), hint=hint)
         elif line and not _is_own(line) and not _PROJECT.fullmatch(line):
-            found.append(_EDITABLE_URL.sub("", line))  # a clone would keep the URL's password in the image
+            line = _EDITABLE_URL.sub("", line)  # a clone would keep the URL's password in the image
+            found.append(line if line.startswith("-") else prefix + line)
     return found
+
+
+def _is_left_to_pip(name: str) -> bool:
+    """Whether this is a URL, or a file that only the base image can have."""
+    return "://" in name or "${" in name or (name.startswith("/") and not Path(name).exists())
 
 
 def _is_own(line: str) -> bool:

@@ -69,7 +69,7 @@ def run(args: argparse.Namespace) -> int:
     files = args.requirements or Path().glob("requirements.txt")
     listed = [] if args.image else [line for file in files for line in listed_in(file)]
     own = [] if args.image else of_extras(",".join(args.extras or ["all"]))
-    package = Package("image") if args.image else of_package(project.root)
+    package = Package("image") if args.image else of_package(project.root, listed)
     expected = sorted({*plugin_distributions(), *package.mapped})
     unread = [] if args.requirements or args.image else [*package.unread, *unread_files(project.root, listed)]
     setup = Setup(kind=package.kind, expected=expected, unread=unread)

@@ -188,3 +188,31 @@ def test_a_mapped_name_comes_from_the_bases_index_and_no_password_stays(tmp_path
     assert "the runner lacks absent" in done.stdout
     assert len(layers) == 3
     assert "s3cret" not in f"{layers} {done.stdout}"
+
+
+def test_constraints_apply_to_every_layer_and_add_no_package(tmp_path):
+    names = ["earlier", "listed", "declared", "mapped", "unused"]
+    for name in names:
+        for version in (1, 2):
+            write_wheel(tmp_path / "base/wheels", name, version=version)
+    dockerfile = "ARG BASE\nFROM $BASE\nCOPY wheels /wheels\nENV PIP_FIND_LINKS=/wheels\n"
+    append(tmp_path / "base/Dockerfile", f"{dockerfile}RUN python3 -m pip install earlier")
+    root = tmp_path / "project"
+    sources = '[tool.uv.sources]\nmapped.index = "ours"'
+    append(root / "pyproject.toml", f'{PROJECT}dependencies = ["declared", "mapped"]\n{sources}')
+    append(root / "requirements.txt", "-c constraints.txt\nlisted")
+    append(root / "constraints.txt", "\n".join(f"{name}==1" for name in names))
+    with built_image(tmp_path / "base", runner_base(LIGHT, "setuptools")) as base:
+        done = run(root, "python3 -m pip freeze", "--base", base, "--extras", LIGHT)
+    installed = [line for line in done.stdout.splitlines() if line.partition("==")[0] in names]
+    assert installed == ["declared==1", "earlier==1", "listed==1", "mapped==1"], done.stdout
+
+
+@pytest.mark.parametrize("create", exhaustive_except(["ln -s /run", "mkdir", "true"], "ln -s /run"))
+def test_the_socket_has_its_usual_path_without_a_mount_there(tmp_path, create):
+    append(tmp_path / "Dockerfile", f"ARG BASE\nFROM $BASE\nRUN rm -rf /var/run && {create} /var/run")
+    append(tmp_path / "pytest.ini", "")
+    script = "unset DOCKER_HOST; python3 -c 'import docker; docker.from_env().ping()'"
+    with built_image(tmp_path, runner_base(LIGHT)) as image:
+        done = run(tmp_path, f"{script} && ! grep run/docker.sock /proc/mounts", "--image", image, "--docker")
+    assert done.returncode == 0, done.stdout

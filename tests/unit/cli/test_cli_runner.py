@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tarfile
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,7 +18,8 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cli.container.entry import INSTALLED, _hidden, _taken_for_packages
-from pytest_kcontroller.cli.container.layer import _private_sources
+from pytest_kcontroller.cli.container.image import _proxies
+from pytest_kcontroller.cli.container.layer import PIN, _private_sources
 from pytest_kcontroller.cli.container.lifetime import Upload
 from pytest_kcontroller.cli.container.lost_tests import omitted_paths, would_collect
 from pytest_kcontroller.cli.container.project import STATE, Project
@@ -125,6 +127,45 @@ def test_results_stay_in_the_project_and_out_of_git(tmp_path):
 def test_what_is_copied_is_not_fetched(tmp_path, line):
     write(tmp_path, {"dev.txt": "-r base.txt\npytest-kcontroller-racks", "base.txt": f"{line}\nnumpy"})
     assert listed_in(tmp_path / "dev.txt") == ["numpy", "pytest-kcontroller-racks"]
+
+
+@pytest.mark.parametrize("option", ["-c {}", "-c{}", "--constraint={}", '--constraint "{}"'])
+def test_constraints_are_read_beside_the_file_that_names_them(tmp_path, option):
+    write(tmp_path, {"dev.txt": option.format("requirements/pins.txt")})
+    write(tmp_path / "requirements", {"pins.txt": "a==1\n--pre\n-c b.txt\n-r c.txt", "b.txt": "b<2", "c.txt": "c"})
+    listed = listed_in(tmp_path / "dev.txt")
+    assert listed == [f"{PIN}a==1", "--pre", f"{PIN}b<2", "c"]
+    assert not list(unread_files(tmp_path, listed))
+
+
+@pytest.mark.parametrize("line", ["-c https://example.invalid/pins.txt", "-c /in/the/image.txt", "-c ${PINS}"])
+def test_constraints_from_elsewhere_are_left_to_pip(tmp_path, line):
+    write(tmp_path, {"dev.txt": line})
+    assert listed_in(tmp_path / "dev.txt") == [line]
+
+
+@pytest.mark.parametrize("name", ["absent.txt", "dev.txt"])
+def test_a_missing_or_circular_constraints_file_is_named(tmp_path, name):
+    write(tmp_path, {"dev.txt": f"-c {name}"})
+    with pytest.raises(UsageError, match=name):
+        listed_in(tmp_path / "dev.txt")
+
+
+def test_the_project_gets_constraints_without_hashes_or_build_tools(tmp_path):
+    write(tmp_path, {"pyproject.toml": "project.dependencies = ['a']"})
+    listed = ["b", f"{PIN}a==1 --hash=sha256:00", f"{PIN}setuptools==65"]
+    assert of_package(tmp_path, listed).lines == ["setuptools>=70.1", "a", f"{PIN}a==1"]
+
+
+def test_a_pip_without_its_private_names_gets_a_remedy(monkeypatch):
+    monkeypatch.setitem(sys.modules, "pip._internal.commands", None)
+    with pytest.raises(SystemExit, match="another version of pip"):
+        _private_sources([])
+
+
+def test_an_sdk_without_its_private_names_gets_a_note(capsys):
+    assert _proxies(SimpleNamespace(api=object())) == {}
+    assert "no proxies" in capsys.readouterr().err
 
 
 def test_another_package_in_this_repository_is_fetched(tmp_path):

@@ -1,5 +1,6 @@
 """Where ports are published. The engines' answers are given here for setups that tests/tools/engine cannot start."""
 
+import runpy
 import socket
 from contextlib import nullcontext
 from types import SimpleNamespace
@@ -75,3 +76,14 @@ def test_docker_desktop_is_local_only_inside_its_virtual_machine(monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", SOCKET)
     assert locality._runs_here({"OperatingSystem": "Docker Desktop", "Name": socket.gethostname()})
     assert not locality._runs_here({"OperatingSystem": "Docker Desktop", "Name": "elsewhere"})
+
+
+@pytest.mark.parametrize("enforce", ["0", "1"])
+def test_the_demo_stops_only_if_selinux_is_enforcing(monkeypatch, tmp_path, enforce):
+    (tmp_path / "enforce").write_text(enforce)
+    client = SimpleNamespace(info=lambda: {"SecurityOptions": [locality.SELINUX]})
+    monkeypatch.setattr(locality, "engine", lambda: nullcontext(client))
+    monkeypatch.setattr(locality, "_runs_here", lambda info: True)
+    monkeypatch.setattr(locality, "Path", lambda name: tmp_path / "enforce")
+    with pytest.raises(SystemExit, match="SELinux") if enforce == "1" else nullcontext():
+        runpy.run_module("tests.tools.demo_engine", run_name="__main__")
