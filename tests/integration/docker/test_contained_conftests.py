@@ -90,3 +90,17 @@ def test_error_for_a_missing_import_names_the_setting_that_fixes_it(project, run
     assert "the node image lacks the module sortedcontainers" in output
     assert "--kc-node-requirements" in output
     assert "1 passed" in run("--kc-node-requirements=sortedcontainers policy.json")
+
+
+@pytest.mark.exhaustive
+def test_hint_for_a_conftest_that_cannot_run_in_a_node_works(project, run):
+    conftest = project / "conftest.py"
+    hooks = conftest.read_text()
+    opens_log = "import pathlib\npathlib.Path(__file__).parent.joinpath('logs/shop.log').touch()\n"
+    (project / "logs").mkdir()
+    conftest.write_text(hooks + opens_log)
+    assert "move the hooks to a module in kc_plugins" in run(status=1)
+
+    conftest.write_text(opens_log)
+    (project / "kct_hooks.py").write_text(hooks)
+    assert "1 passed" in run("-o", "kc_plugins=kct_hooks")

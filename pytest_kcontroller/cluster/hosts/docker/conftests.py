@@ -10,55 +10,80 @@ import ast
 import os
 import sys
 from collections.abc import Iterator, Sequence
-from importlib.machinery import EXTENSION_SUFFIXES
+from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from pathlib import Path
 
-from pytest_kcontroller.cluster.hosts.docker.contents import OWN_PACKAGES, Files, required_code
-from pytest_kcontroller.plugin.copies import pins
+from pytest_kcontroller.cluster.hosts.docker import contents
+from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, OWN_PACKAGES, SITE_DIRS, Files
 from pytest_kcontroller.plugin.importing import conftest_file, current_directory, is_conftest, outermost, root
 
-INSTALL_DIRS = ("site-packages", "dist-packages")
 
+def conftest_files(plugins: Sequence[str]) -> tuple[Files, list[str]]:
+    """Returns the project's files that the conftest.py files among `plugins` need, by their path below `/`.
 
-def conftest_files(plugins: Sequence[str]) -> Files:
-    """Returns the project's files that the conftest.py files among `plugins` need, by their path below `/`."""
+    Also returns the directories to import them from, because a node lacks the import hooks of editable installs.
+    """
     conftests = [conftest_file(plugin) for plugin in plugins if is_conftest(plugin)]
     if not conftests:
-        return {}
-    modules = _with_imports(conftests)
-    files = {*modules, *required_code()}
+        return {}, []
+    installs = [set(contents.recorded_files(found).values()) for found in contents.project_distributions()]
+    modules, places = _with_imports(conftests, set[Path]().union(*installs))
+    files = {*modules, *contents.required_code(), *contents.project_metadata(modules).values()}
+    files.update(*(install for install in installs if install & modules))
     for module in modules:
         if module.name == "__init__.py":
             files.update(_package_files(module.parent))
-    return {os.path.normpath(file).lstrip("/"): file for file in files}
+    found = {str(file): file for file in files}
+    directories = []
+    for location, name in places.items():
+        below = [file for file in files if f"{file}/".startswith(f"{location}/")]
+        if location.name != name:  # an editable install has renamed it
+            found |= {f"{INSTALL_DIR}/{name}/{file.relative_to(location)}": file for file in below}
+        elif below:
+            directories.append(str(location.parent))
+    return {os.path.normpath(name).lstrip("/"): file for name, file in found.items()}, directories
 
 
-def _with_imports(conftests: Sequence[Path]) -> set[Path]:
-    """Returns the files and the project's modules that they import, directly or not."""
-    directories = [Path(entry).absolute() for entry in sys.path if Path(entry).name not in INSTALL_DIRS]
-    pinned = pins(sys.path)
+def _with_imports(conftests: Sequence[Path], installed: set[Path]) -> tuple[set[Path], dict[Path, str]]:
+    """Returns the files and the project's modules that they import, directly or not.
+
+    Also returns the `_locations` of the imported top-level names.
+    """
+    directories = list[str]()
     pending: list[Path] = []
     for conftest in conftests:
         directory = outermost(conftest).parent
-        directories.append(directory)
+        directories.append(str(directory))
         pending += _module_files(directory, conftest.relative_to(directory).with_suffix("").parts)
+    own = set(pending) | installed
     found = set[Path]()
+    places: dict[Path, str] = {}
     while pending:
         file = pending.pop()
-        if file in found:
+        is_library = file not in own and any(part in SITE_DIRS for part in file.parts)
+        if file in found or is_library:
             continue
         found.add(file)
-        for level, parts in _imports(file):
-            top = parts[0]
+        for level, (top, *rest) in _imports(file):
             if level:
-                starts = list(file.parents[level - 1 : level])
-            elif top in OWN_PACKAGES or top in sys.stdlib_module_names:
-                continue
-            else:
-                starts = [start for start in directories if top not in pinned or pinned[top] == str(start)]
-            for start in starts:
-                pending += _module_files(start, parts)
-    return found
+                for start in file.parents[level - 1 : level]:
+                    pending += _module_files(start, [top, *rest])
+            elif top not in OWN_PACKAGES and top not in sys.stdlib_module_names:
+                for location, name in _locations(contents.locate(top, directories)):
+                    pending += filter(os.path.isfile, (location, location / "__init__.py"))
+                    pending += _module_files(location, rest)
+                    places[location] = name
+    return found, places
+
+
+def _locations(spec: ModuleSpec | None) -> Iterator[tuple[Path, str]]:
+    """Yields a package's directories or a module's file, each with the name that an import looks for."""
+    if spec and spec.submodule_search_locations:
+        for directory in spec.submodule_search_locations:
+            yield Path(directory).absolute(), spec.name
+    elif spec and spec.origin and spec.has_location:
+        file = Path(spec.origin).absolute()
+        yield file, spec.name + "".join(file.suffixes)
 
 
 def _imports(file: Path) -> Iterator[tuple[int, list[str]]]:

@@ -6,7 +6,6 @@ harness, even from a checkout. The image's Python version must match this one.
 
 from __future__ import annotations
 
-import importlib.machinery
 import importlib.metadata
 import importlib.util
 import json
@@ -15,6 +14,7 @@ import re
 import shlex
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from importlib.machinery import ModuleSpec, PathFinder
 from importlib.metadata import Distribution
 from pathlib import Path, PurePosixPath
 
@@ -34,6 +34,8 @@ NOT_NEEDED = ("pytest", "toxiproxy-python")
 """Dependencies that are left out of the image unless the project asks for them. A conftest.py implies pytest."""
 REQUIREMENTS_VARIABLE = "KCONTROLLER_NODE_REQUIREMENTS"
 VARIABLE_PREFIX = "env:"
+INSTALL_DIR = "/opt/kcontroller"
+SITE_DIRS = ("site-packages", "dist-packages")
 
 Files = dict[str, Path]
 """Maps a relative path in the image to a local path."""
@@ -102,12 +104,30 @@ def dependency_files(plugins: Sequence[str]) -> Files:
             continue
         found |= _files_of(distribution)
     found = _with_imported_copies(found)
-    for module in plugins:
-        top = module.partition(".")[0]
-        if top not in OWN_PACKAGES and not is_conftest(module):
-            found |= _module(top)
+    tops = {module.partition(".")[0] for module in plugins if not is_conftest(module)}
+    for top in tops.difference(OWN_PACKAGES):
+        found |= _module(top)
+    if tops:
+        found |= project_metadata(set(found.values()))
     for folder in folders:
         found |= _folder(folder)
+    return found
+
+
+def project_distributions() -> Iterator[Distribution]:
+    """Yields the user's distributions: those that were installed from a path or URL, and not from an index."""
+    for distribution in importlib.metadata.distributions():
+        if distribution.read_text("direct_url.json") and _key(distribution.name) != DISTRIBUTION:
+            yield distribution
+
+
+def project_metadata(files: set[Path]) -> Files:
+    """Returns the metadata of the user's distributions that may own one of the files. An editable one lists none."""
+    found: Files = {}
+    for distribution in project_distributions():
+        recorded = recorded_files(distribution)
+        if _is_editable(distribution) or files.intersection(recorded.values()):
+            found |= {name: path for name, path in recorded.items() if ".dist-info/" in name}
     return found
 
 
@@ -187,13 +207,20 @@ def _files_of(distribution: Distribution) -> Files:
             f"{distribution.name} does not list its installed files: there is no RECORD",
             hint="install it with pip, in a virtual environment",
         )
+    found = recorded_files(distribution)
+    if _is_editable(distribution):
+        for name in _editable_names(distribution):
+            if name not in sys.stdlib_module_names and locate(name):
+                found |= _module(name)
+    return found
+
+
+def recorded_files(distribution: Distribution) -> Files:
+    """Leaves out .pth files, which run start-up code or name directories that the image lacks."""
     found: Files = {}
-    editable = _is_editable(distribution)
-    for file in distribution.files:
+    for file in distribution.files or ():
         path = Path(str(distribution.locate_file(file)))
-        if file.suffix == ".pth":  # in a regular install it runs start-up code, as coverage's does
-            found |= _editable(path, distribution) if editable else {}
-        elif ".." not in file.parts and file.suffix != ".pyc" and path.is_file():
+        if ".." not in file.parts and file.suffix not in (".pyc", ".pth") and path.is_file():
             found[file.as_posix()] = path
     return found
 
@@ -204,36 +231,29 @@ def _is_editable(distribution: Distribution) -> bool:
     return bool(record.get("dir_info", {}).get("editable"))
 
 
-def _editable(pth: Path, distribution: Distribution) -> Files:
-    """Returns the packages in the directories that an editable install's .pth file lists."""
-    found: Files = {}
-    for line in pth.read_text(encoding="utf-8").splitlines():
+def _editable_names(distribution: Distribution) -> set[str]:
+    """Returns the top-level names of an editable install. Some build backends record only a directory."""
+    names = set((distribution.read_text("top_level.txt") or "").split())
+    path_files = [file for file in distribution.files or () if file.suffix == ".pth"]
+    for line in "\n".join(file.read_text() for file in path_files).splitlines():
         if line.startswith("import "):
-            return _top_level_modules(pth, distribution)
-        for entry in sorted(Path(line).iterdir()) if line and Path(line).is_dir() else []:
-            if (entry / "__init__.py").is_file() or (entry.suffix == ".py" and entry.name != "setup.py"):
-                found |= _folder(entry)
-    return found
+            if not names:
+                what = f"{distribution.name} is an editable install whose files cannot be located"
+                raise UsageError(what, hint="install it without -e")
+        elif line:
+            names.update(entry.stem for entry in Path(line).glob("*") if _is_code(entry) and entry.name != "setup.py")
+    return {name for name in names if "." not in name}
 
 
-def _top_level_modules(pth: Path, distribution: Distribution) -> Files:
-    """Returns the files of an editable install that uses an import hook, as setuptools does without `src`."""
-    names = (distribution.read_text("top_level.txt") or "").split()
-    if not names:
-        raise UsageError(
-            f"{distribution.name} is an editable install whose files cannot be located from {pth.name}",
-            hint="install it without -e",
-        )
-    found: Files = {}
-    for name in names:
-        found |= _module(name)
-    return found
+def locate(name: str, directories: Sequence[str] = ()) -> ModuleSpec | None:
+    """Finds a top-level module as this process does, with the directories that loading a plugin appends to its path."""
+    inherited = filter(None, os.environ.get(PATH_VARIABLE, "").split(os.pathsep))
+    return find_module(name) or PathFinder.find_spec(name, [*sys.path, *inherited, *directories])
 
 
 def _module(name: str) -> Files:
     """Returns the files of a top-level module or package, as this process would import it."""
-    path = [*sys.path, *filter(None, os.environ.get(PATH_VARIABLE, "").split(os.pathsep))]
-    spec = find_module(name) or importlib.machinery.PathFinder.find_spec(name, path)
+    spec = locate(name)
     if spec is None:
         raise UsageError(
             f"there is no module {name!r}",
@@ -243,7 +263,8 @@ def _module(name: str) -> Files:
         return {} if spec.origin is None else _folder(Path(spec.origin))
     found: Files = {}
     for location in reversed(list(spec.submodule_search_locations)):  # the first one takes precedence
-        found |= _folder(Path(location))
+        if Path(location).is_dir():  # an editable install adds a placeholder, and may rename the directory
+            found |= {f"{name}/{file.partition('/')[2]}": path for file, path in _folder(Path(location)).items()}
     return found
 
 

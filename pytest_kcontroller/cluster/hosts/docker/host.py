@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
 from pytest_kcontroller.cluster.base import NodeTable, gather_all
 from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, Machine, started
+from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
+from pytest_kcontroller.cluster.hosts.docker.contents import dependency_files
+from pytest_kcontroller.cluster.hosts.docker.data_files import data_volumes
 from pytest_kcontroller.cluster.hosts.docker.faults import ContainerFaults
 from pytest_kcontroller.cluster.hosts.docker.image import node_image
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
@@ -23,7 +27,7 @@ from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
 from pytest_kcontroller.infra.supervision.directories import new_directory
 from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
-from pytest_kcontroller.plugin.importing import is_conftest
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE, current_directory, is_conftest
 from pytest_kcontroller.plugin.manager import child_environment
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 
@@ -40,6 +44,7 @@ class DockerHost(Host):
         self._network: ContainerNetwork | None = None
         self._machines = NodeTable[ContainerMachine]()
         self._import_variables: dict[str, str] = {}
+        self._data_volumes: dict[str, str] = {}
 
     @property
     def network(self) -> ContainerNetwork:
@@ -52,9 +57,16 @@ class DockerHost(Host):
         self._work = work = new_directory(short_temp_dir())
         # Only built-in nodes need a conftest's hooks.
         plugins = tuple(plugin for plugin in settings.plugins if settings.program is None or not is_conftest(plugin))
-        if any(map(is_conftest, plugins)):  # the image has these files at the same paths
-            self._import_variables = child_environment()
-        building = asyncio.create_task(run_in_thread(partial(node_image, plugins), grace_s=0), name="build the image")
+        dependencies = await run_in_thread(partial(dependency_files, plugins), grace_s=0)
+        project, import_path = await run_in_thread(partial(conftest_files, plugins), grace_s=0)
+        if project:  # the image has these files at the same paths
+            self._import_variables = variables = child_environment()
+            variables[PATH_VARIABLE] = os.pathsep.join([variables[PATH_VARIABLE], *import_path])
+        if settings.program is None:  # not in a thread, which could still write after a cancelled start
+            used = (work, config.directory.absolute(), current_directory())
+            self._data_volumes = data_volumes(dependencies, project, work / "project", used)
+        build = partial(node_image, dependencies, project)
+        building = asyncio.create_task(run_in_thread(build, grace_s=0), name="build the image")
         try:
             self._bridge = await Network.start(log=logs / "network.log")
         except asyncio.CancelledError:
@@ -109,7 +121,9 @@ class DockerHost(Host):
         check_zookeeper_version(await self.zookeeper.version())
 
     def machine(self, node: int) -> Machine:
-        self._machines[node] = ContainerMachine(node, self.network, self.relays.pid, self._import_variables)
+        self._machines[node] = ContainerMachine(
+            node, self.network, self.relays.pid, self._import_variables, self._data_volumes
+        )
         return self._machines[node]
 
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:

@@ -14,8 +14,8 @@ from datetime import datetime, timedelta
 from typing import Any, TypeVar
 
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
-from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
-from pytest_kcontroller.cluster.hosts.docker.contents import Files, dependency_files, own_files, with_compiled
+from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, Files, own_files, with_compiled
+from pytest_kcontroller.cluster.hosts.docker.data_files import without_data
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import engine, error_in, pull
 
@@ -25,7 +25,6 @@ PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 BASE = f"python:{PYTHON}-slim"
 REPOSITORY = "kcontroller-node"
 LABEL = "kcontroller.node"
-INSTALL_DIR = "/opt/kcontroller"
 PROJECT_LAYER = "project.tar"
 """The files that keep their absolute paths. They are an archive, because COPY would reset the mode of /tmp."""
 BUILD_S = 600
@@ -53,14 +52,14 @@ def base() -> str:
     return os.environ.get(BASE_VARIABLE) or BASE
 
 
-def node_image(plugins: Sequence[str]) -> str:
+def node_image(dependencies: Files, project: Files) -> str:
     """Returns the image's name. Builds the image first if it is missing, which blocks for several seconds.
 
     Raises UsageError, or EnvironmentFailure if there is no engine or the build fails.
     """
-    layers = [("dependencies", with_compiled(dependency_files(plugins))), ("own", with_compiled(own_files()))]
-    if project := conftest_files(plugins):
-        layers.append((PROJECT_LAYER, project))
+    layers = [("dependencies", with_compiled(without_data(dependencies))), ("own", with_compiled(own_files()))]
+    if project:
+        layers.append((PROJECT_LAYER, without_data(project)))
     with engine() as client:
         name = image_name(client, layers)
         if not mark_used(client, name):

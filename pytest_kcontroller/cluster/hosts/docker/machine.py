@@ -29,6 +29,7 @@ POLL_S = 0.02
 FILL_CHUNK_BYTES = 1 << 16
 FULL_POLLS = 3
 """A disk counts as full after this many consecutive polls found no free space."""
+MOVE_HOOKS = ". Each node runs the whole conftest.py. To avoid that, move the hooks to a module in kc_plugins"
 
 
 class _InContainer(Machine):
@@ -116,11 +117,17 @@ class ContainerMachine(_InContainer):
     """
 
     def __init__(
-        self, node: int, network: ContainerNetwork, relay_pid: int | None, import_variables: Mapping[str, str]
+        self,
+        node: int,
+        network: ContainerNetwork,
+        relay_pid: int | None,
+        import_variables: Mapping[str, str],
+        data_volumes: Mapping[str, str],
     ) -> None:
         super().__init__(node, network.work / f"node-{node}")
         self._network = network
         self._import_variables = import_variables
+        self._data_volumes = data_volumes
         if node in network.disks:
             if relay_pid is None:
                 raise EnvironmentFailure("the session relay container, which holds the nodes' disks, has exited")
@@ -156,7 +163,7 @@ class ContainerMachine(_InContainer):
         return replace(
             container,
             environment={**passed_variables(), **self._import_variables, **spec.env},
-            volumes={path: path for path in shared},
+            volumes={path: path for path in shared} | dict(self._data_volumes),
             read_only=settings,
             directory=str(current_directory()) if settings else work,  # where relative paths start
             disks=disks,
@@ -170,15 +177,16 @@ class ContainerMachine(_InContainer):
     def start_hint(self, spec: ProcessSpec) -> str:
         log = spec.log.read_text(encoding="utf-8", errors="replace")
         setting = f"--node-requirements (pytest: --kc-node-requirements) or ${REQUIREMENTS_VARIABLE}"
+        alternative = MOVE_HOOKS if re.search(r"the plugin .*conftest", log) else ""
         if spec.builtin and (missing := re.findall(r"No module named '(.+?)'", log)):
             return (
                 f"the node image lacks the module {missing[-1]}: add its distribution or path with {setting}. "
-                "If only a fixture needs the module, import it inside that fixture"
+                f"If only a fixture needs the module, import it inside that fixture{alternative}"
             )
         if spec.builtin and "the plugin " in log:
             return (
                 f"a container has only the files and variables that you name with {setting}, "
-                'as in "policy.json env:ZONE" (docs/3-reference/plugins.md, Settings)'
+                f'as in "policy.json env:ZONE" (docs/3-reference/plugins.md, Settings){alternative}'
             )
         return ""
 

@@ -18,7 +18,8 @@ def copied(tmp_path, monkeypatch):
         monkeypatch.setenv(ROOT_VARIABLE, str(tmp_path))
         monkeypatch.syspath_prepend(tmp_path / "lib")
         monkeypatch.syspath_prepend(tmp_path / "site-packages")
-        return {file.relative_to(tmp_path).as_posix() for file in conftest_files(plugins).values()}
+        found, _ = conftest_files(plugins)
+        return {file.relative_to(tmp_path).as_posix() for name, file in found.items() if ".dist-info/" not in name}
 
     return copied
 

@@ -42,6 +42,7 @@ def test_pth_file_alone_does_not_mark_an_editable_install(site: Path, monkeypatc
     code = site / "code" / "edited"
     code.mkdir(parents=True)
     (code / "__init__.py").write_text("")
+    monkeypatch.syspath_prepend(code.parent)
     install(site, "kc-hooked", {"kc_hooked.py": "", "kc_hooked.pth": "import kc_hooked\n"})
     install(site, "kc-edited", {"kc_edited.pth": f"{code.parent}\n"}, editable=True)
     install(site, "kc-found", {"__editable__.kc_found.pth": "import finder\n"}, editable=True)
@@ -56,6 +57,19 @@ def test_editable_install_with_an_import_hook(site: Path, monkeypatch: pytest.Mo
     files = {"__editable__.kc_flat.pth": "import finder\n", "kc_flat-1.dist-info/top_level.txt": "kc_flat\n"}
     install(site, "kc-flat", files, editable=True)
     assert "kc_flat.py" in wanted(monkeypatch, "kc-flat")
+
+
+def test_editable_install_gives_the_copy_that_is_imported(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The runner replaces the directory that the install recorded."""
+    for name in ("old/kc_moved.py", "old/kc_deleted.py", "new/kc_moved.py"):
+        (site / name).parent.mkdir(exist_ok=True)
+        (site / name).touch()
+    install(site, "kc-moved", {"kc_moved.pth": str(site / "old")}, editable=True)
+    monkeypatch.syspath_prepend(site / "new")
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "kc-moved")
+    files = dependency_files(())
+    assert files["kc_moved.py"] == site / "new/kc_moved.py"
+    assert "kc_deleted.py" not in files
 
 
 def test_variable_with_a_value_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
