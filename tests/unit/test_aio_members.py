@@ -19,7 +19,9 @@ from pytest_kcontroller.fixtures.cluster.net import Net
 from tests.tools.notes import take_notes
 
 NEVER_WAIT = {
+    "BrokerMetadata",
     "ClusterDescription",
+    "PartitionDescription",
     "KcSettings",
     "KNames",
     "KToxic",
