@@ -37,8 +37,8 @@ def describe_effect(calls: int, differed: int | None, options: str | None) -> st
 
 
 def occurred(counts: Mapping[str, int]) -> str:
-    """Returns `reassignment 12, new controller 3` for the calls by situation."""
-    return ", ".join(f"{_label(name)} {count:,}" for name, count in counts.items() if count)
+    """Returns `reassignment (12 calls), new controller (1 call)` for the calls by situation."""
+    return ", ".join(f"{_label(name)} ({count:,} {inflect(count, 'call')})" for name, count in counts.items() if count)
 
 
 def never_occurred(counts: Mapping[str, int]) -> str:

@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import json
 import math
+import re
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
+from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.text import printable
 
 #: A command that is cut does not work, and the options of a plugin can be long.
 MAX_COMMAND = 20_000
+_SELECTOR = f"({'|'.join(ElectionReason)})=((?:(?! · ).)+?)"
+_EVERY_REASON = re.compile(", ".join([_SELECTOR] * len(ElectionReason)) + "(?= · |$)")
 
 
 def shorten(text: str, max_length: int) -> str:
@@ -53,6 +58,23 @@ def capitalize_first(text: str) -> str:
     return f"{text[:1].upper()}{text[1:]}"
 
 
+def fault_name(name: str) -> str:
+    """Takes a text that starts with a kind of fault. In Kafka, "partition" alone means a part of a topic."""
+    return f"network {name}" if re.match("partition([: ]|$)", name) else name
+
+
+def with_selector_once(setup: str) -> str:
+    """If every election reason has a selector, names the one that most of them share as `all=NAME`."""
+
+    def merge(match: re.Match[str]) -> str:
+        choices = dict(zip(match.groups()[::2], match.groups()[1::2], strict=True))
+        ((shared, count),) = Counter(choices.values()).most_common(1)
+        others = [f"{reason}={choice}" for reason, choice in choices.items() if choice != shared]
+        return ", ".join([f"all={shared}", *others]) if count > 1 else match[0]
+
+    return _EVERY_REASON.sub(merge, setup)
+
+
 def without_options(setup: str) -> str:
     """Replaces each plugin's table in the name of a setup with the plugin's name."""
     return _replace_tables(setup, lambda table: str(table.get("name")))
@@ -66,7 +88,7 @@ def with_plain_options(setup: str) -> str:
         options = {key: value for key, value in table.items() if not key.startswith("$")}
         return f"{name} {shorten(_plain(options), 80)}" if options else str(name)
 
-    return _replace_tables(setup, describe)
+    return _replace_tables(with_selector_once(setup), describe)
 
 
 def _plain(value: object) -> str:

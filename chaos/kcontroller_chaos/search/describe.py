@@ -31,6 +31,8 @@ from pytest_kcontroller.plugin.options import encode_choice
 
 GENERATED_ID_PREFIX = "drawn-"
 ALL_RUNS = " in all runs"
+#: A note of a run. Reports recognise it in stored runs, so keep its text.
+ONLY_FAILURES_KEPT = "pytest kept only the runs of failed tests"
 MISSING_FAILURE = "expected failure did not occur"
 
 

@@ -9,7 +9,7 @@ from kcontroller_chaos.evaluation.cluster_states import STATES
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage
 from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.trends import FIGURES, Point, Trend
-from kcontroller_reports.formatting import capitalize_first
+from kcontroller_reports.formatting import capitalize_first, fault_name
 from kcontroller_reports.output.history_text import TITLES, change_text, count_text, figure_text, revision_text
 from kcontroller_reports.output.table import Cell, Column, Table, nonzero, number, shown
 from kcontroller_reports.output.trend_plot import trend_plot
@@ -68,7 +68,7 @@ def coverage_table(coverage: Coverage) -> Table:
         return shown(state, cell, "number")
 
     states = [*STATES, *sorted({state for kind in coverage.kinds for state in kind.states} - STATES.keys())]
-    columns = [Column("fault", "kind", style="first"), *map(column, states)]
+    columns = [Column("fault", "kind", fault_name, style="first"), *map(column, states)]
     columns.append(number("not recorded", "not_recorded", nonzero, "soft"))
     note = (
         "The applied faults of all runs, by the cluster's state at their injection. A fault counts in every state that "

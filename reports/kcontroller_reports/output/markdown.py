@@ -44,9 +44,7 @@ def report_md(
         "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "overviews": [("## Runs\n\n" if current else "") + _runs(summary, overview)],
         "limit tables": [table_md(overview.limits)] if overview.limits.rows else [],
-        "plugin tables": [
-            table_md(table) for table in (overview.plugin_calls, overview.plugin_situations) if table.rows
-        ],
+        "plugin tables": [table_md(overview.plugin_lines)] if overview.plugin_lines.rows else [],
         "comparison sections": [comparisons] if comparisons else [],
         "folded sections": ["## Details\n\n", *_folds(summary, overview, past), *map(_section, sections)],
     }
@@ -132,6 +130,7 @@ def _runs(summary: Summary, overview: Overview) -> str:
         f"{escape(nights[0].day)} {squares} {escape(night_text(nights[-1]))}" if nights else "",
         "\n".join([*news, *(f"- {escape(line)}" for line in status.changes)]),
         " · ".join(escape(part) for part in overview.header),
+        *map(escape, overview.injected),
         *(f"Tested: {escape(words)}." for _, words in overview.coverage if len(overview.coverage) == 1),
         escape(status.store),
     )
@@ -149,6 +148,8 @@ def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[st
         lines = [*overview.remarks, *[f"and {more} more"] * (more > 0)]
         body = _paragraphs("\n".join(f"- {escape(line)}" for line in lines))
         folds.append(_fold("Input problems", str(summary.remark_count), body))
+    if (calls := overview.plugin_calls).rows:
+        folds.append(_fold(calls.title, calls.headline, table_md(calls) + table_md(overview.plugin_situations)))
     return [*folds, *(_fold(table.title, table.headline, table_md(table)) for table in shown)]
 
 

@@ -14,11 +14,12 @@ from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
-from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
-from kcontroller_reports.formatting import seconds, shorten, with_plain_options
+from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Setup, Summary
+from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options
 from kcontroller_reports.output.causes import by_cause, message_of, other_bugs, title_of
 from kcontroller_reports.output.commands import Reproduction, repeat
 from kcontroller_reports.output.history_text import occurrence_text, origin_links
+from kcontroller_reports.output.plugin_lines import plugin_lines
 from kcontroller_reports.output.screen import Block, fit, table, wrap
 from kcontroller_reports.output.setup_labels import shared_settings
 from kcontroller_reports.output.status import (
@@ -35,7 +36,7 @@ from kcontroller_reports.output.status import (
 from kcontroller_reports.output.summary_tables import NO_END_NOTE, RECOVERY_ENDS, Tables
 from kcontroller_reports.output.table import Table
 from pytest_kcontroller.model.text import json_or_none
-from pytest_kcontroller.model.wording import inflect, pluralize
+from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
 #: With the five lines that list the report's files, the summary fills a screen of 30 lines.
 SCREEN_LINES = 25
@@ -90,6 +91,8 @@ class Overview:
     verdicts: Verdicts
     status: Status
     limits: Table  # the worst ones of the current setups
+    injected: tuple[str, ...]  # the faults and their recovery times, for the first current setups
+    plugin_lines: Table  # of the current setups
     plugin_calls: Table  # of the current setups
     plugin_situations: Table  # of the current setups
     setups: Table
@@ -104,7 +107,8 @@ def build_overview(summary: Summary) -> Overview:
     current = current_setups(summary)[:SHOWN_SETUPS]
     found = by_cause(findings(summary))
     tables = Tables(summary)
-    plugins = Tables(_without_defaults(summary))
+    merged = _without_defaults(summary)
+    plugins = Tables(merged)
     recovery = tables.recovery()
     by_setup = {setup.label: [row for row in recovery.rows if row.setup == setup.name] for setup in current}
     return Overview(
@@ -113,8 +117,10 @@ def build_overview(summary: Summary) -> Overview:
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found),
         limits=_of_current_setups(summary, tables.limits()),
-        plugin_calls=plugins.plugin_calls().cut(SHOWN_LIMITS),
-        plugin_situations=plugins.plugin_situations().cut(SHOWN_LIMITS),
+        injected=tuple(filter(None, (_injected(summary, setup) for setup in current))),
+        plugin_lines=plugin_lines(merged).cut(SHOWN_LIMITS),
+        plugin_calls=plugins.plugin_calls(),
+        plugin_situations=plugins.plugin_situations(),
         setups=tables.setups(),
         coverage=tuple(
             (with_plain_options(setup.label), ", ".join(setup.coverage)) for setup in current if setup.coverage
@@ -126,6 +132,19 @@ def build_overview(summary: Summary) -> Overview:
         ),
         remarks=summary.remarks,
     )
+
+
+def _injected(summary: Summary, setup: Setup) -> str:
+    """Lists the kinds of faults that were applied, the one with the longest recovery first."""
+    longest = {row.fault: row.max_us for row in summary.recovery if row.setup == setup.name}
+    applied = [kind for kind in summary.fault_kinds if kind.setup == setup.name and kind.applied]
+    texts = []
+    for kind in sorted(applied, key=lambda kind: -(longest.get(kind.fault) or 0)):
+        time = seconds(longest.get(kind.fault))
+        recovery = f", longest recovery: {time}" if time else ""
+        texts.append(f"{fault_name(kind.fault)} ({pluralize(kind.applied, 'fault')}{recovery})")
+    where = f" with {with_plain_options(setup.label)}" if setup.label else ""
+    return f"Injected{where}: {abridge(texts, limit=_MAX_FAULTS)}." if texts else ""
 
 
 def _of_current_setups(summary: Summary, whole: Table) -> Table:
@@ -154,7 +173,7 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
     """Formats the overview for one terminal screen, without a final newline. Control characters are escaped."""
     omitted = ["setups"] if len(overview.setups.rows) > SHOWN_SETUPS else []
     totals = {"failures": overview.failure_count}
-    for topic, content in (("limits", overview.limits), ("plugin calls", overview.plugin_calls)):
+    for topic, content in (("limits", overview.limits), ("plugin calls", overview.plugin_lines)):
         warnings = sum(bool(content.warns(row)) for row in content.rows)
         totals[f"warnings on {topic}"] = warnings
         totals[topic] = len(content.rows) - warnings + content.omitted
@@ -185,7 +204,9 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
     ):
         yield Block(3, "changes", wrap(line, width))
     yield from _table_blocks("limits", overview.limits)
-    yield from _table_blocks("plugin calls", overview.plugin_calls)
+    for plugin in overview.plugin_lines.rows:
+        lines = wrap(plugin.text, width)
+        yield Block(3, "warnings on plugin calls", lines) if plugin.style else Block(6, "plugin calls", lines)
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
     for number, (setup, coverage) in enumerate(overview.coverage):
@@ -203,7 +224,7 @@ def _table_blocks(topic: str, content: Table) -> Iterator[Block]:
     """Yields a block for each row. The first one has the titles."""
     if not content.rows:
         return
-    titles, *lines = table(content, without="options")
+    titles, *lines = table(content)
     for number, (row, line) in enumerate(zip(content.rows, lines, strict=True)):
         text = [line] if number else [titles, line]
         if content.warns(row):
@@ -291,7 +312,7 @@ def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
     failure = finding.failure
     origin = finding.origin
     occurrences = "; ".join(map(occurrence_text, finding.occurrences))
-    faults = list(failure.faults[-_MAX_FAULTS:])
+    faults = [fault_name(fault) for fault in failure.faults[-_MAX_FAULTS:]]
     if len(failure.faults) > _MAX_FAULTS:
         faults.insert(0, f"{len(failure.faults) - _MAX_FAULTS} earlier")
     after = [f"{plain_name(consequence.invariant)} (in {consequence.runs})" for consequence in failure.consequences]

@@ -18,7 +18,7 @@ from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_chaos.evaluation.cluster_states import STATES
 from kcontroller_reports.aggregates.summary import DIFFERENCES, Recovery, Summary
 from kcontroller_reports.columns import VERDICTS
-from kcontroller_reports.formatting import milliseconds
+from kcontroller_reports.formatting import fault_name, milliseconds, with_selector_once
 from kcontroller_reports.output import history, history_text, run_tables
 from kcontroller_reports.output.comparisons import comparisons_html
 from kcontroller_reports.output.descriptions import describe, descriptions
@@ -153,7 +153,9 @@ def _recovery_plot(label: str, rows: Sequence[Recovery], kinds: FaultStyles) -> 
     if not (rows := [row for row in rows if row.times][:_PLOTTED_KINDS]):
         return None
     plot = recovery_svg({row.fault: row.times for row in rows}, {row.fault: row.n for row in rows}, kinds)
-    cells = [[row.fault, *(milliseconds(nearest_rank(row.times, part / 4)) for part in range(5))] for row in rows]
+    cells = [
+        [fault_name(row.fault), *(milliseconds(nearest_rank(row.times, part / 4)) for part in range(5))] for row in rows
+    ]
     return label, plot, text_table(("fault", "min", "p25", "p50", "p75", "max"), cells, ["first name", *["number"] * 5])
 
 
@@ -162,6 +164,8 @@ def _environment(summary: Summary) -> Table:
     rows = []
     for title, name in _FACTS:
         values = sorted(summary.facts[name].items(), key=lambda item: (-item[1], item[0]))
+        if name == "selectors":
+            values = [(with_selector_once(value), runs) for value, runs in values]
         texts = [f"{value} ({pluralize(runs, 'run')})" if len(values) > 1 else value for value, runs in values]
         more = [f"and {len(texts) - _SHOWN_VALUES} more"] * (len(texts) > _SHOWN_VALUES)
         rows += [(title, ", ".join([*texts[:_SHOWN_VALUES], *more]))] * bool(values)

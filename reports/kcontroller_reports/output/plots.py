@@ -14,7 +14,7 @@ from matplotlib.ticker import MaxNLocator
 
 from kcontroller_chaos.checking import plain_name
 from kcontroller_chaos.evaluation.recovery import SKIPPED
-from kcontroller_reports.formatting import shorten
+from kcontroller_reports.formatting import fault_name, shorten
 from kcontroller_reports.output.drawing import (
     LINE,
     PAGE,
@@ -191,10 +191,12 @@ class _Gantt(FaultLayout):
 
 def fault_label(fault: Fault) -> str:
     kind = f"{fault.kind}:{fault.mode}" if fault.mode else fault.kind
-    name = kind if fault.id in (fault.kind, kind) else f"{shorten(plain_name(fault.id), 24)}, {kind}"
+    name = fault_name(kind)
+    if fault.id not in (fault.kind, kind):
+        name = f"{shorten(plain_name(fault.id), 24)}, {name}"
     if fault.workload:
         name += f" ({fault.workload})"
-    return shorten(name if fault.node is None else f"{name} (node {fault.node})", 48)
+    return shorten(name if fault.node is None else f"{name} (node {fault.node})", 56)
 
 
 @dataclass(frozen=True, slots=True)
@@ -450,7 +452,8 @@ def recovery_svg(times: Mapping[str, Sequence[float]], counts: Mapping[str, int]
                     markeredgewidth=0.6,
                 )  # fmt: skip
         axes.set_yticks(
-            [-index for index in range(len(rows))], [f"{shorten(name, 30)}  n={counts[name]}" for name, _ in rows]
+            [-index for index in range(len(rows))],
+            [f"{shorten(fault_name(name), 30)}  n={counts[name]}" for name, _ in rows],
         )
         ticks = [10.0**power for power in range(first, last + 1)]
         axes.set_xticks(

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 from kcontroller_chaos.analysis.breaches import rule_label
 from kcontroller_chaos.checking import Outcome, plain_text
+from kcontroller_chaos.search.describe import ONLY_FAILURES_KEPT
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.flags import passed_flags
 from kcontroller_reports.aggregates.groups import grouped
@@ -301,13 +302,21 @@ def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Statu
         verdicts=verdicts(outcomes, known) if latest else (),
         failures=_failures(found),
         missing=words.missing_label(missing),
-        gaps=tuple(words.missing_lines(summary.history)),
+        gaps=(*words.missing_lines(summary.history), *_deleted_runs(summary)),
         news=tuple(news[:_SHOWN_NEWS]),
         changes=(*further, *words.history_lines(summary.history)),
         store=_store(summary),
         unfixed=", ".join(filter(None, uncounted)),
         unproven=unproven,
     )
+
+
+def _deleted_runs(summary: Summary) -> Iterator[str]:
+    if any(ONLY_FAILURES_KEPT in (run.notes or "") for run in (*summary.runs, *summary.noted)):
+        yield (
+            "pytest deleted any of its runs that held, so this report does not count them, and may miss a fix. "
+            "To keep them, run pytest with --kc-keep=always"
+        )
 
 
 def verdicts(outcomes: Mapping[str, int], known: int = 0) -> Verdicts:

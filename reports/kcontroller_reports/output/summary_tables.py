@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from operator import attrgetter
@@ -21,10 +20,9 @@ from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
-from kcontroller_reports.formatting import milliseconds, seconds
+from kcontroller_reports.formatting import fault_name, milliseconds, seconds, with_selector_once
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
-from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.plugin_wording import NEVER_DIFFERED, never_occurred, occurred
+from pytest_kcontroller.model.plugin_wording import never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
 
 RECOVERY_ENDS = "ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr"
@@ -73,9 +71,11 @@ class Tables:
     def __init__(self, summary: Summary, link: Link = lambda category, name: None) -> None:
         self._summary = summary
         self._link = link
-        self._labels = {setup.name: setup.label for setup in summary.setups}
+        self._labels = {setup.name: with_selector_once(setup.label) for setup in summary.setups}
         self._setup = Column("setup", "setup", self._labels.__getitem__, "soft wide", description="a name in `setups`")
-        self._fault = Column("fault", "fault", lambda name: Cell(name, href=link("fault", name)), "first name")
+        self._fault = Column(
+            "fault", "fault", lambda name: Cell(fault_name(name), href=link("fault", name)), "first name"
+        )
 
     def displayed(self) -> list[Table]:
         """Returns the tables with figures that have a row."""
@@ -94,7 +94,7 @@ class Tables:
             return number(name, name, nonzero, name, value=lambda setup: setup.count(name), type=int)
 
         columns = [
-            shown("setup", attrgetter("label"), "first name"),
+            shown("setup", lambda setup: self._labels[setup.name], "first name"),
             *stored("name"),
             Column(key="setup_key", value=attrgetter("key"), type=str, required=False),
             number("runs", "total", type=int),
@@ -236,29 +236,15 @@ class Tables:
         return self._table("Figures", model.FigureRange, rows, columns, note=note, headline=headline)
 
     def plugin_calls(self) -> Table:
-        """A selector of every election reason that acted for one gets no warning for the others."""
+        """Has a row for each election reason. The warnings are in `plugin_lines`."""
         rows = self._summary.plugin_calls
-        reasons = Counter(row.choice for row in rows)
-        general = [row for row in rows if reasons[row.choice] == len(ElectionReason)]
-        acted = {row.choice for row in general if row.calls and row.differed != 0}
-
-        def is_idle(plugin: PluginCalls) -> bool:
-            return plugin.choice not in acted and (not plugin.calls or plugin.differed == 0)
-
-        def warns(plugin: PluginCalls) -> bool:
-            return is_idle(plugin) or bool(plugin.noted)
-
-        def calls(plugin: PluginCalls) -> Cell:
-            if is_idle(plugin) and not plugin.calls:
-                return Cell("0: NEVER CALLED", "unknown")
-            return Cell(f"{plugin.calls:,}")
 
         def differed(plugin: PluginCalls) -> Cell:
             if plugin.reason is None or not plugin.calls:
                 return Cell("")
             if plugin.differed is None:
                 return Cell("unknown", "soft")
-            return Cell(f"0: {NEVER_DIFFERED}", "unknown") if is_idle(plugin) else Cell(count(plugin.differed))
+            return Cell(count(plugin.differed))
 
         def options(text: str | None) -> str:
             return "unknown" if text is None else text
@@ -270,8 +256,7 @@ class Tables:
             _PLUGIN,
             *stored("name", "reason"),
             replace(optional("options", "a JSON object, or empty"), title="options", show=options, style="soft wide"),
-            *stored("calls"),
-            shown("calls", calls, "number"),
+            number("calls", "calls"),
             shown("differed from built-in", differed, "number"),
             number("runs", "runs"),
             number("runs without a call", "runs_without_calls"),
@@ -279,7 +264,9 @@ class Tables:
             optional("situations", "the calls in each situation that can occur, zeros included"),
             optional("noted", "by rule, the breaches that only got a note"),
         ]
-        return self._table("Plugin calls", PluginCalls, rows, columns, key="plugin_calls", warns=warns)
+        return self._table(
+            "Plugin calls", PluginCalls, rows, columns, key="plugin_calls", headline="by election reason and situation"
+        )
 
     def plugin_situations(self) -> Table:
         """Displays more of the rows of `plugin_calls`. One table would be wider than the page."""
@@ -291,7 +278,7 @@ class Tables:
             return Column(title, show=cell, style="wide", value=attrgetter(field))
 
         def noted(counts: Mapping[str, int]) -> Cell:
-            return Cell(", ".join(f"{rule} {calls:,}" for rule, calls in counts.items()), "unknown")
+            return Cell(", ".join(f"{rule} ({pluralize(calls, 'call')})" for rule, calls in counts.items()), "unknown")
 
         columns = [
             _PLUGIN,

@@ -11,6 +11,7 @@ from markupsafe import Markup
 from kcontroller_reports.formatting import (
     MAX_COMMAND,
     capitalize_first,
+    fault_name,
     milliseconds,
     run_time,
     seconds,
@@ -40,6 +41,7 @@ def _environment() -> Environment:
         "ms": milliseconds,
         "run_time": run_time,
         "plain_options": with_plain_options,
+        "fault_name": fault_name,
         "svg": Markup,
         "shorten": shorten,
         "uncut": lambda command: Markup.escape(printable(command, MAX_COMMAND)),

@@ -411,8 +411,9 @@ def test_a_released_store_takes_the_figure_of_an_absent_plugin(
         (judged["options"], {"unclean": 0, "reassignment": 12}, {"preferred-election": 4}),
     ]
     markdown = (out / "report.md").read_text()
-    assert "| 100 | 0: NEVER DIFFERED | 5 | 0 |" in markdown
-    assert "| reassignment 15 | unclean election | preferred-election 5 |" in markdown
+    assert "selector same: 100 calls, NEVER DIFFERED" in markdown
+    assert "| 100 | 0 | 5 | 0 |" in markdown
+    assert "| reassignment (15 calls) | unclean election | preferred-election (5 calls) |" in markdown.replace("\\", "")
     assert "| unknown | 10 | unknown | 5 | 1 |" in markdown
     assert "| unknown | unknown | unknown |" in markdown
     assert "&lt;i&gt;a|b&lt;/i&gt;" in (out / "report.html").read_text()

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.search.describe import ONLY_FAILURES_KEPT
 from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug
 from kcontroller_reports.aggregates.history_types import (
     Absence,
@@ -29,6 +30,7 @@ from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import FaultKind, Invariant, Recovery, StoreCounts, Summary
+from kcontroller_reports.formatting import fault_name, with_plain_options
 from kcontroller_reports.output.commands import Reproduction, reproduce
 from kcontroller_reports.output.markdown import LIMIT, report_md
 from kcontroller_reports.output.overview import SCREEN_LINES, SHOWN_LIMITS, build_overview, overview_text
@@ -328,7 +330,7 @@ def test_the_exception_of_a_broken_rule_follows_its_long_title():
 
 
 @pytest.mark.parametrize(("options", "warnings"), [("", 0), ('{"other": 1}', 1)])
-def test_only_a_selector_of_every_reason_gets_no_warning_for_an_idle_one(options, warnings):
+def test_only_a_selector_of_every_reason_omits_its_idle_ones(options, warnings):
     acting = PluginCalls(RUN.setup, "mine", "offline", 3, 1, 0, options="", differed=2)
     agreeing = replace(acting, reason="preferred", differed=0)
     idle = replace(agreeing, reason="reassigned", calls=0)
@@ -338,12 +340,65 @@ def test_only_a_selector_of_every_reason_gets_no_warning_for_an_idle_one(options
         assert [text.count(warning) for text in formats(content)] == [warnings] * 3
 
 
+@pytest.mark.parametrize(("calls", "words"), [(2, "8 calls, 4 differed"), (0, "never called")])
+def test_a_plugin_has_one_line_and_its_reasons_are_folded(calls, words):
+    reasons = ("offline", "preferred", "reassigned", "controlled_shutdown")
+    rows = tuple(PluginCalls(RUN.setup, "mine", reason, calls, 1, 0, differed=calls // 2) for reason in reasons)
+    for text in formats(summary(plugin_calls=rows)):
+        top, fold, folded = text.partition("<details")
+        assert top.count("selector mine") == 1
+        assert f"selector mine: {words}" in top
+        assert ("reassigned" in folded) == bool(fold)
+
+
+@pytest.mark.parametrize(("others", "named"), [("controlled_shutdown=a, preferred=b", False), ("preferred=b", True)])
+def test_an_idle_reason_is_no_warning(others, named):
+    run = replace(RUN, setup=f"sim · selectors {others}, offline=mine, reassigned=mine")
+    acting = PluginCalls(run.setup, "mine", "offline", 3, 1, 0, differed=2)
+    idle = replace(acting, reason="reassigned", calls=0, differed=0)
+    content = summary((run,), plugin_calls=(acting, idle))
+    assert [line.style for line in build_overview(content).plugin_lines.rows] == [""]
+    for text in formats(content):
+        assert ("never called for reassigned" in text) == named
+
+
+@pytest.mark.parametrize(
+    ("selectors", "label"),
+    [
+        ("controlled_shutdown=a, offline=a, preferred=a, reassigned=a", "all=a"),
+        ("controlled_shutdown=a, offline=a, preferred=a, reassigned=ab", "all=a, reassigned=ab"),
+        ("offline=a, preferred=a", "offline=a, preferred=a"),
+    ],
+)
+def test_a_label_names_a_selector_of_all_reasons_once(selectors, label):
+    assert with_plain_options(f"selectors {selectors} · commit 1") == f"selectors {label} · commit 1"
+
+
+def test_the_first_screen_has_the_applied_faults_and_their_recovery():
+    applied = FaultKind(RUN.setup, "partition:all", 3, 1, 2, 2, 2, 1, 1, 1, 1)
+    skipped = replace(applied, fault="kill", applied=0)
+    recovery = Recovery(RUN.setup, applied.fault, 2, 0, 0, None, None, None, 9e3, (1e3, 9e3))
+    content = summary(fault_kinds=(applied, skipped), recovery=(recovery,))
+    terminal, _, page = formats(content)
+
+    assert "injected: network partition:all (2 faults, longest recovery: 9 ms)." in page.partition("<details")[0]
+    assert "network partition:all" in terminal
+    assert json.loads(json_of(content.runs, content))["faults"][0]["fault"] == "partition:all"
+    assert fault_name("partition_move") == "partition_move"
+
+
+@pytest.mark.parametrize(("notes", "says"), [(f"other; {ONLY_FAILURES_KEPT}", True), ("other", False)])
+def test_says_that_pytest_deleted_the_runs_that_held(notes, says):
+    for text in formats(summary_of([replace(RUN, verdict="violated", notes=notes)])):
+        assert ("--kc-keep=always" in text.partition("<details")[0]) == says
+
+
 def test_a_cut_table_keeps_its_warnings():
     runs = tuple(replace(RUN, setup=f"s{number:02}", mutant=str(number)) for number in range(30))
     calls = [PluginCalls(run.setup, "mine", "offline", int(number < 15), 1, 0) for number, run in enumerate(runs)]
     content = summary(runs, plugin_calls=tuple(calls))
     assert [text.count("never called") for text in formats(content)] == [15] * 3
-    assert build_overview(content).plugin_calls.grid(10).footer.endswith("They include 5 warnings.")
+    assert build_overview(content).plugin_lines.grid(10).footer.endswith("They include 5 warnings.")
 
 
 @pytest.mark.parametrize("known", [0, 1])

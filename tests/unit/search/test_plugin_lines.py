@@ -15,7 +15,7 @@ JUDGED = OLD | {
 def test_runs_are_added_up_with_their_noted_breaches():
     assert list(plugin_lines([JUDGED, JUDGED], ALL_RUNS, verbose=True)) == [
         'selector mine (offline): 10 calls in all runs, 4 differed from the built-in rule; options {"brokers": [0]}',
-        "  situations: new controller 6",
+        "  situations: new controller (6 calls)",
         "  never occurred: unclean election",
         f"  note: broke the policy rule `unclean-election` in 2 calls; {waiver_hint('unclean-election')}",
     ]
