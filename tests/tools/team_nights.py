@@ -1,6 +1,7 @@
 """A seeded model of a team's commits and nightly runs, in which the truth about each bug is known.
 
 It uses none of the report's rules. A commit has a tree of switches: the bugs, and the settings of each campaign file.
+Other switches give the seeds new schedules, reword the failing lines, or rename their functions.
 """
 
 from __future__ import annotations
@@ -10,20 +11,22 @@ from dataclasses import dataclass, field
 
 CAMPAIGNS = ("quick", "deep")
 SEEDS = range(1, 7)
-#: Invariant, rule, exception type and function. A run records only the first bug of an invariant, which hides the others.
+#: Invariant, rule, exception type, function and line. A run records only one bug of an invariant, which hides the others.
 SITES = (
-    ("selectors-answer", "", "KeyError", "rank"),
-    ("selectors-answer", "", "KeyError", "zone_of"),
-    ("selectors-answer", "", "TypeError", "rank"),
-    ("selectors-answer", "own-rule", "AssertionError", "kcontroller_check"),
-    ("selectors-answer", "leader-in-isr", "", ""),
-    ("no-stale-epoch-write", "", "", ""),
+    ("selectors-answer", "", "KeyError", "rank", "return costs[broker]"),
+    ("selectors-answer", "", "KeyError", "zone_of", "return zones[broker]"),
+    ("selectors-answer", "", "TypeError", "rank", "return costs[broker]"),
+    ("selectors-answer", "own-rule", "AssertionError", "kcontroller_check", "assert leader != spare"),
+    ("selectors-answer", "own-rule", "AssertionError", "kcontroller_check", "assert leader in near | local"),
+    ("selectors-answer", "leader-in-isr", "", "", ""),
+    ("no-stale-epoch-write", "", "", "", ""),
 )
+LIBRARY_SITE = ("selectors-answer", "", "ValueError", "rank", "load = library.load(broker)")
 
 
 @dataclass(frozen=True)
 class Bug:
-    site: tuple[str, str, str, str]
+    site: tuple[str, str, str, str, str]
     seeds: frozenset[int]
     weight: int | None  # the value of the selector's option that it needs, if any
     needs_fault: bool
@@ -52,6 +55,13 @@ class Commit:
         has_fault = self.tree[job.campaign, "fault"]
         return self.tree[bug] and bug.weight in (None, self.weight(job)) and (has_fault or not bug.needs_fault)
 
+    def schedule(self, job):
+        return self.tree.get((job.campaign, "schedule"), 0)
+
+    def reaches(self, bug, job, seed):
+        """Other schedules move a rare bug to other seeds, which the team may never run."""
+        return len(bug.seeds) == len(SEEDS) or seed + 2 * self.schedule(job) in bug.seeds
+
 
 @dataclass(frozen=True)
 class Run:
@@ -69,15 +79,17 @@ class Team:
         self._random = random.Random(seed)
         self.bugs = [self._bug(site) for site in self._random.sample(SITES, 3)]
         self.jobs = [Job("quick"), *self._random.sample([Job("deep"), Job("quick", 1), Job("quick", 9)], seed % 3)]
+        self.library_bug = self._bug(LIBRARY_SITE)  # no commit has it
+        self._upgrade_night = self._random.randrange(1, 4 * nights)
         self.commits = {}
         self.runs = []
-        files = {(campaign, key): 0 for campaign in CAMPAIGNS for key in ("weight", "fault")}
+        files = {(campaign, key): 0 for campaign in CAMPAIGNS for key in ("weight", "fault", "schedule")}
         latent = {bug: bug.weight is not None for bug in self.bugs}
-        self._tips = {"main": self._commit([], files | latent)}
+        self._tips = {"main": self._commit([], files | latent | {"reworded": False, "renamed": False})}
         for night in range(nights):
             branch = self._random.choice(["main", "main", "feature"]) if night else "main"
             self._tips.setdefault(branch, self._tips["main"])
-            for _ in range(self._random.randrange(4) if night else 0):
+            for _ in range(self._random.randrange(4) if night not in (0, self._upgrade_night) else 0):
                 self._tips[branch] = self._change(branch)
             self._test(night, branch)
 
@@ -92,7 +104,8 @@ class Team:
 
     def _change(self, branch):
         tip = self._tips[branch]
-        kind = self._random.choice(["bug", "bug", "bug", "weight", "fault", "revert", "merge", "nothing"])
+        common = ["bug", "bug", "bug", "weight", "fault", "revert", "merge", "nothing"]
+        kind = self._random.choice([*common, *common, "schedule", "wording"])
         if kind == "merge" and branch == "main" and "feature" in self._tips:
             side = self._tips.pop("feature")
             base = max(tip.line & side.line, key=lambda commit: commit.name)
@@ -101,7 +114,9 @@ class Team:
         tree = dict(tip.parents[0].tree if kind == "revert" and tip.parents else tip.tree)
         if kind == "bug":
             tree[self._random.choice(self.bugs)] ^= True
-        elif kind in ("weight", "fault"):
+        elif kind == "wording":
+            tree[self._random.choice(["reworded", "renamed"])] ^= True
+        elif kind in ("weight", "fault", "schedule"):
             tree[self._random.choice(self.jobs).campaign, kind] ^= 1
         return self._commit([tip], tree)
 
@@ -110,8 +125,11 @@ class Team:
         planned = self._random.choice([SEEDS, SEEDS, SEEDS[:4]])
         for job in self.jobs:
             arrived = self._random.choice([*[planned] * 6, planned[::2], planned[1::2], [], []])
+            present = [bug for bug in self.bugs if commit.has(bug, job)]
+            if night >= self._upgrade_night:
+                present.append(self.library_bug)
             for seed in arrived:
-                shown = {bug.site[0]: bug for bug in self.bugs if commit.has(bug, job) and seed in bug.seeds}
+                shown = {bug.site[0]: bug for bug in present if commit.reaches(bug, job, seed)}
                 self.runs.append(Run(night, branch, commit, job, planned, seed, shown))
 
     def changes(self, bug, jobs, start, end, *, to):

@@ -1,6 +1,6 @@
 """Gives the runs of a `Team` to the report, and checks the report's statements against the truth.
 
-python -m tests.tools.team_reports FIRST_SEED COUNT
+python -m tests.tools.team_reports FIRST_SEED COUNT [CLONE_DEPTH]
 """
 
 from __future__ import annotations
@@ -36,12 +36,29 @@ def _started(run):
     return datetime(2026, 3, run.night + 1, 2, 0, run.seed, tzinfo=UTC)
 
 
-def _ancestors(commit):
-    return " ".join(sorted((other.name for other in commit.line - {commit}), reverse=True))
+def _started_us(run):
+    return int(_started(run).timestamp()) * 10**6
+
+
+def _day(run):
+    return _started(run).date().isoformat()
+
+
+def _identity(run):
+    return run.commit.name, run.job, run.seed
+
+
+def _cloned(commit, depth):
+    return {commit}.union(*(_cloned(parent, depth - 1) for parent in commit.parents if depth > 1))
+
+
+def _ancestors(commit, depth=None):
+    known = _cloned(commit, depth) if depth else commit.line
+    return " ".join(sorted((other.name for other in known - {commit}), reverse=True))
 
 
 def _info(run):
-    file = str([run.commit.tree[run.job.campaign, key] for key in ("weight", "fault")])
+    file = str([run.commit.tree.get((run.job.campaign, key)) for key in ("weight", "fault", "schedule")])
     choices = _selectors(run.commit.weight(run.job))
     return {
         "backend": "sim",
@@ -50,23 +67,41 @@ def _info(run):
         "pipeline": str(run.night),
         "started": _started(run).isoformat(),
         "campaign": {"sha256": file},
+        "schedule": {"sha256": str(run.commit.schedule(run.job))},
         "selectors": {reason: json.dumps(choice) for reason, choice in choices.items()},
         "plan": _plan(run.job, run.planned),
     }
 
 
-def _site(bug):
-    return "|".join(("cost", *bug.site[1:])) if any(bug.site[1:]) else ""
+def _function(bug, run):
+    function = bug.site[3]
+    return f"{function}_v2" if function and run.commit.tree.get("renamed") else function
+
+
+def _code(bug, run):
+    line = bug.site[4]
+    return f"{line}  # reworded" if line and run.commit.tree.get("reworded") else line
+
+
+def _site(bug, run):
+    return "|".join(("cost", *bug.site[1:3], _function(bug, run))) if any(bug.site[1:]) else ""
+
+
+def _is_about(entry, bug):
+    """An entry without a site or line is about every bug that it could be."""
+    invariant, rule, exception, _, line = bug.site
+    has_site = not entry.site or entry.site.startswith(f"cost|{rule}|{exception}|")
+    return entry.cause_key == invariant and has_site and (not entry.line or entry.line.startswith(line))
 
 
 def _witness(bug, run):
     """The line moves every night, and the message differs by seed."""
-    _, rule, exception, function = bug.site
-    witness = {"plugin": "cost"} if _site(bug) else {}
+    rule, exception = bug.site[1:3]
+    witness = {"plugin": "cost"} if _site(bug, run) else {}
     if rule:
         witness["rule"] = rule
     if exception:
-        frame = f'  File "cost.py", line {run.night}, in {function}\n    code()'
+        frame = f'  File "cost.py", line {run.night}, in {_function(bug, run)}\n    {_code(bug, run)}'
         witness["failed_call"] = {"traceback": f"Traceback (most recent call last):\n{frame}\n{exception}: {run.seed}"}
     return json.dumps(witness)
 
@@ -105,11 +140,14 @@ def group_of(run, *, given):
         verdict="violated" if run.shown else "held",
         cause_key=min(run.shown, default=None),
         violated=list(run.shown),
-        sites=[_site(bug) for bug in run.shown.values()],
+        sites=[_site(bug, run) for bug in run.shown.values()],
+        lines=[_code(bug, run) for bug in run.shown.values()],
+        identities=[hash(_identity(run))],
+        trials=[(run.seed, run.commit.schedule(run.job), _started_us(run))],
         held=[name for name in INVARIANTS if name not in run.shown],
         seeds=[run.seed],
         runs=1,
-        first_us=int(_started(run).timestamp()) * 10**6,
+        first_us=_started_us(run),
         given=given,
         campaign_sha256=info["campaign"]["sha256"],
         branch=run.branch,
@@ -118,17 +156,18 @@ def group_of(run, *, given):
     )
 
 
-def history_of(runs, night, build=history_by_site):
+def history_of(runs, night, build=history_by_site, depth=None):
     """Returns the history in the report on one night, with `runs` in the store."""
     groups = [group_of(run, given=run.night == night) for run in runs]
-    ancestors = [(commit.name, _ancestors(commit)) for commit in {run.commit for run in runs}]
+    ancestors = [(commit.name, _ancestors(commit, depth)) for commit in {run.commit for run in runs}]
     return build(groups, Revisions(groups, ancestors))
 
 
 class Audit:
     """The false statements in the report on one night, and the `counts` of its statements."""
 
-    def __init__(self, team, night, history):
+    def __init__(self, team, night, history, *, shallow=False):
+        self._shallow = shallow
         self._team = team
         self._history = history
         self._tonight = [run for run in team.runs if run.night == night]
@@ -136,28 +175,64 @@ class Audit:
         self._line = [run for run in team.runs if run.night <= night and run.commit in self._tip.line]
         self.counts = Counter()
         self.false = [f"{bug.site}: {text}" for bug in team.bugs for text in self._check(bug)]
+        self.false += self._check_library(team.library_bug)
 
     def _check(self, bug):
         def is_about(entry):
-            return entry.cause_key == bug.site[0] and entry.site in ("", _site(bug))
+            return _is_about(entry, bug)
 
         failed = [run for run in self._line if bug in run.shown.values()]
         for run in self._tonight:
             if run in failed and min(run.shown) == bug.site[0]:
                 origins = [origin for origin in self._history.origins if is_about(origin)]
-                if not any(origin.site == _site(bug) and not origin.has_ended for origin in origins):
+                if not any(
+                    (origin.site, origin.line) == (_site(bug, run), _code(bug, run)) and not origin.has_ended
+                    for origin in origins
+                ):
                     yield "fails tonight, but is no failure of its own"
         unfixed = [entry.origin for entry in self._history.open if is_about(entry.origin)]
         for origin in unfixed if failed else ():
             yield from self._check_range(bug, origin)
         waiting = [run for run in failed if not self._has_held(run, bug)]
-        if failed and unfixed and not waiting:
+        # A shallow clone does not show which runs of another branch belong to this history.
+        sees_all = not self._shallow or len({run.branch for run in self._line}) == 1
+        if sees_all and failed and unfixed and not waiting:
             yield "is open, although each failing seed has held"
-        if not unfixed and any(self._still_fails(run, bug) and min(run.shown) == bug.site[0] for run in waiting):
+        if (
+            sees_all
+            and not unfixed
+            and any(self._still_fails(run, bug) and min(run.shown) == bug.site[0] for run in waiting)
+        ):
             yield "is not open, although the runs still show it"
         for gone in filter(is_about, self._history.gone if failed else ()):
             if gone.state == "fixed":
                 yield from self._check_fix(bug, gone, failed)
+
+    def _check_library(self, bug):
+        """Only identical runs before and after the upgrade can show that no commit is to blame."""
+        held = {_identity(run) for run in self._line if bug.site[0] not in run.shown}
+        failed = [run for run in self._line if bug in run.shown.values()]
+        for origin in (entry.origin for entry in self._history.open if _is_about(entry.origin, bug)):
+            yield from self._check_days(bug, origin)
+            first = [run for run in failed if run.commit.name == origin.first_bad.commit]
+            jobs_with_proof = {run.job for run in first if _identity(run) in held}
+            if origin.outside_git:
+                self.counts["upgrades noticed"] += 1
+                if origin.broke_in:
+                    yield "an upgrade has a range"
+            elif first and jobs_with_proof == {run.job for run in first}:
+                yield "an upgrade is not noticed"
+            elif origin.broke_in and origin.last_held.conclusive:
+                self.counts["upgrades without identical runs, blamed on a range"] += 1
+
+    def _check_days(self, bug, origin):
+        failed = {_day(run) for run in self._team.runs if bug in run.shown.values()}
+        if not {origin.first_bad.day, origin.failed_day} <= failed:
+            yield f"did not fail on {origin.first_bad.day} or {origin.failed_day}"
+        if good := origin.last_held:
+            runs = (run for run in self._team.runs if run.commit.name == good.commit)
+            if good.day not in {_day(run) for run in runs if bug.site[0] not in run.shown}:
+                yield f"did not hold on {good.day}"
 
     def _has_held(self, failed, bug):
         later = (run for run in self._line if failed.commit in run.commit.line and bug.site[0] not in run.shown)
@@ -169,6 +244,9 @@ class Audit:
 
     def _check_range(self, bug, origin):
         self.counts["open failures"] += 1
+        yield from self._check_days(bug, origin)
+        if origin.outside_git:
+            yield "did not come from outside git"
         if commits := origin.broke_in:
             self.counts["ranges"] += 1
             self.counts["certain ranges"] += origin.last_held.conclusive
@@ -184,7 +262,9 @@ class Audit:
         if self._team.commits[gone.gone.commit] not in self._tip.line:
             yield "was fixed on another branch"
         jobs = {run.job for run in failed}
-        witnesses = (run for run in self._line if run.seed in bug.seeds and bug.site[0] not in run.shown)
+        witnesses = (
+            run for run in self._line if run.commit.reaches(bug, run.job, run.seed) and bug.site[0] not in run.shown
+        )
         if not any(self._team.commits[gone.last_bad.commit] in run.commit.line for run in witnesses):
             yield "is called fixed without a run that could have shown it"
         if jobs <= {run.job for run in failed if run.commit is self._tip}:
@@ -194,7 +274,7 @@ class Audit:
         return self._team.changes(bug, self._team.jobs, commits.start, commits.end, to=to)
 
 
-def audit_teams(seeds, build=history_by_site):
+def audit_teams(seeds, build=history_by_site, depth=None):
     """Returns the false statements in the report of each night, and the counts of all statements."""
     false = []
     counts = Counter()
@@ -202,13 +282,13 @@ def audit_teams(seeds, build=history_by_site):
         team = Team(seed)
         for night in sorted({run.night for run in team.runs}):
             stored = [run for run in team.runs if run.night <= night]
-            audit = Audit(team, night, history_of(stored, night, build))
+            audit = Audit(team, night, history_of(stored, night, build, depth), shallow=bool(depth))
             false += [f"seed {seed}, night {night}, {text}" for text in audit.false]
             counts += audit.counts + Counter(reports=1)
     return false, counts
 
 
 if __name__ == "__main__":
-    first, count = map(int, sys.argv[1:])
-    statements, totals = audit_teams(range(first, first + count))
+    first, count, *depths = map(int, sys.argv[1:])
+    statements, totals = audit_teams(range(first, first + count), history_by_site, *depths)
     print(*statements, f"{len(statements)} false statements", dict(totals), sep="\n")

@@ -72,7 +72,9 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         summary,
         failures=tuple(failure for failure, _ in failures),
         failures_by_cause=_failures_by_cause(runs, found, summary.setups),
-        stored_failures=_stored_failures(runs if stored is None else stored, history.result(), found),
+        stored_failures=_stored_failures(
+            runs if stored is None else stored, history.result(), [failure for failure, _ in failures]
+        ),
         failure_faults={failure.directory: _example_faults(row) for failure, row in shown},
         recovery=recovery,
         fault_kinds=fault_kinds,
@@ -108,13 +110,13 @@ def _failures_by_cause(runs: DataFrame, by_site: Sequence[Row], setups: Sequence
     return tuple(failure for failure, _ in _ordered(failures, setups))
 
 
-def _stored_failures(stored: DataFrame, history: History, reported: Sequence[Row]) -> tuple[Failure, ...]:
-    """Describes the open failures that the `reported` rows of `failure_rows` lack. Most reports need no query."""
-    described = {(row["setup_key"], row["example"]["verdict"], row["cause_key"], row["site"]) for row in reported}
+def _stored_failures(stored: DataFrame, history: History, reported: Sequence[Failure]) -> tuple[Failure, ...]:
+    """Describes the open failures that the `reported` ones lack. Most reports need no query."""
+    described = {(failure.setup_key, *failure.key[1:]) for failure in reported}
     lacking = [
         entry
         for entry in history.grouped.open
-        if not (entry.reported and (entry.origin.setup_key, *entry.origin.identity[1:]) in described)
+        if not (entry.reported and (entry.origin.setup_key, *entry.origin.key[1:]) in described)
     ]
     if not lacking:
         return ()
@@ -185,7 +187,10 @@ def _failure(row: Row) -> Failure:
         for name, runs in sorted(row["later"], key=lambda consequence: (-consequence["runs"], consequence["name"]))
     )
     given = {
-        **{name: row[name] for name in ("cause", "cause_key", "setup_key", "runs", "known", "site", "invocation")},
+        **{
+            name: row[name]
+            for name in ("cause", "cause_key", "setup_key", "runs", "known", "site", "line", "invocation")
+        },
         "example": run_of(row["example"]),
         **{name: first.get(name) for name in (*_CONSEQUENCE, "expected")},
         "parts": row["example"]["parts"].asDict(),
@@ -246,7 +251,7 @@ def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> li
             -failure.runs,
             failure.cause,
             failure.setup,
-            failure.site,
+            failure.bug,
         )
 
     return sorted(failures, key=lambda pair: rank(pair[0]))

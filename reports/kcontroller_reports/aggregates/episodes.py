@@ -12,11 +12,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from kcontroller_reports.aggregates.groups import Seed, Source
 from kcontroller_reports.aggregates.history_types import Absence, Revision, State
 
 ALPHA: Final = 0.01
-Seed = tuple[str, int]
-"""A campaign and its seed."""
 
 
 @dataclass(slots=True)
@@ -31,6 +30,10 @@ class Evidence:
     failed_runs: int = 0
     passed_runs: int = 0
     failed_nights: set[str] = field(default_factory=set)
+    passed_nights: set[str] = field(default_factory=set)
+    first_failed_us: float = math.inf
+    last_passed_us: int = 0  # of the seeds that also failed
+    sources: set[Source] = field(default_factory=set)  # of the failed runs
     contradictory: bool = False  # identical runs both passed and failed
     plugins: set[str] = field(default_factory=set)
     files: set[tuple[str, str]] = field(default_factory=set)  # each campaign, and the hash of its file
@@ -48,7 +51,9 @@ class Episode:
     edits_are_local: bool = False  # a pass after an edit of one campaign's file is no evidence for another campaign
     bad: list[Evidence] = field(default_factory=list)
     after: list[Evidence] = field(default_factory=list)  # the passing revisions since the last bad one
-    fix: Absence | None = None  # ends the episode, but is not conclusive if the ancestry is unknown
+    fix: Absence | None = (
+        None  # ends the episode, but is not conclusive if the ancestry is unknown or a schedule changed
+    )
     proved_at: Revision | None = None  # the revision that completed the evidence for `fix`
     flaky: bool = False
     _failed: Counter[Seed] = field(default_factory=Counter)  # by the number of bad revisions
@@ -97,6 +102,34 @@ class Episode:
                 if not all(later.descends_from(last) for later in self.after[: self.after.index(evidence) + 1]):
                     self.fix = replace(self.fix, conclusive=False, ancestry_unknown=True)
                 return
+        if untested:
+            self._close_rescheduled(untested)
+
+    def _close_rescheduled(self, untested: set[Seed]) -> None:
+        """Ends the episode without a proof if these seeds passed with other schedules: theirs may never run again."""
+        waiting = seed_numbers(untested)
+        for evidence in self.after:
+            waiting -= seed_numbers(evidence.passed)
+            if not waiting:
+                absence = self._absence(evidence, self.bad[-1], same_seeds=True)
+                self.fix = replace(absence, conclusive=False, changed=(*absence.changed, "schedule"))
+                self.proved_at = evidence.revision
+                return
+
+    @property
+    def first_bad(self) -> Revision:
+        """Has the day on which the revision first failed. It may have held before."""
+        return replace(self.bad[0].revision, day=min(self.bad[0].failed_nights))
+
+    @property
+    def failed_day(self) -> str:
+        return min(night for evidence in self.bad for night in evidence.failed_nights)
+
+    @property
+    def outside_git(self) -> bool:
+        """Whether identical runs of a commit held, but only before the episode's first failing run."""
+        held_us = [bad.last_passed_us for bad in self.bad if bad.contradictory and bad.revision.commit]
+        return bool(held_us) and max(held_us) < min(bad.first_failed_us for bad in self.bad)
 
     @property
     def gone(self) -> Absence | None:
@@ -125,7 +158,13 @@ class Episode:
         at = nearest.revision
         same_seeds = not first.failed.isdisjoint(nearest.passed)
         found = Absence(
-            at.commit, at.day, nearest.passed_runs, at.url, same_seeds, good is not None, _changed(nearest, first)
+            at.commit,
+            min(nearest.passed_nights),
+            nearest.passed_runs,
+            at.url,
+            same_seeds,
+            good is not None,
+            _changed(nearest, first),
         )
         return (
             replace(found, conclusive=False, ancestry_unknown=True)
@@ -173,7 +212,7 @@ class Episode:
     def _absence(self, since: Evidence, last_bad: Evidence, *, same_seeds: bool) -> Absence:
         runs = sum(evidence.passed_runs for evidence in self.after[self.after.index(since) :])
         at = since.revision
-        return Absence(at.commit, at.day, runs, at.url, same_seeds, changed=_changed(last_bad, since))
+        return Absence(at.commit, min(since.passed_nights), runs, at.url, same_seeds, changed=_changed(last_bad, since))
 
 
 def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool, edits_are_local: bool) -> list[Episode]:
@@ -200,7 +239,7 @@ def state_of(episode: Episode, *, returned: bool, at: Evidence, night: str) -> S
     """Returns the state of a failure that occurred in `night` at a bad revision. `returned`: it had an earlier episode."""
     if episode.fix:
         return "fixed" if episode.fix.conclusive else "not seen"
-    if episode.flaky:
+    if episode.flaky and not (episode.deterministic and episode.outside_git):
         return "flaky"
     if episode.after:
         return "not seen"
@@ -208,7 +247,7 @@ def state_of(episode: Episode, *, returned: bool, at: Evidence, night: str) -> S
         return "still failing"
     if returned:
         return "back again"
-    return "new" if episode.before else "first seen"
+    return "new" if episode.before or episode.outside_git else "first seen"
 
 
 def _unlikely(failed: int, runs: int, passes: int) -> bool:
@@ -221,7 +260,12 @@ def _unlikely(failed: int, runs: int, passes: int) -> bool:
 
 
 def _campaigns(seeds: Iterable[Seed]) -> set[str]:
-    return {campaign for campaign, _ in seeds}
+    return {seed[0] for seed in seeds}
+
+
+def seed_numbers(seeds: Iterable[Seed]) -> set[tuple[str, int]]:
+    """Returns the seeds without their schedules."""
+    return {seed[:2] for seed in seeds}
 
 
 def _changed(old: Evidence, new: Evidence) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
 from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.run import Run
-from kcontroller_reports.aggregates.sites import line_sql, site_sql
+from kcontroller_reports.aggregates.sites import bug_key, line_sql, own_line_sql, site_sql
 from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
 from pytest_kcontroller.model.text import json_or_none
 
@@ -79,11 +79,16 @@ class Failure:
     plugin_bugs: tuple[PluginBug, ...] = ()  # of all its runs
     site: str = ""  # see `sites.py`
     invocation: str | None = None  # see `flags.py`
+    line: str = ""  # see `sites.py`
+
+    @property
+    def bug(self) -> str:
+        return bug_key(self.site, self.line)
 
     @property
     def key(self) -> tuple[str, str, str, str]:
         """Equals the `key` of its origin."""
-        return self.setup, self.verdict, self.cause_key, self.site
+        return self.setup, self.verdict, self.cause_key, self.bug
 
     @property
     def outcome(self) -> str:
@@ -137,13 +142,13 @@ def with_cause(runs: DataFrame) -> DataFrame:
 
 
 def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> DataFrame:
-    """Returns one row per setup, verdict, cause and optionally site, from the rows of `with_cause`.
+    """Returns one row per setup, verdict, cause and optionally site and line, from the rows of `with_cause`.
 
     The first undamaged run is the example. The row has its `cause`, its `violations`, its `faults` as JSON, and the
     value of the SQL expression `example`. `later` counts the runs of each later violation.
     """
-    keys = ["setup", "verdict", "cause_key", *["site"] * by_site]
-    details = f"""struct({example} AS example, setup_key, cause, site, violations, to_json(result.faults) AS faults,
+    keys = ["setup", "verdict", "cause_key", *["site", "line"] * by_site]
+    details = f"""struct({example} AS example, setup_key, cause, site, line, violations, to_json(result.faults) AS faults,
         to_json({INVOCATION}) AS invocation)"""
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"
     previous = "lag(bug) OVER (PARTITION BY setup, verdict, cause_key ORDER BY bug, campaign, seed, run, directory)"
@@ -151,7 +156,7 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
     return aggregate(
         runs.where("cause IS NOT NULL")
         .selectExpr("*", f"if(verdict = 'violated', {_VIOLATIONS}, NULL) AS violations")
-        .selectExpr("*", f"{site_sql(_WITNESS)} AS site")
+        .selectExpr("*", f"{site_sql(_WITNESS)} AS site", f"{own_line_sql(_WITNESS)} AS line")
         .selectExpr("*", f"concat(nullif(site, ''), ' ', {line_sql(_WITNESS)}) AS bug")
         .selectExpr("*", f"NOT bug <=> {previous} AS first_of_bug")
         .groupBy(*keys),

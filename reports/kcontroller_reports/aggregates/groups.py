@@ -9,10 +9,12 @@ from typing import NamedTuple, TypeVar
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.runner.provenance import web_url
-from kcontroller_reports.aggregates.sites import parse_site
+from kcontroller_reports.aggregates.sites import bug_key, parse_site
 
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
+Seed = tuple[str, int, int]
+"""A campaign, a seed's number and the hash of its schedule. With another schedule, it is another seed."""
 
 
 class FailureKey(NamedTuple):
@@ -20,7 +22,15 @@ class FailureKey(NamedTuple):
 
     verdict: str
     cause: str
-    site: str
+    bug: str  # see `bug_key`
+
+
+class Source(NamedTuple):
+    """Where a plugin failed; see `sites.py`."""
+
+    site: str = ""
+    line: str = ""
+    innermost_line: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +72,9 @@ class Group:
     setup_key: str = ""  # `base_setup` without a default placement
     platform: str = ""  # `base_setup` without selectors, assignment, kafka_compat and program
     sites: Sequence[str] = ()  # of each of `violated`; see `sites.py`
+    lines: Sequence[str] = ()  # like `sites`
+    innermost_lines: Sequence[str] = ()  # like `sites`
+    trials: Sequence[Sequence[int]] = ()  # each run's seed, the hash of its schedule, and its start
     invocation: str | None = None  # see `flags.py`; None if the campaign never failed
 
     @property
@@ -76,14 +89,26 @@ class Group:
     @property
     def failure(self) -> FailureKey:
         cause = self.cause_key or ""
-        return FailureKey(self.verdict, cause, self._site_of(cause))
+        return FailureKey(self.verdict, cause, self._bug_of(cause))
 
-    def _site_of(self, cause: str) -> str:
-        return self.sites[self.violated.index(cause)] if self.sites and cause in self.violated else ""
+    def source_of(self, cause: str) -> Source:
+        if not self.sites or cause not in self.violated:
+            return Source()
+        index = self.violated.index(cause)
+        return Source(*(texts[index] for texts in (self.sites, self.lines, self.innermost_lines) if texts))
+
+    def _bug_of(self, cause: str) -> str:
+        source = self.source_of(cause)
+        return bug_key(source.site, source.line)
+
+    def starts(self) -> list[tuple[Seed, int]]:
+        """Returns the seed and the start of each run."""
+        trials = self.trials or [(seed, 0, self.first_us) for seed in self.seeds]
+        return [((self.campaign, seed, schedule), started_us) for seed, schedule, started_us in trials]
 
     def fails(self, failure: FailureKey) -> bool:
         has_cause = self.cause_key == failure.cause or failure.cause in self.violated
-        return has_cause and self.verdict == failure.verdict and self._site_of(failure.cause) == failure.site
+        return has_cause and self.verdict == failure.verdict and self._bug_of(failure.cause) == failure.bug
 
     def hides(self, failure: FailureKey) -> bool:
         """Whether another failure may have taken its place.
@@ -91,10 +116,10 @@ class Group:
         A run records only one site of an invariant. And a plugin that fails in one way may never reach its other bug.
         """
         if failure.cause in self.violated:
-            return self._site_of(failure.cause) != failure.site
-        if self.known or not failure.site:
+            return self._bug_of(failure.cause) != failure.bug
+        if self.known or not failure.bug:
             return False
-        return any(parse_site(site).plugin == parse_site(failure.site).plugin for site in self.sites)
+        return any(parse_site(site).plugin == parse_site(failure.bug).plugin for site in self.sites)
 
     def passes(self, failure: FailureKey, *, is_invariant: bool) -> bool:
         if is_invariant:

@@ -8,7 +8,7 @@ from pyspark.sql import functions as F
 from kcontroller_chaos import backends
 from kcontroller_reports.aggregates.failures import CAUSE_KEY
 from kcontroller_reports.aggregates.flags import INVOCATION
-from kcontroller_reports.aggregates.sites import site_sql
+from kcontroller_reports.aggregates.sites import innermost_line_sql, own_line_sql, site_sql
 from kcontroller_reports.columns import LINEAGE, PLATFORM, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
 from kcontroller_reports.schemas import PARTS
 
@@ -24,7 +24,7 @@ _FAULTS_WORKED = " AND ".join(
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
     "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
-    "setup_key", "platform", "sites", "invocation",
+    "setup_key", "platform", "sites", "lines", "innermost_lines", "invocation",
 )  # fmt: skip
 
 
@@ -48,10 +48,12 @@ def run_facts(all_rows: DataFrame, scope_rows: DataFrame) -> DataFrame:
 def group_rows(facts: DataFrame) -> DataFrame:
     """Returns the fields of `groups.Group`: a few rows for each campaign, setup and night.
 
-    Only a campaign with failures has `seeds`, `identities` and `invocation`. `held` has only invariants that it violated.
+    Only a campaign with failures has `seeds`, `identities`, `trials` and `invocation`.
+    `held` has only invariants that it violated.
     """
     recorded = "seed IS NOT NULL AND campaign_sha256 IS NOT NULL AND schedule_sha256 IS NOT NULL"
     identity = f"if({recorded}, xxhash64(setup, campaign, version, seed, campaign_sha256, schedule_sha256), NULL)"
+    trial = "if(troubled AND seed IS NOT NULL, array(seed, xxhash64(schedule_sha256), started_us), NULL)"
     campaign = "OVER (PARTITION BY platform, campaign)"
     return (
         facts.selectExpr(
@@ -64,7 +66,7 @@ def group_rows(facts: DataFrame) -> DataFrame:
         .agg(
             F.expr(
                 f"""struct(count(*) AS runs, min(started_us) AS first_us, collect_set(if(troubled, seed, NULL)) AS seeds,
-                max(coalesce(planned_us, started_us)) AS last_job_us,
+                max(coalesce(planned_us, started_us)) AS last_job_us, collect_list({trial}) AS trials,
                 collect_set(if(troubled, {identity}, NULL)) AS identities, max(committed) AS committed,
                 max(commit_url) AS commit_url, max(struct(job_url IS NOT NULL, started_us, job_url)).job_url AS job_url
                 ) AS of"""
@@ -85,10 +87,10 @@ def _invariants(verdict: str) -> str:
     return f"coalesce(array_compact({names}), array())"
 
 
-def _sites() -> str:
-    """In the order of `_invariants`."""
-    sites = f"(w, v) -> if(v = 'violated', {site_sql('w')}, NULL)"
-    return f"coalesce(array_compact(zip_with(result.invariants.witness, result.invariants.verdict, {sites})), array())"
+def _of_witnesses(value: str) -> str:
+    """Evaluates `value` for the witness `w` of each violation, in the order of `_invariants`."""
+    values = f"(w, v) -> if(v = 'violated', {value}, NULL)"
+    return f"coalesce(array_compact(zip_with(result.invariants.witness, result.invariants.verdict, {values})), array())"
 
 
 def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
@@ -108,7 +110,9 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"{verdict} AS verdict",
         f"{cause_key} AS cause_key",
         f"if({verdict} = 'violated', {_invariants('violated')}, array()) AS violated",
-        f"if({verdict} = 'violated', {_sites()}, array()) AS sites",
+        f"if({verdict} = 'violated', {_of_witnesses(site_sql('w'))}, array()) AS sites",
+        f"if({verdict} = 'violated', {_of_witnesses(own_line_sql('w'))}, array()) AS lines",
+        f"if({verdict} = 'violated', {_of_witnesses(innermost_line_sql('w'))}, array()) AS innermost_lines",
         f"{_invariants('held')} AS held",
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",

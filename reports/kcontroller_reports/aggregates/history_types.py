@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
+from kcontroller_reports.aggregates.sites import bug_key
 from kcontroller_reports.aggregates.trends import Trend
 
 State = Literal["first seen", "new", "still failing", "back again", "flaky", "fixed", "not seen", "past"]
@@ -31,7 +32,7 @@ class Absence:
     url: str | None = None
     same_seeds: bool = True  # a seed that fails elsewhere passed
     conclusive: bool = True  # by `same_seeds`, or because so many runs would rarely miss the failure
-    changed: tuple[str, ...] = ()  # what differs from the nearest bad revision: `plugins`, `campaign file`
+    changed: tuple[str, ...] = ()  # what differs from the nearest bad revision: `plugins`, `campaign file`, `schedule`
     ancestry_unknown: bool = False  # the only reason why it is not `conclusive`
 
     @property
@@ -92,10 +93,18 @@ class Origin:
     past: Literal["other history", "campaign retired"] | None = None  # why the state is `past`
     broke_in: CommitRange | None = None  # from `last_held` to `first_bad`
     setup_key: str = ""
+    failed_day: str = ""  # of the episode's first failing run, at any commit
+    outside_git: bool = False  # identical runs held and later only failed, so there is no `broke_in`
     # Only `by_site` has the following.
     site: str = ""
     configuration: str = ""
     hidden: Revision | None = None  # from here on, a failing seed fails at another site, which may hide this one
+    line: str = ""  # the text of the failing line in the user's code
+    similar: str = ""  # where an earlier failure occurred that may be the same bug; then no range is certain
+
+    @property
+    def bug(self) -> str:
+        return bug_key(self.site, self.line)
 
     @property
     def has_ended(self) -> bool:
@@ -104,7 +113,7 @@ class Origin:
     @property
     def key(self) -> tuple[str, str, str, str]:
         """Equals the `key` of its failure."""
-        return self.setup, self.verdict, self.cause_key, self.site
+        return self.setup, self.verdict, self.cause_key, self.bug
 
     @property
     def identity(self) -> tuple[str, str, str, str]:
@@ -126,6 +135,12 @@ class Gone:
     broke_in: CommitRange | None = None
     fixed_in: CommitRange | None = None
     site: str = ""  # only in `by_site`, where `setup` is a configuration
+    line: str = ""  # as in `Origin`
+    failed_day: str = ""  # as in `Origin`
+
+    @property
+    def bug(self) -> str:
+        return bug_key(self.site, self.line)
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Literal
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, state_of
-from kcontroller_reports.aggregates.groups import FailureKey, Group, grouped, last_url
+from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, seed_numbers, state_of
+from kcontroller_reports.aggregates.groups import FailureKey, Group, Seed, grouped, last_url
 from kcontroller_reports.aggregates.history_types import (
+    Absence,
     Gone,
     Occurrence,
     OpenFailure,
@@ -16,6 +18,7 @@ from kcontroller_reports.aggregates.history_types import (
     Revision,
 )
 from kcontroller_reports.aggregates.revisions import Revisions
+from kcontroller_reports.aggregates.sites import parse_site
 
 MAX_SEEDS = 20
 
@@ -92,7 +95,8 @@ class Lineage:
         state = state_of(episode, returned=number > 0, at=at, night=max(group.day for group in its))
         ended = episode.gone is not None and episode.gone.ends_failure
         past = None if ended else self._why_past(last.revision, timeline.values())
-        last_good = episode.last_good
+        last_good = self._last_good(failure, episode)
+        source = last.source_of(failure.cause)
         return Origin(
             setup=last.setup,
             verdict=failure.verdict,
@@ -108,29 +112,62 @@ class Lineage:
             last_day=max(bad[-1].failed_nights),
             later_runs=sum(evidence.passed_runs for evidence in latest.after),
             state="past" if past else state,
-            first_bad=episode.bad[0].revision,
+            first_bad=episode.first_bad,
             gone=episode.gone,
             episodes=number + 1,
-            returned=latest.bad[0].revision if is_back else None,
+            returned=latest.first_bad if is_back else None,
             occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda group: group.campaign).items()))),
             commit_url=at.revision.url,
             job_url=last_url(its, lambda group: group.job_url),
             past=past,
             broke_in=self._tested.between(last_good, episode.bad[0].revision),
             setup_key=last.setup_key,
-            site=failure.site,
+            failed_day=episode.failed_day,
+            outside_git=episode.outside_git,
+            site=source.site,
+            line=source.line,
+            similar=self._similar(failure, episode),
             configuration=self._name if self._by_site else "",
             hidden=None if ended else self._hidden_at(failure, episode.bad[-1]),
         )
 
+    def _last_good(self, failure: FailureKey, episode: Episode) -> Absence | None:
+        good = episode.last_good
+        if good is None or episode.outside_git:
+            return None
+        return replace(good, conclusive=False, ancestry_unknown=False) if self._similar(failure, episode) else good
+
+    def _similar(self, failure: FailureKey, episode: Episode) -> str:
+        """Returns the function or line of an earlier failure, if the runs cannot tell whether it is the same bug."""
+        first = episode.bad[0]
+        source = min(first.sources)
+        if not source.site:
+            return ""
+        if episode.bad[-1].sources - first.sources:
+            return parse_site(source.site).function
+
+        # Another line of this site, which failed since the last pass and then no longer, may only have been edited.
+        follows = self._ancestry.follows
+        name = self._ancestry.names[first.place]
+        good = episode.last_good
+        at_site = (group for group in self._counted if group.source_of(failure.cause).site == source.site)
+        until_first = (group for group in at_site if follows(name, group.revision))
+        last_failed = {group.source_of(failure.cause).line: group.revision for group in until_first}
+        for line, revision in last_failed.items():
+            has_passed_since = good and good.conclusive and follows(good.commit or good.day, revision)
+            if revision != name and not has_passed_since:
+                return line or parse_site(source.site).function
+        return ""
+
     def _hidden_at(self, failure: FailureKey, last_bad: Evidence) -> Revision | None:
         """Returns the first later revision at which a failing seed failed at another site."""
         name = self._ancestry.names[last_bad.place]
+        failed = seed_numbers(last_bad.failed)
         for group in self._counted:
             if not group.hides(failure) or not self._tested.leads_to_last(group.revision):
                 continue
             is_later = group.revision != name and self._ancestry.follows(group.revision, name)
-            if is_later and any((group.campaign, seed) in last_bad.failed for seed in group.seeds):
+            if is_later and any((group.campaign, seed) in failed for seed in group.seeds):
                 return self._revisions[group.revision]
         return None
 
@@ -141,7 +178,7 @@ class Lineage:
             campaign: seeds is evidence.failed
             for evidence in timeline
             for seeds in (evidence.passed, evidence.failed)
-            for campaign, _ in seeds
+            for campaign, *_ in seeds
         }  # by each campaign's last evidence
         retired = [self._tested.is_retired(campaign) for campaign, failed in failing.items() if failed]
         return "campaign retired" if retired and all(retired) and name != self._tested.last else None
@@ -162,19 +199,34 @@ class Lineage:
                 continue
             is_news = now is (episode.proved_at or episode.after[0].revision)
             if is_news or (until_fixed and gone.ends_failure and self._awaits_proof(episode)):
-                first = episode.bad[0].revision
+                first = episode.first_bad
                 final = episode.bad[-1].revision
                 state: Literal["fixed", "not seen"] = "fixed" if gone.conclusive else "not seen"
-                good = episode.last_good
+                good = self._last_good(failure, episode)
                 broke_in = self._tested.between(good, first) if good and good.conclusive else None
                 # The passes before the proof may have missed a bug that was still there.
                 fixed_by = episode.proved_at if self._by_site else gone
-                fixed_in = self._tested.between(final, fixed_by) if fixed_by and gone.conclusive else None
-                verdict, cause, site = failure
-                yield Gone(self._name, verdict, cause, state, first, final, gone, broke_in, fixed_in, site)
+                by_commit = gone.conclusive and not episode.outside_git
+                fixed_in = self._tested.between(final, fixed_by) if fixed_by and by_commit else None
+                verdict, cause, _ = failure
+                site, line, _ = min(episode.bad[-1].sources)
+                yield Gone(
+                    self._name,
+                    verdict,
+                    cause,
+                    state,
+                    first,
+                    final,
+                    gone,
+                    broke_in,
+                    fixed_in,
+                    site,
+                    line,
+                    episode.failed_day,
+                )
 
     def _awaits_proof(self, episode: Episode) -> bool:
-        retired = (self._tested.is_retired(campaign) for campaign, _ in episode.bad[-1].failed)
+        retired = (self._tested.is_retired(campaign) for campaign, *_ in episode.bad[-1].failed)
         return episode.fix is None and not all(retired)
 
     def _episodes(self, failure: FailureKey, at: Group) -> tuple[dict[str, Evidence], list[Episode]]:
@@ -218,7 +270,7 @@ class Lineage:
         last_bad = episodes[-1].bad[-1]
         follows = self._ancestry.follows
         for name, results in evidence.items():
-            has_passed = not results.failed and last_bad.failed <= results.passed
+            has_passed = not results.failed and seed_numbers(last_bad.failed) <= seed_numbers(results.passed)
             if has_passed and results.descends_from(last_bad) and follows(tip, name):
                 return [other for other in evidence if follows(name, other) or follows(other, name)]
         return []
@@ -240,22 +292,29 @@ class Lineage:
             evidence = Evidence(self._revisions[name], self._ancestry.places[name], self._ancestry.proven(name))
             failed: set[int] = set()
             passed: set[int] = set()
+            passes: list[tuple[Seed, int]] = []
             for group in its:
-                seeds = ((group.campaign, seed) for seed in group.seeds)
+                starts = group.starts()
+                seeds = (seed for seed, _ in starts)
                 if group.fails(failure):
-                    evidence.failed.update(seeds if group.seeds else [(group.campaign, -1)])  # run.json has no seed
+                    evidence.failed.update(seeds if group.seeds else [(group.campaign, -1, 0)])  # run.json has no seed
                     evidence.failed_runs += group.runs
                     evidence.failed_nights.add(group.day)
+                    evidence.first_failed_us = min(evidence.first_failed_us, group.first_us)
+                    evidence.sources.add(group.source_of(failure.cause))
                     failed.update(group.identities)
                 elif group.passes(failure, is_invariant=is_invariant):
                     evidence.passed.update(seeds)
                     evidence.passed_runs += group.runs
+                    evidence.passed_nights.add(group.day)
+                    passes += starts
                     passed.update(group.identities)
                 else:
                     continue
                 evidence.plugins.add(group.plugins or "")
                 evidence.files.add((group.campaign, group.campaign_sha256 or ""))
             evidence.contradictory = not failed.isdisjoint(passed)
+            evidence.last_passed_us = max((us for seed, us in passes if seed in evidence.failed), default=0)
             if evidence.failed or evidence.passed:
                 yield name, evidence
 

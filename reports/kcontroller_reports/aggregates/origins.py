@@ -22,7 +22,7 @@ MAX_GONE = 50
 
 
 def history_by_site(groups: Sequence[Group], revisions: Revisions) -> GroupedHistory:
-    """A failure is a verdict, a cause and a site in one configuration."""
+    """A failure is a verdict, a cause and a `bug_key` in one configuration."""
     return _with_open(_lineages(by_configuration(groups), revisions, by_site=True))
 
 
@@ -46,7 +46,7 @@ def _without_sites(groups: Sequence[Group]) -> list[Group]:
 
 def _with_open(lineages: Sequence[Lineage]) -> GroupedHistory:
     unfixed = [failure for lineage in lineages for failure in lineage.open()]
-    unfixed.sort(key=lambda failure: failure.origin.identity)
+    unfixed.sort(key=lambda failure: (failure.origin.identity, failure.origin.line))
     return GroupedHistory(*_history(lineages, until_fixed=True), tuple(unfixed))
 
 
@@ -59,6 +59,6 @@ def _lineages(by_setup: Mapping[str, Sequence[Group]], revisions: Revisions, *, 
 def _history(lineages: Sequence[Lineage], *, until_fixed: bool) -> tuple[tuple[Origin, ...], tuple[Gone, ...]]:
     origins = [origin for lineage in lineages for origin in lineage.origins()]
     gone = [failure for lineage in lineages for failure in lineage.gone(until_fixed=until_fixed)]
-    origins.sort(key=lambda origin: (origin.setup, origin.verdict, origin.cause_key, origin.site))
-    gone.sort(key=lambda failure: (failure.state, failure.setup, failure.cause_key, failure.site))
+    origins.sort(key=lambda origin: (origin.setup, origin.verdict, origin.cause_key, origin.site, origin.line))
+    gone.sort(key=lambda failure: (failure.state, failure.setup, failure.cause_key, failure.site, failure.line))
     return tuple(origins), tuple(gone[:MAX_GONE])

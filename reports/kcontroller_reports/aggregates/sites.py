@@ -2,6 +2,7 @@
 
 A *site* is `PLUGIN|RULE|EXCEPTION TYPE|FUNCTION`, such as `spare||KeyError|rank`. It has no line and no message, because
 those change while the bug stays. A part that the run did not record is empty. So is the site, if no plugin is named.
+The text of the failing *line* in the user's code tells the bugs of one site apart.
 """
 
 from __future__ import annotations
@@ -15,6 +16,13 @@ from kcontroller_chaos.analysis.failed_calls import WITNESS_KEY
 _LAST_FRAME = r"(?s)^.*\n  File ([^\n]*)(?:\n +([^\n]*))?(?:\n [^\n]*)*\n?(([^:\n]*).*)"
 #: A comprehension has a frame only before Python 3.12. The stack of a call that hangs ends anywhere, so it has no match.
 _LAST_FUNCTION = r"(?s)^Traceback.*\n  File [^\n]*, in ([^<\n][^\n]*)"
+_PRODUCT_FRAME = r'\n  File "kcontroller_(?:plugins|chaos|reports)/[^\n]*(?:\n    [^\n]*)?'
+#: The user's code is the package of the outermost frame or, if that has none, every module without a package.
+_OWN_LINE = (
+    r'(?s)^(?=Traceback).*call last\):(?=\n  File "([^/"]*/|))'
+    r'.*\n  File "\1(?:(?<=/)|[^/"]*")[^\n]*(?:\n    ([^\n]*))?'
+)
+_INNERMOST_LINE = r"(?s)^Traceback.*\n  File [^\n]*\n    ([^\n]*)"
 
 
 class Site(NamedTuple):
@@ -28,13 +36,18 @@ def parse_site(site: str) -> Site:
     return Site(*site.rsplit("|", 3))
 
 
+def bug_key(site: str, line: str) -> str:
+    """Identifies a bug across commits. A recorded line takes the place of the function, which may be renamed."""
+    return f"{site.rpartition('|')[0]}|{line.replace('|', '¦')}" if site and line else site
+
+
 def site_sql(witness: str) -> str:
     """Returns SQL for the site of the SQL expression `witness`."""
     parts = (
         f"get_json_object({witness}, '$.plugin')",
         f"coalesce(get_json_object({witness}, '$.rule'), '')",
         _extract(witness, _LAST_FRAME, 4),
-        _extract(witness, _LAST_FUNCTION, 1),
+        _extract_outside_product(witness, _LAST_FUNCTION, 1),
     )
     joined = " || '|' || ".join(parts)
     return f"coalesce({joined}, '')"
@@ -45,8 +58,26 @@ def line_sql(witness: str) -> str:
     return _extract(witness, _LAST_FRAME, 1)
 
 
+def own_line_sql(witness: str) -> str:
+    """Returns SQL for the text of the failing line in the user's code."""
+    return _extract_outside_product(witness, _OWN_LINE, 2)
+
+
+def innermost_line_sql(witness: str) -> str:
+    """Like `own_line_sql`, but the line may be in another package, such as a library."""
+    return _extract_outside_product(witness, _INNERMOST_LINE, 1)
+
+
+def _traceback(witness: str) -> str:
+    return f"coalesce(get_json_object({witness}, '$.{WITNESS_KEY}.traceback'), '')"
+
+
 def _extract(witness: str, pattern: str, group: int) -> str:
-    traceback = f"coalesce(get_json_object({witness}, '$.{WITNESS_KEY}.traceback'), '')"
+    return f"regexp_extract({_traceback(witness)}, r'{pattern}', {group})"
+
+
+def _extract_outside_product(witness: str, pattern: str, group: int) -> str:
+    traceback = f"regexp_replace({_traceback(witness)}, r'{_PRODUCT_FRAME}', '')"
     return f"regexp_extract({traceback}, r'{pattern}', {group})"
 
 

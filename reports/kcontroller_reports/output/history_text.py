@@ -58,6 +58,15 @@ def origin_label(origin: Origin | None) -> str:
 
 def origin_text(origin: Origin, *, stale: bool = False) -> str:
     """Returns one line on since when a failure occurs. It begins with the state, unless that is `stale`."""
+    parts = [_course(origin, stale=stale)]
+    if origin.outside_git:
+        parts.append("identical runs of the same commit held before, so something outside git may have changed")
+    if origin.similar:
+        parts.append(f"it may be the same bug as the earlier failure in `{shorten(origin.similar, 80)}`, or another")
+    return "; ".join(parts)
+
+
+def _course(origin: Origin, *, stale: bool) -> str:
     if origin.hidden and not origin.past:
         why = f"{_at(origin.hidden)}, another failure took its place and may hide it"
         return f"{_since(replace(origin, gone=None), stale=True)}; the runs cannot tell if it is fixed: {why}"
@@ -67,6 +76,8 @@ def origin_text(origin: Origin, *, stale: bool = False) -> str:
 def _since(origin: Origin, *, stale: bool) -> str:
     first = revision_text(origin.first_commit, origin.first_day)
     since = _at(origin.first_bad) if origin.first_bad else first
+    if origin.outside_git:
+        since = f"on {origin.failed_day}"
     if origin.past:
         return f"past: {_PAST[origin.past]}; first failed {since}"
     if origin.gone and origin.state != "flaky":
@@ -81,7 +92,8 @@ def _since(origin: Origin, *, stale: bool) -> str:
     if held and origin.broke_in and origin.first_bad:
         verb = "broke" if held.conclusive else "may have broken"
         again = " again" if origin.episodes > 1 else ""
-        start = f"{verb}{again} in {range_text(origin.broke_in)}; first failed on {origin.first_bad.day}"
+        day = origin.failed_day or origin.first_bad.day
+        start = f"{verb}{again} in {range_text(origin.broke_in)}; first failed on {day}"
         stated = f"{origin.state}: {start}"
     parts = [start if stale else stated]
     if held:
@@ -110,7 +122,8 @@ def _gone(gone: Absence) -> str:
 
 def gone_text(gone: Gone) -> str:
     """Returns `fixed at commit ...: absent in 4 runs; last bad at commit ...`. The caller names the failure."""
-    broke = f"; broke in {range_text(gone.broke_in)}, first failed on {gone.first_bad.day}" if gone.broke_in else ""
+    day = gone.failed_day or gone.first_bad.day
+    broke = f"; broke in {range_text(gone.broke_in)}, first failed on {day}" if gone.broke_in else ""
     if gone.fixed_in:
         when = f"{'on' if gone.fixed_in.end == gone.gone.commit else 'since'} {gone.gone.day}"
         return f"fixed in {range_text(gone.fixed_in)}: absent {when} {_evidence(gone.gone)}{broke}"
@@ -198,9 +211,11 @@ def history_lines(history: History) -> list[str]:
     lines = [line for trend in history.trends for line in _rises(trend, history)]
     if len(lines) > _SHOWN_CHANGES:
         lines[_SHOWN_CHANGES - 1 :] = [f"{len(lines) - _SHOWN_CHANGES + 1} more figures rose; see Trends in the report"]
-    if history.flaky:
-        first = history.flaky[0]
-        more = len(history.flaky) + history.flaky_omitted - 1
+    outside = (origin for origin in history.grouped.origins if origin.outside_git and origin.state != "flaky")
+    explained = {(origin.setup, origin.cause_key) for origin in outside}
+    if flaky := [seed for seed in history.flaky if (seed.setup, seed.cause) not in explained]:
+        first = flaky[0]
+        more = len(flaky) + history.flaky_omitted - 1
         campaign = shorten(first.campaign, 40)
         text = f"flaky: {campaign} seed {first.seed} was violated in {first.violated} of {first.runs} runs"
         lines.append(text + (f", and {pluralize(more, 'more seed')} had both verdicts" if more else ""))

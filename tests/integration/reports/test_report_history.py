@@ -16,7 +16,7 @@ from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, failure_r
 from kcontroller_reports.aggregates.history import MAX_FLAKY, build_history
 from kcontroller_reports.aggregates.history_types import Absence, History, Occurrence, Origin
 from kcontroller_reports.aggregates.records import Records, sum_records
-from kcontroller_reports.aggregates.sites import exception_text, line_sql, parse_site, site_sql
+from kcontroller_reports.aggregates.sites import exception_text, line_sql, own_line_sql, parse_site, site_sql
 from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
 from kcontroller_reports.columns import setup
 from kcontroller_reports.tables import with_run_columns
@@ -306,6 +306,24 @@ def test_spark_and_python_find_the_same_last_frame(spark):
         assert parse_site(site) == ("a|b", "", *expected)
         assert exception_text(traceback).startswith(expected[0])
         assert exception_text(traceback).endswith(f"(File {line})")
+
+
+def test_the_failing_line_is_the_last_one_in_the_users_code(spark):
+    def witness(files):
+        frames = "".join(f'\n  File "{file}.py", line 1, in f{n}\n    line{n}' for n, file in enumerate(files))
+        traceback = f"Traceback (most recent call last):{frames}\nTypeError: x"
+        return json.dumps({"plugin": "p", "failed_call": {"traceback": traceback}})
+
+    base = "kcontroller_plugins/_ranking"
+    expected = {
+        (base, base): ("p||TypeError|", ""),
+        (base, "policy", "helper", base): ("p||TypeError|f2", "line2"),
+        (base, "policy", "yaml/loader"): ("p||TypeError|f2", "line1"),
+        ("team/policy", "team/costs/zones", "six"): ("p||TypeError|f2", "line1"),
+    }
+    frame = spark.sql("SELECT explode(:witnesses) AS w", {"witnesses": list(map(witness, expected))})
+
+    assert frame.selectExpr(site_sql("w"), own_line_sql("w")).collect() == list(expected.values())
 
 
 def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> None:

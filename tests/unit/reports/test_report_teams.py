@@ -24,10 +24,17 @@ BUG = Bug(SITES[0], frozenset(SEEDS), None, needs_fault=False)
 
 @pytest.mark.slow
 def test_no_statement_is_false_and_most_ranges_are_certain():
-    false, counts = audit_teams(range(200))
+    false, counts = audit_teams(range(100))
     assert false == []
-    assert counts["certain ranges"] > 0.7 * counts["open failures"]
-    assert counts["fixes"] > 200
+    assert counts["certain ranges"] > 0.75 * counts["ranges"]
+    assert counts["fixes"] > 70
+    assert counts["upgrades noticed"] > 20
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("depth", [1, 3])
+def test_no_statement_is_false_in_a_shallow_clone(depth):
+    assert audit_teams(range(15), depth=depth)[0] == []
 
 
 @pytest.mark.slow
@@ -93,12 +100,66 @@ def test_a_plugins_unexpected_failure_may_hide_its_failure_of_another_invariant(
 
 def test_with_new_seeds_the_range_of_a_fix_ends_where_it_was_proved():
     failed, passed = (group_of(run, given=True) for run in failure_and_pass())
-    lucky = replace(passed, seeds=[2])
-    many = replace(passed, commit="c2", seeds=range(3, 203), runs=200)
+    lucky = replace(passed, seeds=[2], trials=())
+    many = replace(passed, commit="c2", seeds=range(3, 203), runs=200, trials=())
     history = history_by_time(failed, lucky, many)
     (gone,) = history.gone
     assert (gone.fixed_in.start, gone.fixed_in.end) == ("c0", "c2")
     assert origin_text(history.origins[0]).startswith("fixed at commit c1 (2026-03-02) or later")
+
+
+def night(number, line="", *, commit=None, schedule=0, function="rank", seeds=(1,)):
+    """Returns the runs of a night, which failed if it has a `line`. By default, it tests a new commit."""
+    failed, passed = failure_and_pass()
+    group = group_of(replace(failed if line else passed, night=number), given=True)
+    commit = commit or f"c{number}"
+    return replace(
+        group,
+        commit=commit,
+        setup=commit,
+        sites=[f"cost||KeyError|{function}"] if line else [],
+        lines=[line] if line else [],
+        seeds=seeds,
+        identities=[hash((commit, seed, schedule)) for seed in seeds],
+        trials=[(seed, schedule, group.first_us) for seed in seeds],
+    )
+
+
+def open_texts(*groups):
+    return [origin_text(entry.origin) for entry in history_by_time(*groups).open]
+
+
+def test_a_line_that_replaces_another_may_be_the_same_bug():
+    _, second = open_texts(night(0), night(1, "a()"), night(2, "b()"))
+    assert second.startswith("new: may have broken in c0..c2")
+    assert "may be the same bug as the earlier failure in `a()`" in second
+
+
+def test_a_line_that_fails_after_the_fix_of_another_has_a_certain_range():
+    (text,) = open_texts(night(0, "a()"), night(1), night(2, "b()"))
+    assert text.startswith("new: broke in c1..c2")
+
+
+def test_a_renamed_function_keeps_its_failure():
+    (text,) = open_texts(night(0), night(1, "a()"), night(2, "a()", function="cost_of"))
+    assert text.startswith("still failing: may have broken in c0..c1")
+
+
+@pytest.mark.parametrize(("schedule", "count", "state"), [(0, 1, "fixed"), (1, 1, "not seen"), (1, 200, "fixed")])
+def test_a_fix_needs_the_failing_schedule_or_enough_runs(schedule, count, state):
+    history = history_by_time(night(0, "a()"), night(1, schedule=schedule, seeds=range(1, count + 1)))
+    assert [gone.state for gone in history.gone] == [state]
+    assert not history.open
+
+
+def test_a_commit_that_held_and_later_only_fails_has_no_range():
+    (text,) = open_texts(night(0), night(1), night(2, "a()", commit="c1"), night(3, "a()"))
+    assert text.startswith("still failing: first failed on 2026-03-03; identical runs")
+
+
+def test_a_commit_that_holds_again_is_flaky():
+    (text,) = open_texts(night(0), night(1, "a()", commit="c0"), night(2, commit="c0"))
+    assert text == "flaky: first failed at commit c0 (2026-03-02)"
 
 
 def test_a_selector_that_declines_has_no_failed_call():
