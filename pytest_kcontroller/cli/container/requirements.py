@@ -19,6 +19,7 @@ from packaging.utils import canonicalize_name
 
 from pytest_kcontroller.cli.container.entry import Kind
 from pytest_kcontroller.cli.container.layer import PIN
+from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
@@ -128,7 +129,7 @@ def unread_files(root: Path, listed: list[str]) -> Iterator[str]:
     """Yields the requirements files that have more than the `listed` lines."""
     for file in sorted([*root.glob("*requirements*.txt"), *root.glob("requirements/*.txt")]):
         with suppress(UsageError):
-            if all(line in listed or PIN + line in listed for line in listed_in(file)):
+            if all(line in listed or PIN + line in listed for line in listed_in(file, quiet=True)):
                 continue
         yield str(file.relative_to(root))
 
@@ -139,7 +140,7 @@ def name_in_index(line: str) -> str:
     return canonicalize_name(name[0]) if name and not _NAMED_URL.match(line) else ""
 
 
-def listed_in(file: Path, including: tuple[Path, ...] = (), prefix: str = "") -> list[str]:
+def listed_in(file: Path, including: tuple[Path, ...] = (), prefix: str = "", *, quiet: bool = False) -> list[str]:
     """Returns the lines of a requirements file and of the files that it includes. A constraint starts with PIN."""
     if file.resolve() in including:
         raise UsageError("the file includes itself", where=str(file), hint="remove the -r or -c line that names it")
@@ -148,9 +149,13 @@ def listed_in(file: Path, including: tuple[Path, ...] = (), prefix: str = "") ->
     for text in content.replace("\\\n", "").splitlines():
         line = re.sub(r"(^|\s)#.*", "", text).strip()
         if included := _INCLUDE.fullmatch(line):
-            found += listed_in(file.parent / included[1], (*including, file.resolve()))
+            found += listed_in(file.parent / included[1], (*including, file.resolve()), quiet=quiet)
         elif (included := _CONSTRAIN.fullmatch(line)) and not _is_left_to_pip(included[1]):
-            found += listed_in(file.parent / included[1], (*including, file.resolve()), PIN)
+            constraints = file.parent / included[1]
+            if constraints.exists():
+                found += listed_in(constraints, (*including, file.resolve()), PIN, quiet=quiet)
+            elif not quiet:
+                print_note(f"{file}: ignoring `{line}`, because {constraints} does not exist\n  -> correct the line")
         elif _PROJECT.fullmatch(line) and line.endswith("]"):
             hint = "list their packages in a file, and pass it as --requirements"
             raise UsageError(f"the runner cannot install the extras of `{line}`", where=str(file), hint=hint)

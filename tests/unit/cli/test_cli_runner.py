@@ -144,10 +144,16 @@ def test_constraints_from_elsewhere_are_left_to_pip(tmp_path, line):
     assert listed_in(tmp_path / "dev.txt") == [line]
 
 
-@pytest.mark.parametrize("name", ["absent.txt", "dev.txt"])
-def test_a_missing_or_circular_constraints_file_is_named(tmp_path, name):
-    write(tmp_path, {"dev.txt": f"-c {name}"})
-    with pytest.raises(UsageError, match=name):
+def test_a_missing_constraints_file_gets_one_note(tmp_path, capsys):
+    write(tmp_path, {"requirements.txt": "-r base.txt", "base.txt": "-c constraints.txt\na"})
+    assert listed_in(tmp_path / "requirements.txt") == ["a"]
+    assert not list(unread_files(tmp_path, ["a"]))
+    assert capsys.readouterr().err.count("constraints.txt does not exist") == 1
+
+
+def test_a_circular_constraints_file_is_named(tmp_path):
+    write(tmp_path, {"dev.txt": "-c dev.txt"})
+    with pytest.raises(UsageError, match=r"dev\.txt"):
         listed_in(tmp_path / "dev.txt")
 
 
