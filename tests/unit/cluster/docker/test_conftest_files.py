@@ -27,8 +27,8 @@ def copied(tmp_path, monkeypatch):
 def test_imports_are_followed_through_the_project(copied):
     needed = {
         "conftest.py": "import os, pytest, kcontroller_plugins, kct_sibling",
-        "kct_sibling.py": "import conftest\ndef rank():\n    from kct_namespace import weights",
-        "lib/kct_namespace/weights.py": "from . import broken",
+        "kct_sibling.py": "def rank():\n    from kct_namespace import weights",
+        "lib/kct_namespace/weights.py": "import kct_sibling\nfrom . import broken",
         "lib/kct_namespace/broken.py": "def",
         "nested/conftest.py": "",
     }
