@@ -118,7 +118,7 @@ class Origin:
     @property
     def identity(self) -> tuple[str, str, str, str]:
         """Identifies the failure across commits and defaults."""
-        return self.configuration or self.setup_key, self.verdict, self.cause_key, self.site
+        return self.configuration or self.setup_key, self.verdict, self.cause_key, self.bug
 
 
 @dataclass(frozen=True, slots=True)

@@ -154,7 +154,9 @@ class Lineage:
         until_first = (group for group in at_site if follows(name, group.revision))
         last_failed = {group.source_of(failure.cause).line: group.revision for group in until_first}
         for line, revision in last_failed.items():
-            has_passed_since = good and good.conclusive and good.same_seeds and follows(good.commit or good.day, revision)
+            has_passed_since = (
+                good and good.conclusive and good.same_seeds and follows(good.commit or good.day, revision)
+            )
             if revision != name and not has_passed_since:
                 return line or parse_site(source.site).function
         return ""

@@ -46,7 +46,7 @@ def _without_sites(groups: Sequence[Group]) -> list[Group]:
 
 def _with_open(lineages: Sequence[Lineage]) -> GroupedHistory:
     unfixed = [failure for lineage in lineages for failure in lineage.open()]
-    unfixed.sort(key=lambda failure: (failure.origin.identity, failure.origin.line))
+    unfixed.sort(key=lambda failure: failure.origin.identity)
     return GroupedHistory(*_history(lineages, until_fixed=True), tuple(unfixed))
 
 

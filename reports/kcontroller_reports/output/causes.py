@@ -23,7 +23,7 @@ def by_cause(found: Sequence[Finding]) -> list[list[Finding]]:
 def _cause(finding: Finding) -> tuple[object, ...]:
     failure = finding.failure
     intended = failure.mutant, failure.noop_fault
-    return finding.past, failure.outcome, failure.cause_key or failure.cause, intended, failure.site
+    return finding.past, failure.outcome, failure.cause_key or failure.cause, intended, failure.bug
 
 
 def _preference(finding: Finding) -> tuple[bool, str, bool]:

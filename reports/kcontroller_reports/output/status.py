@@ -125,7 +125,7 @@ def _severity(outcome: str) -> int:
 def _identity(finding: Finding) -> tuple[str, str, str, str]:
     failure = finding.failure
     configuration = finding.origin.configuration if finding.origin else ""
-    return configuration or finding.setup_key, failure.verdict, failure.cause_key or failure.cause, failure.site
+    return configuration or finding.setup_key, failure.verdict, failure.cause_key or failure.cause, failure.bug
 
 
 def setup_key(setup: Setup) -> str:
@@ -230,8 +230,8 @@ def failure_title(verdict: str, cause: str, site: str = "") -> str:
     if rule:
         helper = f" in {function}" if function not in ("", "kcontroller_check") else ""
         return f"{title}: the plugin {plugin} broke {rule_label(rule)}{helper}"
-    if exception and function:
-        return f"{title}: the plugin {plugin} raised {exception} in {function}"
+    if exception:
+        return f"{title}: the plugin {plugin} raised {exception}" + (f" in {function}" if function else "")
     return f"{title}: a call of the plugin {plugin} failed" if plugin else title
 
 
@@ -258,17 +258,20 @@ def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
     gone = (
         old
         for old in summary.history.grouped.gone
-        if (old.setup, old.verdict, old.cause_key, old.site) not in still_open
+        if (old.setup, old.verdict, old.cause_key, old.bug) not in still_open
     )
     news = []
-    for cause, same in grouped(gone, lambda old: (old.verdict, old.cause_key, old.site)).items():
+    for cause, same in grouped(gone, lambda old: (old.verdict, old.cause_key, old.bug)).items():
         failing = [identity[0] for identity in still_open if identity[1:] == cause]
         setups = [*failing, *(old.setup for old in same)]
         alike = not failing and len({(old.state, old.gone.commit) for old in same}) == 1
         for old in same[:1] if alike else same:
             where = "" if alike else f"with {with_plain_options(own_settings(old.setup, setups))}, "
             detail = words.gone_text(old).removeprefix(f"{old.state} ")
-            news.append(News(old.state, shorten(failure_title(*cause), 160), branch + where + detail))
+            if old.line:
+                detail += f"; it failed at `{shorten(old.line, 80)}`"
+            title = failure_title(old.verdict, old.cause_key, old.site)
+            news.append(News(old.state, shorten(title, 160), branch + where + detail))
     return sorted(news, key=lambda entry: entry.state == "fixed")
 
 
