@@ -51,19 +51,22 @@ class Episode:
     edits_are_local: bool = False  # a pass after an edit of one campaign's file is no evidence for another campaign
     bad: list[Evidence] = field(default_factory=list)
     after: list[Evidence] = field(default_factory=list)  # the passing revisions since the last bad one
-    fix: Absence | None = (
-        None  # ends the episode, but is not conclusive if the ancestry is unknown or a schedule changed
-    )
+    fix: Absence | None = None
+    """Ends the episode, but is not conclusive if the ancestry is unknown or a schedule changed."""
     proved_at: Revision | None = None  # the revision that completed the evidence for `fix`
     flaky: bool = False
     _failed: Counter[Seed] = field(default_factory=Counter)  # by the number of bad revisions
     _passed: Counter[Seed] = field(default_factory=Counter)
     _recovered: set[Seed] = field(default_factory=set)  # failed, and passed at a later revision without failures
+    _failed_last: set[tuple[str, int]] = field(default_factory=set)  # and has not passed since, with any schedule
 
     def add_bad(self, evidence: Evidence) -> None:
         self.flaky |= evidence.contradictory or (
             not self.deterministic and not self._recovered.isdisjoint(evidence.failed)
         )
+        for since in (*self.after, evidence):
+            self._failed_last -= seed_numbers(since.passed)
+        self._failed_last |= seed_numbers(evidence.failed)
         self._failed.update(evidence.failed)
         self._passed.update(evidence.passed)
         self.bad.append(evidence)
@@ -107,7 +110,7 @@ class Episode:
 
     def _close_rescheduled(self, untested: set[Seed]) -> None:
         """Ends the episode without a proof if these seeds passed with other schedules: theirs may never run again."""
-        waiting = seed_numbers(untested)
+        waiting = seed_numbers(untested) | self._failed_last
         for evidence in self.after:
             waiting -= seed_numbers(evidence.passed)
             if not waiting:

@@ -24,7 +24,8 @@ BUG = Bug(SITES[0], frozenset(SEEDS), None, needs_fault=False)
 
 @pytest.mark.slow
 def test_no_statement_is_false_and_most_ranges_are_certain():
-    false, counts = audit_teams([*range(100), 700807])  # the last rewords a line while a shard is lost
+    # While a shard is lost, the last two seeds reword a line and change the schedules.
+    false, counts = audit_teams([*range(100), 700807, 701708])
     assert false == []
     assert counts["certain ranges"] > 0.75 * counts["ranges"]
     assert counts["fixes"] > 70
