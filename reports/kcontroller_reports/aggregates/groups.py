@@ -30,7 +30,7 @@ class Source(NamedTuple):
 
     site: str = ""
     line: str = ""
-    innermost_line: str = ""
+    trace: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +73,7 @@ class Group:
     platform: str = ""  # `base_setup` without selectors, assignment, kafka_compat and program
     sites: Sequence[str] = ()  # of each of `violated`; see `sites.py`
     lines: Sequence[str] = ()  # like `sites`
-    innermost_lines: Sequence[str] = ()  # like `sites`
+    traces: Sequence[str] = ()  # like `sites`
     trials: Sequence[Sequence[int]] = ()  # each run's seed, the hash of its schedule, and its start
     invocation: str | None = None  # see `flags.py`; None if the campaign never failed
 
@@ -95,7 +95,7 @@ class Group:
         if not self.sites or cause not in self.violated:
             return Source()
         index = self.violated.index(cause)
-        return Source(*(texts[index] for texts in (self.sites, self.lines, self.innermost_lines) if texts))
+        return Source(*(texts[index] for texts in (self.sites, self.lines, self.traces) if texts))
 
     def _bug_of(self, cause: str) -> str:
         source = self.source_of(cause)

@@ -8,7 +8,7 @@ from pyspark.sql import functions as F
 from kcontroller_chaos import backends
 from kcontroller_reports.aggregates.failures import CAUSE_KEY
 from kcontroller_reports.aggregates.flags import INVOCATION
-from kcontroller_reports.aggregates.sites import innermost_line_sql, own_line_sql, site_sql
+from kcontroller_reports.aggregates.sites import own_line_sql, site_sql, trace_sql
 from kcontroller_reports.columns import LINEAGE, PLATFORM, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
 from kcontroller_reports.schemas import PARTS
 
@@ -24,7 +24,7 @@ _FAULTS_WORKED = " AND ".join(
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
     "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
-    "setup_key", "platform", "sites", "lines", "innermost_lines", "invocation",
+    "setup_key", "platform", "sites", "lines", "traces", "invocation",
 )  # fmt: skip
 
 
@@ -112,7 +112,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"if({verdict} = 'violated', {_invariants('violated')}, array()) AS violated",
         f"if({verdict} = 'violated', {_of_witnesses(site_sql('w'))}, array()) AS sites",
         f"if({verdict} = 'violated', {_of_witnesses(own_line_sql('w'))}, array()) AS lines",
-        f"if({verdict} = 'violated', {_of_witnesses(innermost_line_sql('w'))}, array()) AS innermost_lines",
+        f"if({verdict} = 'violated', {_of_witnesses(trace_sql('w'))}, array()) AS traces",
         f"{_invariants('held')} AS held",
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",

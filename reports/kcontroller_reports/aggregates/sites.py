@@ -22,7 +22,9 @@ _OWN_LINE = (
     r'(?s)^(?=Traceback).*call last\):(?=\n  File "([^/"]*/|))'
     r'.*\n  File "\1(?:(?<=/)|[^/"]*")[^\n]*(?:\n    ([^\n]*))?'
 )
-_INNERMOST_LINE = r"(?s)^Traceback.*\n  File [^\n]*\n    ([^\n]*)"
+_FRAME_CODE = r"\n  File [^\n]*\n    ([^\n]*)"
+#: The exception, if the last frame's statement continues on a line that was not recorded, as `assert all(` does.
+_AFTER_PARTIAL_LINE = r"\n    [^\n]*[(\[{,\\]\n(\w[^\n]*)"
 
 
 class Site(NamedTuple):
@@ -63,9 +65,15 @@ def own_line_sql(witness: str) -> str:
     return _extract_outside_product(witness, _OWN_LINE, 2)
 
 
-def innermost_line_sql(witness: str) -> str:
-    """Like `own_line_sql`, but the line may be in another package, such as a library."""
-    return _extract_outside_product(witness, _INNERMOST_LINE, 1)
+def trace_sql(witness: str) -> str:
+    """Returns SQL for what else can differ between two bugs that have one site and line.
+
+    That is the code of all frames, such as the callers of a helper. If the line is only the start of its statement, it
+    is also the message, without its numbers.
+    """
+    code = f"regexp_extract_all({_outside_product(witness)}, r'{_FRAME_CODE}', 1)"
+    message = f"regexp_replace({_extract_outside_product(witness, _AFTER_PARTIAL_LINE, 1)}, '[0-9, ]', '')"
+    return f"if({_traceback(witness)} LIKE 'Traceback%', concat_ws(' ', {code}, {message}), '')"
 
 
 def _traceback(witness: str) -> str:
@@ -76,9 +84,12 @@ def _extract(witness: str, pattern: str, group: int) -> str:
     return f"regexp_extract({_traceback(witness)}, r'{pattern}', {group})"
 
 
+def _outside_product(witness: str) -> str:
+    return f"regexp_replace({_traceback(witness)}, r'{_PRODUCT_FRAME}', '')"
+
+
 def _extract_outside_product(witness: str, pattern: str, group: int) -> str:
-    traceback = f"regexp_replace({_traceback(witness)}, r'{_PRODUCT_FRAME}', '')"
-    return f"regexp_extract({traceback}, r'{pattern}', {group})"
+    return f"regexp_extract({_outside_product(witness)}, r'{pattern}', {group})"
 
 
 def exception_text(traceback: str) -> str:

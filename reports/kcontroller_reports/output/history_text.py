@@ -81,7 +81,8 @@ def _since(origin: Origin, *, stale: bool) -> str:
     if origin.past:
         return f"past: {_PAST[origin.past]}; first failed {since}"
     if origin.gone and origin.state != "flaky":
-        within = f", after {range_text(origin.broke_in)}" if origin.broke_in else ""
+        after = "perhaps after" if origin.similar else "after"
+        within = f", {after} {range_text(origin.broke_in)}" if origin.broke_in else ""
         back = f"; back again {_at(origin.returned)}" if origin.returned else ""
         return f"{_gone(origin.gone)}; first failed {since}{within}{back}"
     if origin.state == "first seen":

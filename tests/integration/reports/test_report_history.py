@@ -16,7 +16,7 @@ from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, failure_r
 from kcontroller_reports.aggregates.history import MAX_FLAKY, build_history
 from kcontroller_reports.aggregates.history_types import Absence, History, Occurrence, Origin
 from kcontroller_reports.aggregates.records import Records, sum_records
-from kcontroller_reports.aggregates.sites import exception_text, line_sql, own_line_sql, parse_site, site_sql
+from kcontroller_reports.aggregates.sites import exception_text, line_sql, own_line_sql, parse_site, site_sql, trace_sql
 from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
 from kcontroller_reports.columns import setup
 from kcontroller_reports.tables import with_run_columns
@@ -324,6 +324,24 @@ def test_the_failing_line_is_the_last_one_in_the_users_code(spark):
     frame = spark.sql("SELECT explode(:witnesses) AS w", {"witnesses": list(map(witness, expected))})
 
     assert frame.selectExpr(site_sql("w"), own_line_sql("w")).collect() == list(expected.values())
+
+
+def test_the_trace_differs_by_caller_and_by_the_message_of_a_partial_line(spark: SparkSession) -> None:
+    def witness(message, *lines):
+        frames = "".join(f'\n  File "policy.py", line 1, in f\n    {line}' for line in lines)
+        traceback = f"Traceback (most recent call last):{frames}\nAssertionError: {message}"
+        return json.dumps({"failed_call": {"traceback": traceback}})
+
+    differ = {
+        (witness("x", "require(racks)", "assert ok"), witness("x", "require(load)", "assert ok")): True,
+        (witness("rack rule", "assert all("), witness("load rule", "assert all(")): True,
+        (witness("brokers [1]", "assert all("), witness("brokers [2, 3]", "assert all(")): False,
+        (witness("east", "assert ok, rack"), witness("west", "assert ok, rack")): False,
+    }
+    frame = spark.sql("SELECT explode(:witnesses) AS w", {"witnesses": [text for pair in differ for text in pair]})
+    traces = frame.selectExpr(trace_sql("w")).collect()
+
+    assert [first != second for first, second in zip(traces[::2], traces[1::2], strict=True)] == list(differ.values())
 
 
 def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> None:
