@@ -1,4 +1,7 @@
-"""Which of a project's files a conftest.py takes into the node image."""
+"""Which of a project's files a conftest.py takes into the node image.
+
+An imported module wins over a file of the same name, so no other test may use these module names.
+"""
 
 import pytest
 
@@ -26,26 +29,26 @@ def copied(tmp_path, monkeypatch):
 
 def test_imports_are_followed_through_the_project(copied):
     needed = {
-        "conftest.py": "import os, pytest, kcontroller_plugins, kct_sibling",
-        "kct_sibling.py": "def rank():\n    from kct_namespace import weights",
-        "lib/kct_namespace/weights.py": "import kct_sibling\nfrom . import broken",
-        "lib/kct_namespace/broken.py": "def",
+        "conftest.py": "import os, pytest, kcontroller_plugins, image_sibling",
+        "image_sibling.py": "def rank():\n    from image_namespace import weights",
+        "lib/image_namespace/weights.py": "import image_sibling\nfrom . import broken",
+        "lib/image_namespace/broken.py": "def",
         "nested/conftest.py": "",
     }
-    others = dict.fromkeys(["test_it.py", "other/conftest.py", "lib/kct_namespace/unused.py"], "")
+    others = dict.fromkeys(["test_it.py", "other/conftest.py", "lib/image_namespace/unused.py"], "")
     assert copied(needed | others, "conftest.py", "nested/conftest.py") == needed.keys()
 
 
 def test_package_comes_with_its_data_but_without_hidden_files(copied):
     needed = {
-        "suite/__init__.py": "import kct_first",
+        "suite/__init__.py": "import image_first",
         "suite/weights.csv": "",
         "suite/data/zones/east.json": "",
-        "suite/rules.py": "import kct_second",
+        "suite/rules.py": "import image_second",
         "suite/inner/__init__.py": "",
         "suite/inner/conftest.py": "from ..rules import Rule",
-        "kct_first.py": "",
-        "kct_second.py": "",
+        "image_first.py": "",
+        "image_second.py": "",
     }
     others = {"suite/.env": "", "suite/__pycache__/rules.pyc": ""}
     assert copied(needed | others, "suite/inner/conftest.py") == needed.keys()
@@ -67,7 +70,7 @@ def test_required_code_stays_beside_the_conftest(copied, tmp_path, monkeypatch):
 
 
 def test_unused_copy_does_not_replace_an_installed_module(copied):
-    files = {"conftest.py": "import kct_twice", "site-packages/kct_twice.py": "", "lib/kct_twice.py": ""}
+    files = {"conftest.py": "import image_twice", "site-packages/image_twice.py": "", "lib/image_twice.py": ""}
     assert copied(files, "conftest.py") == {"conftest.py"}
 
 
