@@ -55,7 +55,7 @@ def tier(version: str, name: str, is_oldest: bool) -> list[pytest.MarkDecorator]
 
 
 def examples() -> Iterator[Any]:
-    """A step that several examples share runs only in the first, unless a later step reads the run that it writes.
+    """A step that several examples share runs only in the first, unless a later step needs its run or its tests.
 
     A mutant's campaign runs only with its `[[expected]]` entries, because that run shows the violation too. A
     test file does not run if earlier ones had all of its statements.
@@ -72,7 +72,8 @@ def examples() -> Iterator[Any]:
                 if step.status == 1 and EXPECTING in steps[-1].command and steps[-1].status == 0:
                     continue
                 keys = statements(step, files) or {essence(step, files)}
-                if not keys <= seen or is_read:
+                adds_tests = "plugins new" in step.command and "pytest" in later
+                if not keys <= seen or is_read or adds_tests:
                     seen |= keys
                     new.append(replace(step, files=unwritten))
                     unwritten = {}
