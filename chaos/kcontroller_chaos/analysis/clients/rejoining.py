@@ -26,7 +26,7 @@ _OUT_OF_TIME = "the run did not end within"
 
 
 def longest_block_s(kills: int) -> int:
-    """Returns how long a group can stay blocked after the last of so many kills."""
+    """Returns how long a group can stay blocked after its last kill, given the number of kills."""
     return GROUP_SESSION_S * min(kills, 2)
 
 

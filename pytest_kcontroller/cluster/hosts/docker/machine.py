@@ -29,7 +29,9 @@ POLL_S = 0.02
 FILL_CHUNK_BYTES = 1 << 16
 FULL_POLLS = 3
 """A disk counts as full after this many consecutive polls found no free space."""
-MOVE_HOOKS = ". Each node runs the whole conftest.py. To avoid that, move the hooks to a module in kc_plugins"
+MOVE_HOOKS = (
+    ". Each node runs the whole conftest.py. To avoid that, move the hooks to a module in kc_plugins, with @hookimpl"
+)
 
 
 class _InContainer(Machine):
