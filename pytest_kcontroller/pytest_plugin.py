@@ -317,9 +317,10 @@ def _unused_runs(item: pytest.Item) -> list[Run]:
 def _nearest(item: pytest.Item) -> list[tuple[str, OpenCluster]]:
     """Returns the clusters of the narrowest-scoped fixture. `kc_system` can have several."""
     found = _clusters(item)
-    return [
-        named_cluster for named_cluster in found if named_cluster[0].partition(" ")[0] == found[0][0].partition(" ")[0]
-    ]
+    if not found:
+        return []
+    _, nearest = found[0]
+    return [(name, opened) for name, opened in found if opened.fixture == nearest.fixture]
 
 
 def _begin_test(item: pytest.Item, name: str, opened: OpenCluster) -> None:
