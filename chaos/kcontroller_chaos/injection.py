@@ -13,6 +13,7 @@ from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.compat.imports import add_former_names, with_former_names
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
+from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.runtime.ports import Clock
 
 __all__ = [
@@ -208,7 +209,7 @@ class Injection:
 
         Without `needs_session`, a running process is enough.
         """
-        if (state := cluster.process_state(node)) == "T":
+        if (state := cluster.process_state(node)) == PAUSED:
             raise EnvironmentFailure(f"node {node} is already paused, so a fault on it cannot be observed")
         feed.poll()
         if (why := session_problem(session, feed, node)) is not None:

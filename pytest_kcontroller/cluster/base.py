@@ -51,6 +51,7 @@ from pytest_kcontroller.model.config_input import UNDECLARED, config_input
 from pytest_kcontroller.model.history import PluginChosen, Record, StrategyBadAnswer
 from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, REPLICA_CHECKPOINT_INTERVAL_MS
+from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.model.toxics import LATENCY, Direction, cut_toxics, slow_toxics
 from pytest_kcontroller.node.settings import NodeSettings
@@ -356,7 +357,7 @@ class BaseCluster(Cluster):
 
     def _next_node_id(self) -> int:
         """Returns the id for a new node. Raises UsageError if no node can join now."""
-        if paused := [node for node in self.all_running if self.process_state(node) == "T"]:
+        if paused := [node for node in self.all_running if self.process_state(node) == PAUSED]:
             raise UsageError(
                 f"node {paused[0]} is paused, so it cannot receive a new node's address", hint="resume it first"
             )
@@ -488,7 +489,7 @@ class BaseCluster(Cluster):
         """Whether the broker can receive metadata from the controller now."""
         if tree.controller not in self.controllers or broker not in tree.brokers:
             return False
-        if any(self.process_state(node) != "S" for node in (tree.controller, broker)):
+        if any(self.process_state(node) != RUNNING for node in (tree.controller, broker)):
             return False
         link = await self.link_state(str(tree.controller), str(broker), CONTROL_PLANE)
         return all(toxic.type == LATENCY for toxic in link.toxics)
@@ -604,7 +605,7 @@ class BaseCluster(Cluster):
     async def _why_not_serving(self, broker: int) -> str | None:
         if not (owner := await self.broker_owner(broker)):
             return "which is not registered"
-        if broker in self.nodes and self.process_state(broker) == "T":
+        if broker in self.nodes and self.process_state(broker) == PAUSED:
             return "which is paused"
         return self._why_gone(broker, owner)
 
@@ -670,7 +671,7 @@ class BaseCluster(Cluster):
         if self.settings.program is not None and self.settings.program.respawn and self.crashed:
             return f"node {self.crashed[0]} has exited and awaits a respawn"
         for node in self.running:
-            if self.process_state(node) == "T":
+            if self.process_state(node) == PAUSED:
                 return f"node {node} is paused"
             if (reason := await self.not_ready_reason(node)) is not None:
                 return f"node {node}: {reason}"
@@ -705,7 +706,7 @@ class BaseCluster(Cluster):
         return {node: session.session_id for node, session in found.items() if session and session.connected}
 
     def _check_connected(self, sessions: Mapping[int, int]) -> str | None:
-        if paused := [node for node in self.all_running if self.process_state(node) == "T"]:
+        if paused := [node for node in self.all_running if self.process_state(node) == PAUSED]:
             return f"nodes that are paused: {paused}"
         # A disconnected node's session may be about to expire, which the znodes do not show yet.
         if disconnected := [node for node in self.all_running if node not in sessions]:

@@ -22,6 +22,7 @@ from pytest_kcontroller.infra.kafka.config import is_dynamic_only_in_kafka
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import HistoryEvent
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
+from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient
@@ -113,7 +114,7 @@ class SetConfig(AdminAction):
 async def _send_to_broker(cluster: Cluster, message: Request[R]) -> R:
     """Like `send_to_controller`, for a request that only Kafka's brokers can validate. Any of them serves it."""
     registered = (await cluster.tree()).brokers
-    usable = [node for node in cluster.running if node in registered and cluster.process_state(node) != "T"]
+    usable = [node for node in cluster.running if node in registered and cluster.process_state(node) != PAUSED]
     if not usable:
         raise UsageError("no broker is running and registered")
     broker = str(usable[0])

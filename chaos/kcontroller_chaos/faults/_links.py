@@ -18,6 +18,7 @@ from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import cpu_wait_s
+from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.model.toxics import STREAMS, Stream, Toxic, contains_toxic, cut_toxics, streams_of
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient
@@ -164,7 +165,7 @@ async def _is_responsive(on: Injection, node: int) -> bool:
     """A restarted node holds all requests until it has registered, which can take as long as its former session lasts."""
     if not on.cluster.has(BROKERS):  # the relay responds, even if the program has exited
         return True
-    if on.cluster.process_state(node) in (None, "T"):
+    if on.cluster.process_state(node) in (None, PAUSED):
         return False
     if not on.cluster.has(REPORTS, node):
         return True

@@ -12,6 +12,7 @@ from kcontroller_chaos.faults._processes import SignalFault, affects_session
 from kcontroller_chaos.faults._reactions import expiry_s, wait_session_end
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.model.process_states import PAUSED
 
 POLL_US = 10_000
 
@@ -38,7 +39,7 @@ duration_s = 3
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until the kernel shows each process as stopped and, if the fault lasts long enough, for session expiry."""
-        while (state := on.cluster.process_state(on.node)) != "T":
+        while (state := on.cluster.process_state(on.node)) != PAUSED:
             await on.clock.sleep_us(POLL_US)
         stopped = {"state": state, "stopped_us": on.clock.now_us()}
         if not (on.outlives_session and affects_session(on)):
@@ -46,7 +47,7 @@ duration_s = 3
         return {**stopped, **await wait_session_end(on, by_client=False)}
 
     async def verify_active(self, on: Injection) -> None:
-        if (state := on.cluster.process_state(on.node)) != "T":
+        if (state := on.cluster.process_state(on.node)) != PAUSED:
             status = "has exited" if state is None else f"is running again (state {state})"
             raise EnvironmentFailure(f"node {on.node} was paused, but {status}")
 

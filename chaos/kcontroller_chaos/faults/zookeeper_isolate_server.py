@@ -16,8 +16,7 @@ from kcontroller_chaos.faults._zookeeper import ELECTION_S, FOLLOWER, LEADER, Ro
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPER_LINKS, ZOOKEEPERS
 from pytest_kcontroller.errors import EnvironmentFailure
-
-RUNNING = "S"
+from pytest_kcontroller.model.process_states import RUNNING
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

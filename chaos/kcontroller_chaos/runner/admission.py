@@ -28,6 +28,7 @@ from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import FaultAsked, ZkState
+from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -98,7 +99,7 @@ class Admission:
     def _down_by_plan(self, action: Action, nodes: Sequence[int]) -> bool:
         """Whether another fault of the campaign has the target dead or paused. Waiting would hide that planning error."""
         down = [
-            node for node in nodes if node not in self.cluster.all_running or self.cluster.process_state(node) == "T"
+            node for node in nodes if node not in self.cluster.all_running or self.cluster.process_state(node) == PAUSED
         ]
         down = [node for node in down if node not in self.cluster.crashed]
         holders = self.claims.holders([(PROCESS, node) for node in down])
@@ -252,7 +253,7 @@ class Admission:
             if action.if_possible or is_signal or (action.definition.on_zookeeper and not self.cluster.has(BROKERS)):
                 self._check_connected(on, session)
         except EnvironmentFailure:
-            if not is_signal or self.cluster.process_state(node) in (None, "T"):
+            if not is_signal or self.cluster.process_state(node) in (None, PAUSED):
                 raise
             return begin(session=None, needs_session=False)
         on.optional = action.if_possible

@@ -23,6 +23,7 @@ from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.runtime.ports import Clock
 
 
@@ -91,7 +92,7 @@ class _Pause(_OnCopies):
     async def observe(self, on: Injection) -> Evidence:
         while not self._is_paused():
             await on.clock.sleep_us(POLL_US)
-        return {"state": "T", "stopped_us": on.clock.now_us()}
+        return {"state": PAUSED, "stopped_us": on.clock.now_us()}
 
     async def verify_active(self, on: Injection) -> None:
         if not self._is_paused():

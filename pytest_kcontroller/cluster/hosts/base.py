@@ -22,6 +22,7 @@ from pytest_kcontroller.infra.supervision.signalling import state_of_threads
 from pytest_kcontroller.infra.supervision.tree import descendants
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
+from pytest_kcontroller.model.process_states import PAUSED
 
 T = TypeVar("T")
 
@@ -86,7 +87,7 @@ class Machine(ABC):
 
     @abstractmethod
     def state(self, pid: int) -> str | None:
-        """Returns "T" if the process is stopped, None if it has exited, and otherwise "S"."""
+        """Returns PAUSED if the process is stopped, None if it has exited, and otherwise RUNNING."""
 
     def start_hint(self, spec: ProcessSpec) -> str:
         """Returns advice for a process that failed to start, or "" if there is none."""
@@ -166,7 +167,7 @@ class Host(ABC):
     def zookeeper_failure(self) -> EnvironmentFailure | None:
         """Returns an error if a ZooKeeper server has exited or is paused."""
         for server in self._zookeeper.servers.values() if self._zookeeper is not None else ():
-            if (state := server.process_state()) in ("T", None):
+            if (state := server.process_state()) in (PAUSED, None):
                 problem = "has exited" if state is None else "was paused from outside"
                 return EnvironmentFailure(f"ZooKeeper {problem}", where=str(server.log))
         return None

@@ -22,6 +22,7 @@ from pytest_kcontroller.infra.supervision.directories import new_directory, temp
 from pytest_kcontroller.infra.supervision.processes import Supervised, prestart_fork_server
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
+from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.node.control import MAX_SOCKET_PATH_BYTES
 from pytest_kcontroller.plugin.importing import current_directory
@@ -55,7 +56,7 @@ def traversable_directory() -> Path:
 def process_state(pid: int) -> str | None:
     """Returns a process's state, as `Machine.state` does. A zombie counts as running until its exit is observed."""
     try:
-        return "T" if psutil.Process(pid).status() == psutil.STATUS_STOPPED else "S"
+        return PAUSED if psutil.Process(pid).status() == psutil.STATUS_STOPPED else RUNNING
     except psutil.NoSuchProcess:
         return None
 

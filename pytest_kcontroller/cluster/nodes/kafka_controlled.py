@@ -27,6 +27,7 @@ from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE
+from pytest_kcontroller.model.process_states import RUNNING
 from pytest_kcontroller.model.topic_config import format_config
 from pytest_kcontroller.runtime.plugin_guard import CANCEL_GRACE_S, run_in_thread
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
@@ -89,7 +90,7 @@ class ControlledKafkaNodes(KafkaNodes):
 
     async def broker_metadata(self, node: int) -> Mapping[str, Any] | None:
         """Connects to the listener itself, so that a fault on the client link does not hide the broker."""
-        if self.nodes[node].state() != "S":
+        if self.nodes[node].state() != RUNNING:
             return None
         client = RequestClient(SocketTransport(), self._listeners(node)[CLIENT], client_id="witness")
         request = MetadataRequest(topics=None, allow_auto_topic_creation=False)

@@ -19,6 +19,7 @@ from pytest_kcontroller.cluster.usage_errors import already_running, not_running
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.runtime.timeouts import wait_while, within
 
 POLL_S = 0.02
@@ -183,7 +184,7 @@ class SupervisedNode(ABC):
     async def _wait_paused(self, paused: bool) -> None:
         """Waits for a pause or resume to take effect, at most PAUSE_S: another signal may have reversed it."""
         await wait_while(
-            lambda: self.alive and (self.state() == "T") is not paused, poll_s=POLL_S, timeout_s=scaled(PAUSE_S)
+            lambda: self.alive and (self.state() == PAUSED) is not paused, poll_s=POLL_S, timeout_s=scaled(PAUSE_S)
         )
 
     async def shut_down(self, timeout_s: float) -> None:

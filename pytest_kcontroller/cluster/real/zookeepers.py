@@ -13,6 +13,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.four_letter_words import read_connections
 from pytest_kcontroller.infra.zookeeper.relay import Relay
 from pytest_kcontroller.infra.zookeeper.server import SUPERUSER
+from pytest_kcontroller.model.process_states import PAUSED
 
 POLL_S = 0.25
 MAX_PAUSE_S = 5.0
@@ -75,7 +76,9 @@ class ZooKeeperServers(ZooKeepers):
         since_s = loop.time()
         while loop.time() - since_s < limit_s:
             await asyncio.tasks.sleep(POLL_S)
-            if self._paused or any(server.process_state() != "T" for server in self._host.zookeeper.servers.values()):
+            if self._paused or any(
+                server.process_state() != PAUSED for server in self._host.zookeeper.servers.values()
+            ):
                 since_s = loop.time()
         return f"it has not run for {limit_s:g} s"
 

@@ -12,6 +12,7 @@ from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.cluster.reports import status_of
 from pytest_kcontroller.cluster.usage_errors import not_responding, not_running
 from pytest_kcontroller.errors import KControllerError
+from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.model.toxics import STREAMS, Direction, Toxic
 from pytest_kcontroller.node.main import Node, exit_reason
 from pytest_kcontroller.node.settings import NodeSettings
@@ -186,7 +187,7 @@ class SimNode:
     def state(self) -> str | None:
         if not self.alive or self._loop is None:
             return None
-        return "T" if self._paused else "S"
+        return PAUSED if self._paused else RUNNING
 
     def report(self, *, include_in_flight: bool = False) -> NodeStatus | None:
         """With `include_in_flight`, undelivered ZooKeeper events count as pending."""

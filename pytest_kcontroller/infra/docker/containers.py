@@ -20,6 +20,7 @@ from pytest_kcontroller.infra.docker import WITHHELD_URL
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, Guard, host, start_guard, state_of
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -321,7 +322,7 @@ def _state_in_engine(name: str, pid: int) -> str | None:
             processes = client.api.top(name, ps_args="ax -o pid,stat")["Processes"] or ()
     except APIError as error:
         raise EnvironmentFailure(f"the Docker engine cannot list processes: {error.explanation}", where=name) from None
-    return next(("T" if state.startswith("T") else "S" for found, state in processes if int(found) == pid), None)
+    return next((PAUSED if state.startswith("T") else RUNNING for found, state in processes if int(found) == pid), None)
 
 
 def _state_inside(container: Any) -> str | None:
@@ -329,7 +330,7 @@ def _state_inside(container: Any) -> str | None:
     if container.status != "running":
         return None
     stat: bytes = container.exec_run(["cat", "/proc/1/stat"]).output
-    return "T" if stat.rpartition(b") ")[2].startswith(b"T") else "S"
+    return PAUSED if stat.rpartition(b") ")[2].startswith(b"T") else RUNNING
 
 
 def _signal(name: str, number: signal.Signals) -> None:

@@ -22,6 +22,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.forked import discard_server, fork, prestart
 from pytest_kcontroller.infra.supervision.supervisor import STAY
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -306,7 +307,7 @@ def _abort_start(owner_pipe: int, reader: asyncio.StreamReader, reap: Callable[[
 
 
 def state_of(pid: int) -> str | None:
-    """Returns "T" for a stopped process, "S" for any other live one, and None if it does not exist or is exiting.
+    """Returns PAUSED for a stopped process, RUNNING for any other live one, and None if it does not exist or is exiting.
 
     An exiting process leaves its container's control group before it becomes a zombie.
     """
@@ -314,14 +315,14 @@ def state_of(pid: int) -> str | None:
         fields = _stat(pid)
         if fields is None or fields[0] in (b"Z", b"X") or int(fields[6]) & EXITING:
             return None
-        return "T" if fields[0] == b"T" else "S"
+        return PAUSED if fields[0] == b"T" else RUNNING
     import psutil
 
     try:
         status = psutil.Process(pid).status()
     except psutil.NoSuchProcess:
         return None
-    return {psutil.STATUS_STOPPED: "T", psutil.STATUS_ZOMBIE: None}.get(status, "S")
+    return {psutil.STATUS_STOPPED: PAUSED, psutil.STATUS_ZOMBIE: None}.get(status, RUNNING)
 
 
 class Guard:

@@ -10,12 +10,13 @@ from collections.abc import Callable, Iterable
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.supervision.supervisor import parent_of
+from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 
 POLL_S = 0.002
 
 
 def state_of_threads(pid: int) -> str | None:
-    """Like `state_of`, but "T" only if every thread is stopped, and None only if every thread has exited."""
+    """Like `state_of`, but PAUSED only if every thread is stopped, and None only if every thread has exited."""
     try:
         threads = os.listdir(f"/proc/{pid}/task")  # noqa: PTH208
     except OSError:
@@ -24,9 +25,9 @@ def state_of_threads(pid: int) -> str | None:
 
 
 def combined_state(states: Iterable[str | None]) -> str | None:
-    """Returns "S" if any state is "S", otherwise "T" if any is "T", and otherwise None."""
+    """Returns RUNNING if any state is RUNNING, otherwise PAUSED if any is PAUSED, and otherwise None."""
     found = set(states)
-    return "S" if "S" in found else "T" if "T" in found else None
+    return RUNNING if RUNNING in found else PAUSED if PAUSED in found else None
 
 
 def send(number: signal.Signals, pids: Iterable[int]) -> None:
@@ -56,7 +57,7 @@ async def freeze(list_pids: Callable[[], list[int]], timeout_s: float) -> None:
     start_s = loop.time()
     stopped: set[int] = set()
     while not stopped.issuperset(pids := list_pids()) and (elapsed_s := loop.time() - start_s) < timeout_s:
-        running = [pid for pid in pids if state_of_threads(pid) == "S"]
+        running = [pid for pid in pids if state_of_threads(pid) == RUNNING]
         stopped = set(pids).difference(running)
         send(signal.SIGSTOP, [p for p in running if elapsed_s > timeout_s / 2 or parent_of(str(p)) not in running])
         if running:

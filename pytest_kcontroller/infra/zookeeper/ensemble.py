@@ -35,6 +35,7 @@ from pytest_kcontroller.infra.zookeeper.server import (
 from pytest_kcontroller.infra.zookeeper.source import make_zookeeper
 from pytest_kcontroller.infra.zookeeper.user_config import NO_CONFIG, UserConfig
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.runtime.timeouts import wait_while, within
@@ -129,7 +130,7 @@ class Ensemble:
 
     def paused(self) -> list[Address]:
         """Returns the servers that are paused by SIGSTOP."""
-        return [server.address for server in self.servers.values() if server.process_state() == "T"]
+        return [server.address for server in self.servers.values() if server.process_state() == PAUSED]
 
     @property
     def connect_string(self) -> str:
@@ -180,7 +181,7 @@ class Ensemble:
 
     def _connected(self) -> list[int]:
         """Returns the servers that are not killed, paused or isolated."""
-        running = [number for number, server in self.servers.items() if server.process_state() not in (None, "T")]
+        running = [number for number, server in self.servers.items() if server.process_state() not in (None, PAUSED)]
         return [number for number in running if number not in self.isolated]
 
     def lag_ms(self, number: int) -> int:
@@ -253,11 +254,11 @@ class Ensemble:
 
     async def pause(self, number: int) -> None:
         """Sends SIGSTOP and waits until the server is paused. Raises UsageError if it is not running."""
-        await self._signal(number, signal.SIGSTOP, "T")
+        await self._signal(number, signal.SIGSTOP, PAUSED)
 
     async def resume(self, number: int) -> None:
         """Sends SIGCONT and waits until the server runs again. Raises UsageError if it is not running."""
-        await self._signal(number, signal.SIGCONT, "S")
+        await self._signal(number, signal.SIGCONT, RUNNING)
 
     async def _signal(self, number: int, number_sent: signal.Signals, expected_state: str) -> None:
         server = self.server(number)
@@ -282,7 +283,7 @@ class Ensemble:
             await self.heal_links()
         targets = [self.server(number) for number in numbers]
         for server in targets:
-            if server.process_state() == "T":
+            if server.process_state() == PAUSED:
                 await server.signal(signal.SIGCONT)
         await _run_concurrently([server.launch for server in targets if server.process_state() is None])
         await self._wait_recovered(numbers)

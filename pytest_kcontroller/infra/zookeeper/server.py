@@ -96,7 +96,7 @@ class ZooKeeper(ABC):
 
     @abstractmethod
     def process_state(self) -> str | None:
-        """Returns "T" if the server is paused, "S" if it runs, and None if it has exited."""
+        """Returns PAUSED if the server is paused, RUNNING if it runs, and None if it has exited."""
 
     async def wait_ended(self) -> str:
         """Waits for the server to exit unexpectedly, not through `stop` or `kill`, and returns a description of the exit."""

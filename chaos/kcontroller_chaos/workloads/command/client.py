@@ -22,6 +22,7 @@ from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.supervision.signalling import combined_state, freeze, send, state_of_threads
 from pytest_kcontroller.infra.supervision.tree import descendants
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.runtime.nursery import Nursery, shielded
 from pytest_kcontroller.runtime.ports import Clock
 
@@ -85,7 +86,7 @@ class Client:
 
     @property
     def is_paused(self) -> bool:
-        return combined_state(map(state_of_threads, self._pids())) == "T"
+        return combined_state(map(state_of_threads, self._pids())) == PAUSED
 
     def kill(self) -> None:
         """Sends SIGKILL to all processes, without waiting."""

@@ -23,6 +23,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.supervision.signalling import combined_state, freeze, send, state_of_threads
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.process_states import RUNNING
 from pytest_kcontroller.runtime.timeouts import within
 
 LAUNCHER_S = 5.0
@@ -69,9 +70,9 @@ class MultiProcessNode(SupervisedNode):
     def state(self) -> str | None:
         """Returns the state of all processes after `pause` or without a main process, and otherwise that of the latter."""
         if self._paused or (pid := self.pid) is None:
-            return combined_state(map(state_of_threads, self.machine.pids())) or ("S" if self.alive else None)
+            return combined_state(map(state_of_threads, self.machine.pids())) or (RUNNING if self.alive else None)
         if self._signalling is not None and not self._signalling.done():
-            return "S"
+            return RUNNING
         return self.machine.state(pid)
 
     def zookeeper_clients(self) -> list[int]:
