@@ -359,7 +359,7 @@ def pytest_report_header(config: pytest.Config) -> list[str]:
 def _rerun_section(item: pytest.Item, kept: object) -> tuple[str, str]:
     """Returns the report section with the command that reruns the test, and the path of its histories."""
     from pytest_kcontroller.fixtures.campaigns.run import NOT_KEPT
-    from pytest_kcontroller.plugin.manager import shell_command
+    from pytest_kcontroller.plugin.child_processes import shell_command
 
     settings = read_settings(item.config)
     file, _, names = item.nodeid.partition("::")

@@ -114,7 +114,7 @@ def _run(argv: Sequence[str] | None) -> int:
 
 
 def _note_other_copies(modules: Sequence[str]) -> None:
-    from pytest_kcontroller.plugin.manager import other_copy_notes
+    from pytest_kcontroller.plugin.child_processes import other_copy_notes
 
     for note in other_copy_notes(modules):
         print_note(note)

@@ -4,10 +4,12 @@ Loading plugins:
     manager           the entry point: loads plugins, and looks up what they offer by name
     installed         the cached entry points of installed plugins
     importing         importing a module or conftest.py that a setting names
+    child_processes   the variables with which a child process or a printed command imports the same plugins
     copies            making child processes use the parent's copy of a module that exists twice
     hook_calls        calling a hook so that each result and error can be traced to its plugin
     precedence        which plugin gets a name that two provide
     options           validating and storing the options of a selector or strategy
+    versions          the version of each plugin, which a run stores
 
 Reporting their problems:
     failures          describing an exception from a plugin's import, hooks or constructor

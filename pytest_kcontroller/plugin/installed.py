@@ -9,6 +9,7 @@ from __future__ import annotations
 import importlib.metadata
 import os
 import sys
+from collections import Counter
 from collections.abc import Hashable, Iterator
 from contextlib import suppress
 from functools import lru_cache
@@ -19,6 +20,19 @@ GROUP = "kcontroller"
 def entry_points() -> tuple[importlib.metadata.EntryPoint, ...]:
     """Returns the entry points of GROUP, sorted by name and value, without importing them."""
     return _read((*_stamps(), *map(id, sys.meta_path)))
+
+
+def named_entry_points() -> list[tuple[str, importlib.metadata.EntryPoint]]:
+    """Returns the entry points by name. A name that two distributions use becomes `DISTRIBUTION:NAME`."""
+    points = entry_points()
+    count = Counter(point.name for point in points)
+    return [
+        (entry.name if count[entry.name] == 1 else f"{distribution_of(entry)}:{entry.name}", entry) for entry in points
+    ]
+
+
+def distribution_of(point: importlib.metadata.EntryPoint) -> str:
+    return point.dist.name if point.dist is not None else point.value
 
 
 @lru_cache(maxsize=1)

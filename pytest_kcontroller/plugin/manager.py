@@ -7,28 +7,22 @@ because a name in any other plugin replaces the built-in one, and every other du
 
 from __future__ import annotations
 
-import hashlib
 import importlib
 import importlib.metadata
 import importlib.util
 import inspect
-import json
-import os
 import pkgutil
-import subprocess
 import sys
-from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, partial
-from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any, Generic, TypeVar
 
 import pluggy
 
-from pytest_kcontroller import hookspecs, shell
+from pytest_kcontroller import hookspecs
 from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.compat.signatures import signature
 from pytest_kcontroller.errors import UsageError
@@ -40,7 +34,7 @@ from pytest_kcontroller.model.policies import SELECTOR_POLICIES, STRATEGY_POLICI
 from pytest_kcontroller.model.selection import ALL_REASONS, check_reason, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.plugin import copies, declarations, importing
+from pytest_kcontroller.plugin import declarations, importing
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
 from pytest_kcontroller.plugin.failures import (
     INTERRUPTS,
@@ -52,8 +46,8 @@ from pytest_kcontroller.plugin.failures import (
     with_traceback,
 )
 from pytest_kcontroller.plugin.hook_calls import HookCall, is_wrapper
-from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, import_plugin, is_conftest
-from pytest_kcontroller.plugin.installed import entry_points
+from pytest_kcontroller.plugin.importing import import_plugin, is_conftest
+from pytest_kcontroller.plugin.installed import distribution_of, entry_points, named_entry_points
 from pytest_kcontroller.plugin.options import Choice as Choice
 from pytest_kcontroller.plugin.options import split_choice as split_choice
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
@@ -393,145 +387,15 @@ def _builtin_sources(names: Sequence[str]) -> list[Source]:
 
 def _extra_sources(modules: Sequence[str], *, installed: bool, builtin: Sequence[str]) -> list[Source]:
     found = _builtin_sources(builtin)
-    for name, point in _installed() if installed else ():
-        dist = _distribution(point)
+    for name, point in named_entry_points() if installed else ():
+        dist = distribution_of(point)
         hint = f"uninstall or fix {dist}, which declares this entry point"
         found.append(Source(name, f"entry point of {dist}", point.load, point.module, hint))
     return found + [_module_source(name, "option") for name in modules]
 
 
-def _installed() -> list[tuple[str, importlib.metadata.EntryPoint]]:
-    """Returns the entry points by name. A name that two distributions use becomes `DISTRIBUTION:NAME`."""
-    points = entry_points()
-    count = Counter(point.name for point in points)
-    return [
-        (entry.name if count[entry.name] == 1 else f"{_distribution(entry)}:{entry.name}", entry) for entry in points
-    ]
-
-
-def _distribution(point: importlib.metadata.EntryPoint) -> str:
-    return point.dist.name if point.dist is not None else point.value
-
-
 def _module_source(name: str, origin: str) -> Source:
     return Source(name or "''", origin, partial(import_plugin, name), importing.module_name(name))
-
-
-def child_environment() -> dict[str, str]:
-    """Returns the environment that passes this process's import path, as absolute paths, to a child process."""
-    entries = dict.fromkeys(str(Path(entry).absolute()) for entry in sys.path)
-    return {
-        PATH_VARIABLE: os.pathsep.join(entries),
-        ROOT_VARIABLE: str(importing.root()),
-        copies.PINS_VARIABLE: json.dumps(copies.pins(entries), sort_keys=True),
-    }
-
-
-def other_copy_notes(modules: Sequence[str] = ()) -> list[str]:
-    """Returns a note for each imported plugin of which the current directory has a different copy."""
-    names = [point.module for point in entry_points()]
-    names += [name for name in modules if not is_conftest(name)]
-    notes = []
-    for name in dict.fromkeys(names):
-        with best_effort():
-            if difference := copies.differing_copy(name, importing.current_directory()):
-                used, other = difference
-                notes.append(
-                    f"the plugin {name} runs {used}, which differs from {other}; to run that copy: pip install -e ."
-                )
-    return notes
-
-
-def shell_command(command: Sequence[str], modules: Sequence[str], variables: Mapping[str, str] | None = None) -> str:
-    """Formats a command for a shell, prefixed with `variables` and with those that it needs to import `modules`."""
-    here = importing.current_directory()
-    needed = {**_conftest_variables(list(filter(is_conftest, modules)), here), **(variables or {})}
-    if pythonpath := _pythonpath(tuple(modules), here):
-        needed = {"PYTHONPATH": pythonpath, **needed}
-    return shell.join(command, needed)
-
-
-def _conftest_variables(conftests: Sequence[str], here: Path) -> dict[str, str]:
-    """Returns the variables with which a command in `here` finds the files, and whatever pytest let them import."""
-    if not conftests:
-        return {}
-    importing.extend_path()
-    automatic = {str(importing.outermost(importing.conftest_file(name)).parent) for name in conftests}
-    known = {*_default_path(), *automatic, str(Path(sys.executable).parent)}
-    entries = [entry for entry in child_environment()[PATH_VARIABLE].split(os.pathsep) if entry not in known]
-    root = importing.root()
-    variables = {ROOT_VARIABLE: "" if root == here else str(root), PATH_VARIABLE: os.pathsep.join(entries)}
-    directories = [*entries, *sorted(automatic)]
-    pinned = {name: place for name, place in copies.pins(directories).items() if place in directories}
-    pinned.pop("conftest", None)  # imported by its path
-    if pinned:
-        variables[copies.PINS_VARIABLE] = json.dumps(pinned, sort_keys=True)
-    return {name: value for name, value in variables.items() if value}
-
-
-@cache
-def _default_path() -> list[str]:
-    """Returns the import path of a fresh interpreter."""
-    command = [sys.executable, "-P", "-c", "import sys; print(*sys.path, sep='\\n')"]
-    return subprocess.run(command, capture_output=True, text=True, errors="replace", check=False).stdout.splitlines()
-
-
-@cache
-def _pythonpath(modules: tuple[str, ...], here: Path) -> str:
-    """Returns the PYTHONPATH with which a command in `here` finds all the modules, or "" if it needs none."""
-    names = sorted({name.partition(".")[0] for name in modules if not is_conftest(name)})
-    if not names:
-        return ""
-    program = "import importlib.util as u, sys; print(*[n for n in sys.argv[1:] if u.find_spec(n) is None])"
-    probe = subprocess.run([sys.executable, "-P", "-c", program, *names], capture_output=True, text=True, check=False)
-    importing.extend_path()
-    found = filter(None, map(importlib.util.find_spec, probe.stdout.split()))
-    places = [place for spec in found for place in spec.submodule_search_locations or filter(None, [spec.origin])]
-    folders = [str(Path(place).parent) for place in places]  # a namespace package has several paths and no file
-    folders = [folder for folder in folders if folder != str(here)]  # on PYTHONPATH, it would shadow packages
-    if not folders:
-        return ""
-    existing = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
-    return os.pathsep.join(dict.fromkeys([*folders, *existing]))
-
-
-def versions(modules: Sequence[str] = ()) -> dict[str, str]:
-    """Returns the version of each plugin that is not built in.
-
-    This is the version of its distribution, else the module's `__version__`, else `sha256:` and a short hash of its
-    file.
-    """
-    return dict(_versions(tuple(modules)))
-
-
-@cache
-def _versions(modules: tuple[str, ...]) -> dict[str, str]:
-    """Returns plugin versions. Cached, because it scans all distributions and imported modules do not change."""
-    found = {}
-    for name, point in _installed():
-        found[name] = "unknown" if point.dist is None else f"{point.dist.name} {point.dist.version}"
-    for name in modules:
-        candidates = () if is_conftest(name) else importlib.metadata.distributions()
-        owner = next((dist for dist in candidates if _provides(dist, name.partition(".")[0])), None)
-        found[name] = f"{owner.name} {owner.version}" if owner else _version_of(name)
-    return dict(sorted(found.items()))
-
-
-def _provides(dist: importlib.metadata.Distribution, top: str) -> bool:
-    """Like `packages_distributions`, which is ten times slower because it creates a path for each installed file."""
-    declared = (dist.read_text("top_level.txt") or "").split()
-    files = f"\n{dist.read_text('RECORD') or ''}"
-    return top in declared if declared else f"\n{top}/" in files or f"\n{top}.py," in files
-
-
-def _version_of(name: str) -> str:
-    module = import_plugin(name)
-    if isinstance(version := getattr(module, "__version__", None), str):
-        return version
-    if (file := getattr(module, "__file__", None)) is None:
-        return "unknown"
-    source = Path(file).read_bytes().replace(b"\r\n", b"\n")  # git converts line endings on Windows
-    return f"sha256:{hashlib.sha256(source).hexdigest()[:16]}"
 
 
 def load_plugins(modules: Sequence[str] = (), *, installed: bool = True, builtin: Sequence[str] = ()) -> Plugins:

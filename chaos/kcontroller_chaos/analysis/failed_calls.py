@@ -8,7 +8,7 @@ from typing import Any
 
 from pytest_kcontroller import shell
 from pytest_kcontroller.model.text import json_or_none, printable_lines
-from pytest_kcontroller.plugin.manager import shell_command
+from pytest_kcontroller.plugin.child_processes import shell_command
 
 WITNESS_KEY = "failed_call"
 _MISSING_MODULE_HINT = (

@@ -41,8 +41,9 @@ from pytest_kcontroller.cluster.capabilities import DATA_LINKS
 from pytest_kcontroller.cluster.controllers import check_controllers
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scale_timeout
-from pytest_kcontroller.plugin.manager import Plugins, default_selector, load_plugins, versions
+from pytest_kcontroller.plugin.manager import Plugins, default_selector, load_plugins
 from pytest_kcontroller.plugin.options import encode_choice, encode_selectors
+from pytest_kcontroller.plugin.versions import versions
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 from pytest_kcontroller.runtime.real import RealClock, RunStart

@@ -26,7 +26,7 @@ from pytest_kcontroller.model.plugin_wording import describe_choices, describe_e
 from pytest_kcontroller.model.policies import POLICIES, waiver_hint
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
 from pytest_kcontroller.model.wording import inflect, pluralize
-from pytest_kcontroller.plugin.manager import shell_command
+from pytest_kcontroller.plugin.child_processes import shell_command
 from pytest_kcontroller.plugin.options import encode_choice
 
 GENERATED_ID_PREFIX = "drawn-"

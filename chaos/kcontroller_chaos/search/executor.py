@@ -24,7 +24,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerE
 from pytest_kcontroller.infra.progress import progress_descriptor
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.plugin.manager import child_environment
+from pytest_kcontroller.plugin.child_processes import child_environment
 from pytest_kcontroller.runtime.process_tree import INHERITS_DESCRIPTORS, ProcessTree
 
 EXIT_TIMEOUT_S = 30.0

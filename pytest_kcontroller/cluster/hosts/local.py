@@ -25,8 +25,8 @@ from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.node.control import MAX_SOCKET_PATH_BYTES
+from pytest_kcontroller.plugin.child_processes import child_environment
 from pytest_kcontroller.plugin.importing import current_directory
-from pytest_kcontroller.plugin.manager import child_environment
 
 MIN_RELAYED_NODES = 5
 """Relays are started for at least this many nodes, so that a larger cluster can reuse them. Each costs a port."""

@@ -13,7 +13,8 @@ from pathlib import Path
 from pytest_kcontroller import __version__
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin import importing
-from pytest_kcontroller.plugin.manager import load_plugins, versions
+from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.plugin.versions import versions
 
 OWN_PACKAGES = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos", "kcontroller_reports")
 MAX_BYTES = 16 * 1024 * 1024

@@ -29,7 +29,7 @@ from kcontroller_reports.spark import executor, session, task_plugins
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.plugin import manager
+from pytest_kcontroller.plugin.versions import _versions
 from tests.tools.rare_bug import FIRST_FAILING_SEED, MUTANT, write_rare_bug
 
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
@@ -218,14 +218,14 @@ def test_installed_plugin_that_a_worker_lacks_is_named(
     (info / "entry_points.txt").write_text("[kcontroller]\nmine = kct_dist\n" if entry_point else "")
     (info.parent / "kct_dist.py").write_text(NO_HOOKS)
     monkeypatch.syspath_prepend(info.parent)
-    manager._versions.cache_clear()
+    _versions.cache_clear()
     try:
         with pytest.raises(
             EnvironmentFailure, match=r"Spark worker \S+ .*plugin .* is missing there and .*1\.2 on the"
         ):
             list(SparkExecutor(spark).run([replace(TINY, plugins=() if entry_point else ("kct_dist",))]))
     finally:
-        manager._versions.cache_clear()
+        _versions.cache_clear()
 
 
 @pytest.mark.slow

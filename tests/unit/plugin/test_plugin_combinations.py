@@ -11,10 +11,11 @@ from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import PluginChosen, SelectorDefinesPreferred
 from pytest_kcontroller.plugin import importing
 from pytest_kcontroller.plugin.failures import WHERE, error_location, import_hint
-from pytest_kcontroller.plugin.manager import load_plugins, versions
+from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.plugin.options import encode_selectors, split_choice
 from pytest_kcontroller.plugin.precedence import is_builtin, without_replaced
 from pytest_kcontroller.plugin.survey import survey
+from pytest_kcontroller.plugin.versions import versions
 
 OFFLINE = ElectionReason.OFFLINE
 PREFERRED = ElectionReason.PREFERRED

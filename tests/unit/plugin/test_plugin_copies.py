@@ -5,8 +5,8 @@ import sys
 import pytest
 
 from pytest_kcontroller.cli import main
+from pytest_kcontroller.plugin.child_processes import child_environment, other_copy_notes
 from pytest_kcontroller.plugin.importing import import_plugin
-from pytest_kcontroller.plugin.manager import child_environment, other_copy_notes
 
 PLUGIN = """
 from pytest_kcontroller.hookspecs import hookimpl

@@ -14,8 +14,9 @@ import pytest
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.plugin.child_processes import _pythonpath, shell_command
 from pytest_kcontroller.plugin.failures import WHERE
-from pytest_kcontroller.plugin.manager import _pythonpath, load_plugins, shell_command
+from pytest_kcontroller.plugin.manager import load_plugins
 
 Offer = Callable[..., str]
 

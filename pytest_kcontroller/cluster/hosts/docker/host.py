@@ -27,8 +27,8 @@ from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
 from pytest_kcontroller.infra.supervision.directories import new_directory
 from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
+from pytest_kcontroller.plugin.child_processes import child_environment
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, current_directory, is_conftest
-from pytest_kcontroller.plugin.manager import child_environment
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 
 
