@@ -143,7 +143,11 @@ def name_in_index(line: str) -> str:
 def listed_in(file: Path, including: tuple[Path, ...] = (), prefix: str = "", *, quiet: bool = False) -> list[str]:
     """Returns the lines of a requirements file and of the files that it includes. A constraint starts with PIN."""
     if file.resolve() in including:
-        raise UsageError("the file includes itself", where=str(file), hint="remove the -r or -c line that names it")
+        if prefix != PIN:
+            raise UsageError("the file includes itself", where=str(file), hint="remove the -r line that names it")
+        if not quiet:
+            print_note(f"{file}: the file includes itself, and is read once\n  -> remove the -c line that names it")
+        return []
     found = []
     content = re.sub(r"(?m)^\s*#.*", "", read_text(file))  # a comment line has no continuation
     for text in content.replace("\\\n", "").splitlines():

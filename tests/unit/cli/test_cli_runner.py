@@ -151,10 +151,10 @@ def test_a_missing_constraints_file_gets_one_note(tmp_path, capsys):
     assert capsys.readouterr().err.count("constraints.txt does not exist") == 1
 
 
-def test_a_circular_constraints_file_is_named(tmp_path):
-    write(tmp_path, {"dev.txt": "-c dev.txt"})
-    with pytest.raises(UsageError, match=r"dev\.txt"):
-        listed_in(tmp_path / "dev.txt")
+def test_a_circular_constraints_file_gets_a_note_and_still_applies(tmp_path, capsys):
+    write(tmp_path, {"dev.txt": "-c pins.txt\na", "pins.txt": "-c pins.txt\na==1"})
+    assert listed_in(tmp_path / "dev.txt") == [f"{PIN}a==1", "a"]
+    assert "pins.txt: the file includes itself" in capsys.readouterr().err
 
 
 def test_the_project_gets_constraints_without_hashes_or_build_tools(tmp_path):
