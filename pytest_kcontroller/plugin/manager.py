@@ -497,7 +497,7 @@ def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
         raise UsageError(f"the plugin {source.name} is invalid: {error}") from error
     hooks = tuple(sorted(caller.name for caller in manager.get_hookcallers(plugin) or ()))
     if problem := _hook_problem(plugin, hooks):
-        hint = shadowing_hint(plugin) or "the hooks are in docs/2-other-uses/extending.md (Hooks)"
+        hint = shadowing_hint(plugin) or "the hooks are in the source checkout's docs/2-other-uses/extending.md (Hooks)"
         raise UsageError(f"the plugin {source.name} is invalid: {problem}", hint=hint)
     return hooks
 

@@ -161,6 +161,7 @@ def _first_sentence(text: str | None) -> str:
 
 def _with_links(text: str) -> str:
     """Links the pages that `text` names."""
+    text = text.replace("the source checkout's docs/", "docs/")
     return re.sub(r"docs/[\w-]+/(?:\d-)?([\w-]+)\.md", r"[\1](\g<0>)", text)
 
 

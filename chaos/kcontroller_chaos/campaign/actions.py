@@ -114,7 +114,7 @@ class Action:
     @classmethod
     def of_entry(cls, entry: Mapping[str, Any], catalogue: Catalogue) -> Action:
         """Parses a schedule.jsonl entry. Raises UsageError if it is invalid or names an unknown fault or action."""
-        _SHAPE.read(entry, hint="correct the line (docs/4-internals/formats.md)")
+        _SHAPE.read(entry, hint="correct the line (see the source checkout's docs/4-internals/formats.md)")
         for name, points in (("when", POINTS), ("until", ())):
             if (trigger := entry.get(name)) is not None and not _is_trigger(trigger, points):
                 raise UsageError(f"unknown trigger {json.dumps(trigger)} in `{name}`", hint=nearest(trigger, TRIGGERS))

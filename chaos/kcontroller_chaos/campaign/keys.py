@@ -158,19 +158,28 @@ CLUSTER = Section(
             "fail if a selector or strategy breaks a policy rule that it does not waive",
             False,
         ),
-        Key("kafka_compat", "names", "Kafka 3.9 bugs that the nodes should reproduce (docs/3-reference/nodes.md)", []),
+        Key(
+            "kafka_compat",
+            "names",
+            "Kafka 3.9 bugs that the nodes should reproduce (see the source checkout's docs/3-reference/nodes.md)",
+            [],
+        ),
         Key(
             "kafka_release",
             "string",
             "the kafka backend's nodes: a release such as 2.8.2, jars:DIR, image:NAME or command:CMD; others ignore it",
         ),
         Key(
-            "config", "object", "Kafka settings: any on the kafka backend, else those in docs/3-reference/nodes.md", {}
+            "config",
+            "object",
+            "Kafka settings: any on the kafka backend, else those in the source checkout's docs/3-reference/nodes.md",
+            {},
         ),
         Key(
             "timed_invariants",
             "boolean",
-            "check progress against deadlines (docs/3-reference/invariants.md); default: on sim only",
+            "check progress against deadlines (see the source checkout's docs/3-reference/invariants.md); "
+            "default: on sim only",
         ),
     ),
 )
@@ -255,7 +264,8 @@ WORKLOAD_KEYS = (
     Key(
         "kind",
         "string",
-        "admin runs one action; none does nothing; the others run clients (docs/2-other-uses/kafka-records.md)",
+        "admin runs one action; none does nothing; the others run clients "
+        "(see the source checkout's docs/2-other-uses/kafka-records.md)",
         REQUIRED,
         choices=RESERVED_KINDS,
     ),

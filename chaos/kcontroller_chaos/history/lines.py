@@ -39,7 +39,7 @@ def read_lines(path: Path, *, legacy: bool = False, validated: set[int] | None =
         if isinstance(value, dict):
             value = with_codes(upgrade_event(value) if legacy else value)
         if (validated is None or hash(line) not in validated) and (problem := event_problem(value)):
-            hint = "restore the file, or correct the line (docs/4-internals/formats.md)"
+            hint = "restore the file, or correct the line (see the source checkout's docs/4-internals/formats.md)"
             found.invalid.append(UsageError(problem, where=f"{path}:{number}", hint=hint))
         else:
             found.events.append(value)

@@ -171,7 +171,10 @@ class OperationsFile:
                     if step is None and not line.endswith(b"\n"):
                         return
                     if problem := operation_problem(step):
-                        hint = "restore the file, or correct the line (docs/4-internals/formats.md)"
+                        hint = (
+                            "restore the file, or correct the line "
+                            "(see the source checkout's docs/4-internals/formats.md)"
+                        )
                         raise UsageError(f"invalid operation: {problem}", where=f"{self.path}:{number}", hint=hint)
                     yield cast(Operation, step)
         except FileNotFoundError:

@@ -192,7 +192,8 @@ def _check_mutant(plugins: Plugins, name: str | None, where: str) -> None:
     try:
         check_applies(mutant)
     except MutantDoesNotApplyError as error:
-        raise UsageError(str(error), where=where, hint="docs/4-internals/seams.md lists the seams") from None
+        hint = "the source checkout's docs/4-internals/seams.md lists the seams"
+        raise UsageError(str(error), where=where, hint=hint) from None
 
 
 def _check_noop(campaign: Campaign, noops: str, where: str) -> None:

@@ -201,7 +201,11 @@ def replay(path: str | Path, *, out: str | Path = "runs", executor: Executor | N
 
 
 def _check_metadata(metadata: Mapping[str, Any], file: Path) -> None:
-    _METADATA.read(metadata, where=str(file), hint="restore the file, or correct the key (docs/4-internals/formats.md)")
+    _METADATA.read(
+        metadata,
+        where=str(file),
+        hint="restore the file, or correct the key (see the source checkout's docs/4-internals/formats.md)",
+    )
     _check_schema(metadata["schema"], file)
     if metadata["backend"] not in backends.NAMES:
         hint = f"use one of {', '.join(backends.NAMES)}"

@@ -28,7 +28,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "view",
         metavar="VIEW.json",
-        help="file or JSON text that describes the partition and brokers (docs/3-reference/cli.md)",
+        help="file or JSON text that describes the partition and brokers "
+        "(see the source checkout's docs/3-reference/cli.md)",
     )
     parser.add_argument("--reason", default="offline", help="election reason (default: %(default)s)")
     arguments.add_plugin(parser)

@@ -55,7 +55,7 @@ from pytest_kcontroller.model.shapes import (
 )
 from pytest_kcontroller.model.text_files import parse_json, read_text
 
-_HINT = "docs/3-reference/cli.md lists the keys of a view file"
+_HINT = "the source checkout's docs/3-reference/cli.md lists the keys of a view file"
 _Count = Annotated[int, integer(0)]
 _CountOrNone = Annotated[int, integer(-1)]
 """-1 stands for none."""

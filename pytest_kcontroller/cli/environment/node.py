@@ -54,7 +54,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         dest="settings",
         metavar="KEY=VALUE",
         help="a node setting (rack, session_timeout_ms, selectors.all, ...) or a Kafka setting "
-        "(docs/3-reference/nodes.md); VALUE is JSON or a plain string; may be repeated",
+        "(see the source checkout's docs/3-reference/nodes.md); VALUE is JSON or a plain string; may be repeated",
     )
     arguments.add_plugin_choices(parser)
     arguments.add_epilog(

@@ -32,7 +32,10 @@ MAX_CHECKS = 20
 """ZooKeeper may list a connection briefly after it closed, so a suspected bypass is checked this many times."""
 RECHECK_S = 0.05
 """The pause between those checks."""
-HINT = "give the program only zk_proxy.connect_string; see 'zk_proxy' in docs/2-other-uses/zookeeper-reference.md"
+HINT = (
+    "give the program only zk_proxy.connect_string; "
+    "see 'zk_proxy' in the source checkout's docs/2-other-uses/zookeeper-reference.md"
+)
 
 
 @dataclass(slots=True)

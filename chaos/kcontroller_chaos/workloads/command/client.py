@@ -60,7 +60,9 @@ class Launch:
     def invalid(self, error: InvalidStepError) -> EnvironmentFailure:
         what = f"{self.name} printed an invalid step in line {error.line} of {self.stdout}: {error}"
         return EnvironmentFailure(
-            what, hint="print one step per line (docs/2-other-uses/service-workloads.md), and logs on stderr"
+            what,
+            hint="print one step per line, and logs on stderr "
+            "(see the source checkout's docs/2-other-uses/service-workloads.md)",
         )
 
 

@@ -188,7 +188,8 @@ class ContainerMachine(_InContainer):
         if spec.builtin and "the plugin " in log:
             return (
                 f"a container has only the files and variables that you name with {setting}, "
-                f'as in "policy.json env:ZONE" (docs/3-reference/plugins.md, Settings){alternative}'
+                'as in "policy.json env:ZONE" '
+                f"(see the source checkout's docs/3-reference/plugins.md, Settings){alternative}"
             )
         return ""
 
