@@ -53,8 +53,9 @@ class _Meeting(NamedTuple):
 
 @dataclass(kw_only=True, eq=False)
 class OneClaimant(ZnodeInvariant):
-    """At most one node claims leadership in the program's output: only the owner does, no two in the same epoch, and no
-    later owner in a lower one.
+    """Only an owner, or a former owner in its grace period, claims leadership in the program's output.
+
+    Unless they share the lock, no two nodes claim the same epoch. No later owner claims a lower one without a wipe.
 
     A former owner that cannot yet know of its loss may still claim, if its successor's epoch is higher. That lets a
     store reject its writes; `only_owner_writes` checks the fencing.

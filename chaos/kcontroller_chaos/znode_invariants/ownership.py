@@ -26,7 +26,7 @@ UNUSED_DIRECTORY = "an empty directory, which never had an owner"
 
 @dataclass(kw_only=True, eq=False)
 class OneOwner(ZnodeInvariant):
-    """At most one session owns the znode in ZooKeeper's log: the znode is ephemeral, and only its owner deletes it.
+    """ZooKeeper's log shows that the znode is ephemeral, and that no node deletes it while another node owns it.
 
     Clients that are not nodes of the system, such as a fault or an administrator, may delete it.
     """
