@@ -125,7 +125,7 @@ def test_the_report_shows_the_bug_in_the_guides_strategy(docs_project: Callable[
     strategy.write_text(correct.replace(right, wrong))
     run_as_shown(project, campaign, 1)
     printed = run_as_shown(project, report)
-    assert " 5: (0,)" in (project.path / "report/report.html").read_text()
+    assert " 4: (0,)" in (project.path / "report/report.html").read_text()
 
     strategy.write_text(correct)
     (repeat,) = re.findall(r"-> kcontroller (campaign run .*)", printed)
