@@ -162,7 +162,10 @@ class Offers(Generic[T]):
 def _unknown_name_hint(name: str, known: Iterable[str], where: str) -> str:
     if "run.json" in where:  # a stored run takes no --plugin
         return nearest(name, known)
-    return f"{nearest(name, known)}\n  -> or is a --plugin missing? (pytest: --kc-plugin)"
+    return (
+        f"{nearest(name, known)}\n  -> or is a --plugin missing? (pytest: --kc-plugin)"
+        "\n  -> a plugin with an entry point must be installed: pip install -e ."
+    )
 
 
 def _creation_error(subject: str, options: Mapping[str, Any], error: BaseException, where: str) -> UsageError:

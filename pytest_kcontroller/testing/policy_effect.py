@@ -20,7 +20,7 @@ Name = tuple[str, int | str]
 """A kind, and a name of that kind."""
 _HINT = (
     "give your names with --brokers, --rack-names or --layout, and your size limits with --option "
-    "(in a contract class: broker_ids, rack_names, layout_file, options)"
+    "(in a contract class: broker_ids, rack_names, layout_file, options); write broker ids without quotes"
 )
 
 

@@ -51,6 +51,7 @@ def test_exception_has_the_plugins_traceback(message_after, old, line):
         ("[Mine]", "Mine", "returned the class Mine instead of a list, as in `return [Mine]`"),
         (HOOK, "    " + HOOK.replace("\n", "\n    "), "Mine.kcontroller_leader_selectors is a method"),
         ("[Mine]", "[]", "is a --plugin missing? (pytest: --kc-plugin)"),
+        ("[Mine]", "[]", "must be installed: pip install -e ."),
     ],
 )
 def test_message_names_the_mistake(message_after, old, new, expected):
