@@ -70,7 +70,7 @@ def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callabl
     new, generated, failing, fixed, campaign, comparison, *_ = [
         block for block in blocks(GUIDE) if block.language == "console"
     ]
-    rule, fix = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
+    rule, fix, *_ = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
     project = docs_project([])
     site = project.path  # on PYTHONPATH
     run_as_shown(project, new)
