@@ -140,24 +140,28 @@ def name_in_index(line: str) -> str:
     return canonicalize_name(name[0]) if name and not _NAMED_URL.match(line) else ""
 
 
-def listed_in(file: Path, including: tuple[Path, ...] = (), prefix: str = "", *, quiet: bool = False) -> list[str]:
+def listed_in(
+    file: Path, including: tuple[Path, ...] = (), prefix: str = "", *, quiet: bool = False, allow_cycle: bool = False
+) -> list[str]:
     """Returns the lines of a requirements file and of the files that it includes. A constraint starts with PIN."""
     if file.resolve() in including:
-        if prefix != PIN:
+        if not allow_cycle:
             raise UsageError("the file includes itself", where=str(file), hint="remove the -r line that names it")
         if not quiet:
-            print_note(f"{file}: the file includes itself, and is read once\n  -> remove the -c line that names it")
+            print_note(f"{file}: the file includes itself, and is read once\n  -> remove the line that names it")
         return []
     found = []
     content = re.sub(r"(?m)^\s*#.*", "", read_text(file))  # a comment line has no continuation
     for text in content.replace("\\\n", "").splitlines():
         line = re.sub(r"(^|\s)#.*", "", text).strip()
         if included := _INCLUDE.fullmatch(line):
-            found += listed_in(file.parent / included[1], (*including, file.resolve()), quiet=quiet)
+            found += listed_in(
+                file.parent / included[1], (*including, file.resolve()), quiet=quiet, allow_cycle=allow_cycle
+            )
         elif (included := _CONSTRAIN.fullmatch(line)) and not _is_left_to_pip(included[1]):
             constraints = file.parent / included[1]
             if constraints.exists():
-                found += listed_in(constraints, (*including, file.resolve()), PIN, quiet=quiet)
+                found += listed_in(constraints, (*including, file.resolve()), PIN, quiet=quiet, allow_cycle=True)
             elif not quiet:
                 print_note(f"{file}: ignoring `{line}`, because {constraints} does not exist\n  -> correct the line")
         elif _PROJECT.fullmatch(line) and line.endswith("]"):

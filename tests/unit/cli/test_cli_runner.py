@@ -151,8 +151,9 @@ def test_a_missing_constraints_file_gets_one_note(tmp_path, capsys):
     assert capsys.readouterr().err.count("constraints.txt does not exist") == 1
 
 
-def test_a_circular_constraints_file_gets_a_note_and_still_applies(tmp_path, capsys):
-    write(tmp_path, {"dev.txt": "-c pins.txt\na", "pins.txt": "-c pins.txt\na==1"})
+@pytest.mark.parametrize("flag", ["-c", "-r"])
+def test_a_circular_constraints_file_gets_a_note_and_still_applies(tmp_path, capsys, flag):
+    write(tmp_path, {"dev.txt": "-c pins.txt\na", "pins.txt": f"{flag} pins.txt\na==1"})
     assert listed_in(tmp_path / "dev.txt") == [f"{PIN}a==1", "a"]
     assert "pins.txt: the file includes itself" in capsys.readouterr().err
 
