@@ -30,6 +30,7 @@ ACKS_0_METADATA_AGE_S = 1.0
 BROKER_TIMEOUT_SHARE = 0.8
 """The share of the request timeout that the leader waits for its followers, so that its response arrives in time."""
 _SEQUENCES = 2**31
+_MAX_EPOCH = 2**15 - 1
 
 _SEQUENCE_ERRORS = frozenset(
     {ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID, ErrorCode.INVALID_PRODUCER_EPOCH}
@@ -103,8 +104,13 @@ class _Batch:
 class Producer:
     """Sends one batch at a time to each partition. `acks` is 0, 1 or -1 (all).
 
-    An idempotent producer has a producer id for each partition. After an unknown outcome it requests a new id. With the
-    old sequence number, the leader could take the next batch for a duplicate, and acknowledge it without appending it.
+    An idempotent producer has a producer id for each partition. After an unknown outcome it raises its epoch, as
+    Kafka's clients do (KIP-360). In the old epoch, the leader could take the next batch for a duplicate, and
+    acknowledge it without appending it. Since Kafka 0.11, a leader accepts any higher epoch at sequence number 0, also
+    from a producer that it does not know, and then rejects delayed requests of lower epochs.
+
+    Only a sequence error or the highest epoch needs a new id. A Kafka broker may have to wait for the controller to
+    assign one, which would lengthen the outage that the producer measures.
     """
 
     def __init__(self, client: Client, *, acks: int = ACKS_ALL, idempotent: bool = False) -> None:
@@ -128,18 +134,30 @@ class Producer:
         timeout_s: float = 10.0,
     ) -> Sent:
         """Sends `values` as one batch. Retries for `timeout_s`, but only while a retry cannot cause a duplicate."""
-        # Removed for the duration of the call, so that a cancellation counts as an unknown outcome.
         sequence = self._sequences.pop(partition, None) if self._idempotent else _NO_SEQUENCE
         batch = _Batch(partition, values, keys, headers, timestamp_ms, sequence)
+        sent = Sent(type="info")  # a cancellation counts as an unknown outcome
         try:
             sent = await retrying(lambda: self._attempt(batch), timeout_s)
         except ClientError as error:
             cause = batch.doubt or error
             sent = Sent(type="info" if batch.doubt else "fail", error=cause.error, message=str(cause))
-        if self._idempotent and sent.type != "info" and (used := batch.sequence) is not None:
-            following = (used.next + (len(values) if sent.type == "ok" else 0)) % _SEQUENCES
-            self._sequences[partition] = _Sequence(used.producer_id, used.epoch, following)
+        finally:
+            self._advance_sequence(batch, sent)
         return replace(sent, resends=batch.resends)
+
+    def _advance_sequence(self, batch: _Batch, sent: Sent) -> None:
+        """Stores the sequence of the partition's next batch, unless that batch needs a new producer id."""
+        used = batch.sequence
+        if not self._idempotent or used is None:
+            return
+        if sent.type == "ok":
+            following = (used.next + len(batch.values)) % _SEQUENCES
+            self._sequences[batch.partition] = _Sequence(used.producer_id, used.epoch, following)
+        elif sent.type == "fail":
+            self._sequences[batch.partition] = used
+        elif used.epoch < _MAX_EPOCH:
+            self._sequences[batch.partition] = _Sequence(used.producer_id, used.epoch + 1, 0)
 
     async def _attempt(self, batch: _Batch) -> Sent:
         max_age_s = ACKS_0_METADATA_AGE_S if self._acks == 0 else math.inf
