@@ -37,6 +37,7 @@ RELEASED_SCHEMAS = {
     "0.7.0": 12,
     "0.8.0": 13,
     "0.9.0": 14,
+    "1.0.0": 14,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
@@ -57,6 +58,7 @@ RELEASED_VERDICTS = {
     | dict.fromkeys(("accepted", "ranked", "strict"), "violated"),
     "0.9.0": dict.fromkeys(("everywhere", "flagged.undone", "restarted"), "held")
     | dict.fromkeys(("flagged", "sited", "tolerated"), "violated"),
+    "1.0.0": {"item": "violated", "priced": "violated", "racked": "held", "rejected": "held", "rejoining": "unknown"},
 }
 """The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
@@ -66,6 +68,8 @@ That of 0.7.0 has `team_rules.py`, the plugin of `own-rules`, and that of 0.8.0 
 `controlled` ran on Kafka's brokers. `declined`, `accepted` and `tolerated` have an `[[expected]]` entry.
 That of 0.9.0 has `team_rules.py`, the plugin of `sited`, and `client.py`, the `command` workload of `restarted`. In both
 runs of `flagged`, `--selector` replaces the file's `all`: with `noop`, and in `flagged.undone` with the default selector.
+That of 1.0.0 has `team_rules.py`, the plugin of `priced`, and `relay.py`, the `command` workload of `rejoining`. `priced`
+ran on processes, `rejoining` on Kafka's brokers, and `item` as a pytest item.
 """
 
 _FREE_FORM = (
