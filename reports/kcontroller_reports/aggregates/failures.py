@@ -147,7 +147,9 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
     The first undamaged run is the example. The row has its `cause`, its `violations`, its `faults` as JSON, and the
     value of the SQL expression `example`. `later` counts the runs of each later violation.
     """
-    keys = ["setup", "verdict", "cause_key", *["site", "line"] * by_site]
+    keys = ["setup", "verdict", "cause_key"]
+    if by_site:
+        keys += ["site", "line"]
     details = f"""struct({example} AS example, setup_key, cause, site, line, violations, to_json(result.faults) AS faults,
         to_json({INVOCATION}) AS invocation)"""
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"

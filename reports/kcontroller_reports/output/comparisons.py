@@ -42,7 +42,8 @@ def _render(template: str, comparisons: Sequence[Comparison], first: int = 1) ->
 def _table(comparison: Comparison, *, bars: bool = False) -> Table:
     rows = zip(wording.rows(comparison), comparison.figures, strict=True)
     styles = ["first name", *["number"] * (len(wording.COLUMNS) - 2), "", ""]
-    return text_table([*wording.COLUMNS, *["pairs"] * bars], [(*cells, _bar(figure)) for cells, figure in rows], styles)
+    titles = [*wording.COLUMNS, "pairs"] if bars else wording.COLUMNS
+    return text_table(titles, [(*cells, _bar(figure)) for cells, figure in rows], styles)
 
 
 def _differing(comparison: Comparison) -> list[FigureComparison]:

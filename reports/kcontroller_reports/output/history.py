@@ -28,10 +28,11 @@ class TrendView:
 
 def night_table(history: History) -> Table:
     styles = {"violated": "violated", "inconclusive": "unknown", "missing": "unknown", "known": "", "held": "held"}
+    has_branches = any(night.branch for night in history.nights)
     columns = [
         Column("day", "day", style="first"),
         shown("commit", lambda night: Cell((night.commit or "")[:10], href=night.commit_url)),
-        *[shown("branch", lambda night: night.branch or "", "name")] * any(night.branch for night in history.nights),
+        *([shown("branch", lambda night: night.branch or "", "name")] if has_branches else []),
         *(number(name, name, nonzero, style) for name, style in styles.items()),
         shown("link", lambda night: Cell("CI job", href=night.job_url) if night.job_url else ""),
     ]
@@ -102,7 +103,7 @@ def _view(trend: Trend) -> TrendView:
         number("violated", "violated", nonzero, "violated"),
         number("no end seen", "not_ended", nonzero),
         *map(_level_column, names),
-        shown("note", lambda point: "campaign file changed" * point.campaign_changed, "soft"),
+        shown("note", lambda point: "campaign file changed" if point.campaign_changed else "", "soft"),
     ]
     plots = tuple((capitalize_first(TITLES[name]), _change(trend, name), trend_plot(trend, name)) for name in names)
     return TrendView(trend, plots, Table("", columns, trend.points[::-1], source="", omitted=trend.points_omitted))
@@ -114,7 +115,7 @@ def _level_column(name: str) -> Column:
             return Cell("")
         median, low, high = (figure_text(name, value) for value in (level.median, level.p25, level.p75))
         mark = {"higher": "▲ ", "lower": "▼ "}.get(level.change, "")
-        return Cell(f"{mark}{median} ({low} to {high})", "violated" * (level.change == "higher"))
+        return Cell(f"{mark}{median} ({low} to {high})", "violated" if level.change == "higher" else "")
 
     return shown(f"{TITLES[name]} (quartiles)", cell, "number")
 
@@ -123,7 +124,7 @@ def _change(trend: Trend, name: str) -> Cell:
     if last := trend.last_change(name):
         point, flagged = last
         text = f"{change_text(name, flagged)} {revision_text(point.commit, point.day)}"
-        return Cell(text, "violated" * (flagged.change == "higher"))
+        return Cell(text, "violated" if flagged.change == "higher" else "")
     if any((level := point.level(name)) and level.change != "not compared" for point in trend.points):
         return Cell("no change flagged", "soft")
     if any(point.campaign_changed for point in trend.points):

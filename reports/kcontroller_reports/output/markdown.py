@@ -77,7 +77,9 @@ def _append(file_path: Path, text_within: Callable[[int], str]) -> None:
     used = file_path.stat().st_size if file_path.exists() else 0
     if used + 2 * _RESERVED_FOR_NOTES < LIMIT:
         with file_path.open("a", encoding="utf-8") as file:
-            file.write("\n" * (used > 0) + text_within(LIMIT - used - 1))
+            if used:
+                file.write("\n")
+            file.write(text_within(LIMIT - used - 1))
 
 
 def code_block(text: str) -> str:
@@ -141,11 +143,16 @@ def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[st
     runs = tables.runs()
     notable = [run for run in runs.rows if run.outcome != "held" or run.notes]  # junit.xml lists the others
     runs = replace(runs, rows=notable, omitted=summary.total - len(notable))
-    shown = [*[tables.setups()] * (len(summary.setups) > 1), *tables.displayed(), *[runs] * bool(notable)]
+    shown = [tables.setups()] if len(summary.setups) > 1 else []
+    shown += tables.displayed()
+    if notable:
+        shown.append(runs)
     folds = [_fold("Earlier failures", str(len(past)), "".join(past))] if past else []
     if overview.remarks:
         more = summary.remark_count - len(overview.remarks)
-        lines = [*overview.remarks, *[f"and {more} more"] * (more > 0)]
+        lines = list(overview.remarks)
+        if more > 0:
+            lines.append(f"and {more} more")
         body = _paragraphs("\n".join(f"- {escape(line)}" for line in lines))
         folds.append(_fold("Input problems", str(summary.remark_count), body))
     if (calls := overview.plugin_calls).rows:
@@ -156,7 +163,9 @@ def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[st
 def _failure(failure: FailureLines) -> str:
     title = f"{failure.number}. **{escape(failure.title)}** ({OUTCOME_WORDS[failure.outcome]})\n"
     links = " · ".join(f"[{label}]({quote(url, safe=':/?=&#%+@')})" for label, url in failure.links)
-    brief = [*map(escape, failure.details[: failure.brief]), *[links] * bool(links)]
+    brief = [escape(detail) for detail in failure.details[: failure.brief]]
+    if links:
+        brief.append(links)
     command = code_block(failure.command) if failure.command else ""
     call = _fenced("\n".join(failure.failed_call), "text") if failure.failed_call else ""
     details = _bullets(map(escape, failure.details[failure.brief :]))

@@ -167,8 +167,10 @@ def _environment(summary: Summary) -> Table:
         if name == "selectors":
             values = [(with_selector_once(value), runs) for value, runs in values]
         texts = [f"{value} ({pluralize(runs, 'run')})" if len(values) > 1 else value for value, runs in values]
-        more = [f"and {len(texts) - _SHOWN_VALUES} more"] * (len(texts) > _SHOWN_VALUES)
-        rows += [(title, ", ".join([*texts[:_SHOWN_VALUES], *more]))] * bool(values)
+        if len(texts) > _SHOWN_VALUES:
+            texts[_SHOWN_VALUES:] = [f"and {len(texts) - _SHOWN_VALUES} more"]
+        if texts:
+            rows.append((title, ", ".join(texts)))
     overload = "none: a fault explains every session expiry"
     if summary.overloaded:
         runs = f"{summary.overloaded} of {pluralize(summary.total, 'run')}"

@@ -41,7 +41,7 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
         return sum(max(1, math.ceil(len(_safe(line)) / width)) for line in block.lines)
 
     complete = not omitted and sum(map(rows, blocks)) <= height
-    room = height - (not complete)
+    room = height if complete else height - 1
     kept: set[int] = set()
     cut: list[str] = []
     for index, block in sorted(enumerate(blocks), key=lambda entry: entry[1].rank):
@@ -80,7 +80,8 @@ def table(content: Table, without: str = "") -> list[str]:
         texts = [column.title, *(shorten(row[index].text, 50) for row in grid.rows)]
         align = str.rjust if column.numeric else str.ljust
         width = max(map(len, texts))
-        columns += [[align(text, width) for text in texts]] * (column.title != without)
+        if column.title != without:
+            columns.append([align(text, width) for text in texts])
     return [f"  {'  '.join(row)}".rstrip() for row in zip(*columns, strict=True)]
 
 

@@ -124,14 +124,14 @@ def _section(plugin: str, offer: object) -> Section:
     numeric = (
         all(value is None or isinstance(value, Number) for value in values) for values in zip(*shown, strict=True)
     )
-    styles = ["number" * is_numeric for is_numeric in numeric] or [""] * MAX_COLUMNS
+    styles = ["number" if is_numeric else "" for is_numeric in numeric] or [""] * MAX_COLUMNS
     table = text_table([*map(_cell, names[:MAX_COLUMNS])], [[*map(_cell, row)] for row in shown], styles)
     cut = len(rows) > MAX_ROWS or len(names) > MAX_COLUMNS
     return Section(
         plugin=plugin,
         title=shorten(offer.title, _MAX_CELL_LENGTH),
         text=" ".join(offer.text.split()),
-        table=replace(table, note="The table has more rows or columns than are shown." * cut),
+        table=replace(table, note="The table has more rows or columns than are shown." if cut else ""),
         png="" if offer.figure is None else _png(offer.figure),
     )
 

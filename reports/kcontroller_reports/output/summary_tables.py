@@ -193,7 +193,8 @@ class Tables:
     def faults(self) -> Table:
         def step(name: str) -> list[Column]:
             def cell(row: model.FaultKind) -> Cell:
-                return Cell(count(getattr(row, name)), "unknown" * (getattr(row, name) < row.asked - row.skipped))
+                reached = getattr(row, name)
+                return Cell(count(reached), "unknown" if reached < row.asked - row.skipped else "")
 
             return [*stored(name), shown(name, cell, "number")]
 
