@@ -13,13 +13,14 @@ async def delete_recursively(store: Store, paths: Sequence[str], *, fence: Fence
 
     The deletion uses several multis and is not atomic. If it raises FencedError, the next controller finishes it.
     """
-    while True:
+    while paths:
         levels = await _levels(store, paths)
         if not levels:
             return
         ops = [Delete(path) for level in reversed(levels) for path in level]
-        if all(isinstance(result, Written) for result in await store.write_each(ops, fence=fence)):
-            return
+        results = await store.write_each(ops, fence=fence)
+        remaining = {op.path for op, result in zip(ops, results, strict=True) if not isinstance(result, Written)}
+        paths = [path for path in paths if path in remaining]  # another client may have recreated a deleted one
 
 
 async def _levels(store: Store, paths: Sequence[str]) -> list[list[str]]:

@@ -6,7 +6,7 @@ reads; reading first and watching later would miss updates.
 
 A failed multi reports only its first failing operation, and a lost response reports nothing. In both cases the chunk is
 read back in one MultiRead. Each operation is then written (the znode has its data at the next version), stale, or sent
-again.
+again. A recreated znode starts at version 0 again, so after a lost response its czxid is compared too.
 
 Kafka's counterpart is KafkaZkClient, formerly ZkUtils.
 """
@@ -17,7 +17,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache, partial
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 from pytest_kcontroller.model.turns import Yielder
 from pytest_kcontroller.model.values import value
@@ -107,8 +107,14 @@ WriteResult = Written | Stale | TooBig
 EachOp = Create | SetData | Delete
 _Chunk = list[tuple[int, EachOp]]
 """Operations with their indexes in the whole batch."""
-_Sent = tuple[tuple[WriteOp, ...], asyncio.Future[object]]
-"""The operations of a sent multi, including the fence check, and the future of its response."""
+
+
+class _Sent(NamedTuple):
+    """A sent multi. `ops` includes the fence check, and `seen_zxid` is the session's last zxid before sending."""
+
+    ops: tuple[WriteOp, ...]
+    seen_zxid: int
+    response: asyncio.Future[object]
 
 
 @seam("store.fence")
@@ -281,6 +287,9 @@ class Store:
         znode with children. An oversized operation is TooBig and does not affect the others. Sequential znodes are not
         supported, because their names are unknown after a lost response.
 
+        The session must have read or created the znodes that it changes. After a lost response, a newer znode counts
+        as another client's replacement, and is left alone: a Delete is then Written, and a SetData is Stale.
+
         Raises UnexpectedZkError or FencedError. Some chunks may have been written by then, as in Kafka, whose batches
         are not atomic either.
         """
@@ -320,7 +329,7 @@ class Store:
 
     def _send(self, chunk: _Chunk, fence: Fence) -> _Sent:
         sent = fenced(tuple(op for _, op in chunk), fence)
-        return sent, self.session.submit(Multi(sent))
+        return _Sent(sent, self.session.last_zxid, self.session.submit(Multi(sent)))
 
     async def _write_chunk(
         self,
@@ -334,8 +343,8 @@ class Store:
         while True:
             op_results: tuple[object, ...] = ()
             try:
-                response = cast("tuple[object, ...]", await sent[1])
-                op_results = _without_fence(response, sent[0], [op for _, op in chunk], fence)
+                response = cast("tuple[object, ...]", await sent.response)
+                op_results = _without_fence(response, sent.ops, [op for _, op in chunk], fence)
                 attempts_left -= 1
             except ConnectionLossError:
                 await self._connected.wait()
@@ -348,7 +357,7 @@ class Store:
                 for (index, _), result in zip(chunk, op_results, strict=True):
                     results[index] = _written(result)
                 return None
-            chunk = await self._read_back(chunk, op_results, results)
+            chunk = await self._read_back(chunk, sent.seen_zxid, op_results, results)
             if not chunk:
                 return None
             if attempts_left <= 0 and len(chunk) > 1:
@@ -362,7 +371,7 @@ class Store:
             await self._write_chunk(single, sent, fence, results, 0)
 
     async def _read_back(
-        self, chunk: _Chunk, op_results: tuple[object, ...], results: dict[int, WriteResult]
+        self, chunk: _Chunk, seen_zxid: int, op_results: tuple[object, ...], results: dict[int, WriteResult]
     ) -> _Chunk:
         """Reads the chunk's znodes, stores the results that are now certain, and returns the operations to send again.
 
@@ -371,7 +380,10 @@ class Store:
         rest = []
         nodes = await self.get_many([op.path for _, op in chunk])
         for (index, op), node, error in zip(chunk, nodes, op_results or [None] * len(chunk), strict=True):
-            outcome = _outcome(op, node) or _outcome_of_error(op, node, error)
+            if op_results:
+                outcome = _outcome(op, node) or _outcome_of_error(op, node, error)
+            else:
+                outcome = _outcome_if_recreated(op, node, seen_zxid) or _outcome(op, node)
             if outcome is None:
                 rest.append((index, op))
             else:
@@ -486,6 +498,13 @@ def _outcome(op: EachOp, node: Node | None) -> WriteResult | None:
             if node is None:
                 return Written(-1)
             return None if version in (-1, node.stat.version) else Stale(node)
+
+
+def _outcome_if_recreated(op: EachOp, node: Node | None, seen_zxid: int) -> WriteResult | None:
+    """Derives the result of an operation whose znode was replaced after `seen_zxid`. None means that it was not."""
+    if isinstance(op, Create) or node is None or node.stat.czxid <= seen_zxid:
+        return None
+    return _DELETED if isinstance(op, Delete) else Stale(node)
 
 
 def _outcome_of_error(op: EachOp, node: Node | None, error: object) -> WriteResult | None:

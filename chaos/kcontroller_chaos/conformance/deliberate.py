@@ -137,6 +137,11 @@ DELIBERATE = (
         "Removes the entry, which is then lost",
         "Removes only entries that it has read; a newer entry replaces the request",
     ),
+    Deliberate(
+        "The response to a delete is lost, and a client recreates the znode, such as a plan",
+        "Repeats the delete, so the new request is lost",
+        "Keeps the new znode, and handles it",
+    ),
     Deliberate("A tool adds partitions during a reassignment", "Overwrites them in the topic znode", "Keeps them"),
     Deliberate(
         "A reassignment adds a replica that is still in the ISR of a leaderless partition",

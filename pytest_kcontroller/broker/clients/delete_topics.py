@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import RejectedError
-from pytest_kcontroller.broker.clients.znodes import create
+from pytest_kcontroller.broker.clients.znodes import mark_for_deletion
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import is_topic_name
@@ -21,7 +21,7 @@ from pytest_kcontroller.wire.messages import (
     DeleteTopicState,
 )
 from pytest_kcontroller.wire.topic_ids import ZERO_TOPIC_ID
-from pytest_kcontroller.zookeeper.znodes import delete_topic_path, topic_path
+from pytest_kcontroller.zookeeper.znodes import topic_path
 
 FIRST_VERSION_WITH_IDS = 6
 """The first version that can identify topics by id."""
@@ -83,9 +83,9 @@ def _resolve_name(context: ClientContext, requested: DeleteTopicState, version: 
 async def _mark(context: ClientContext, name: str) -> None:
     """Creates the deletion marker, unless it exists. Raises RejectedError if the topic does not exist."""
     store = context.session_store()
-    if await store.exists(topic_path(name)) is None:
+    if (topic := await store.exists(topic_path(name))) is None:
         raise RejectedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "This server does not host this topic-partition.")
-    await create(store, delete_topic_path(name))
+    await mark_for_deletion(store, name, topic.czxid)
 
 
 def _set_error(result: DeletableTopicResult, error: RejectedError) -> None:

@@ -6,6 +6,7 @@ Each write is retried after a connection loss, until it succeeds or raises Sessi
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -21,6 +22,7 @@ from pytest_kcontroller.zookeeper.session import (
     WriteOp,
 )
 from pytest_kcontroller.zookeeper.store import Store
+from pytest_kcontroller.zookeeper.znodes import delete_topic_path, topic_path
 
 
 async def create(store: Store, path: str, data: bytes = b"") -> bool:
@@ -36,6 +38,22 @@ async def create(store: Store, path: str, data: bytes = b"") -> bool:
             return znode is not None and znode.data == data
         else:
             return True
+
+
+async def mark_for_deletion(store: Store, topic: str, czxid: int) -> None:
+    """Creates the deletion marker of the topic whose znode has this `czxid`, unless the marker exists.
+
+    The deletion can finish while a response is lost. A second marker would then delete a new topic of the same name.
+    """
+    while True:
+        try:
+            with suppress(NodeExistsError):
+                await _write(store, Create(delete_topic_path(topic)))
+        except ConnectionLossError:
+            stat = await store.exists(topic_path(topic))
+            if stat is not None and stat.czxid == czxid:
+                continue
+        return
 
 
 async def change(store: Store, path: str, new: Callable[[Node | None], bytes]) -> None:

@@ -11,12 +11,14 @@ import pytest
 
 from kcontroller_chaos.mutants.kafka_6082 import MUTANT
 from pytest_kcontroller import seams
+from pytest_kcontroller.broker.clients.znodes import mark_for_deletion
 from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector
+from pytest_kcontroller.zookeeper.recursive import delete_recursively
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,
     Check,
@@ -37,6 +39,7 @@ from pytest_kcontroller.zookeeper.session import (
     StateEvent,
     WatchEvent,
     WatchKind,
+    WriteOp,
 )
 from pytest_kcontroller.zookeeper.store import Fence, FencedError, Stale, Store, TooBig, Written
 from tests.tools.waiting import wait_until_async
@@ -210,7 +213,7 @@ def test_lost_response_is_resolved_by_reading_back(run_scenario: Any, phase: str
         paths = names(30)
         await other.write_each([Create(path, b"0") for path in paths[:20]], fence=VALID_FENCE)
         await other.write_each([SetData(paths[3], b"theirs", 0)], fence=VALID_FENCE)
-        theirs = await other.get(paths[3])
+        theirs = await store.get(paths[3])
         proxy.cut_at(phase, MULTI, skip=chunk)
         ops = [*(SetData(path, b"1", 0) for path in paths[:20]), *(Create(path, b"1") for path in paths[20:])]
         results = await store.write_each(ops, fence=VALID_FENCE)
@@ -220,6 +223,57 @@ def test_lost_response_is_resolved_by_reading_back(run_scenario: Any, phase: str
         assert events == [SUSPENDED, CONNECTED]
 
     run_scenario(scenario, chunk_ops=10)
+
+
+async def lose_write(
+    write: Coroutine[Any, Any, Any], proxy: Any, phase: str, other: Store, meanwhile: list[WriteOp]
+) -> Any:
+    """Cuts the connection at the multi of `write`. The other store applies `meanwhile` before the reconnection."""
+    proxy.cut_at(phase, MULTI)
+    proxy.refuse(1000)
+    writing = asyncio.ensure_future(write)
+    await wait_until_async(lambda: proxy.cuts == 1)
+    await other.write_all(meanwhile)
+    proxy.refuse(0)
+    return await writing
+
+
+@pytest.mark.parametrize("version", [0, -1])
+def test_a_lost_write_is_not_repeated_on_a_recreated_znode(run_scenario: Any, version: int) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+        await store.ensure_paths(names(3))
+        ops = [Delete("/t/0", version), SetData("/t/1", b"ours", version), Delete("/t/2", version)]
+        recreate = [Delete("/t/0"), Create("/t/0"), Delete("/t/1"), Create("/t/1")]
+        results = await lose_write(store.write_each(ops, fence=VALID_FENCE), proxy, "request", other, recreate)
+        assert results == [Written(-1), Stale(await other.get("/t/1")), Written(-1)]
+        assert await versions(other, names(3)) == [0, 0, None]
+
+    run_scenario(scenario)
+
+
+def test_a_recursive_deletion_spares_a_recreated_tree(run_scenario: Any) -> None:
+    """The second tree gets another child, so the deletion needs a second pass."""
+
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+        await other.ensure_paths(names(2))
+        meanwhile = [Delete("/t/0"), Create("/t/0"), Create("/t/1/child")]
+        await lose_write(delete_recursively(store, names(2), fence=VALID_FENCE), proxy, "request", other, meanwhile)
+        assert await versions(other, names(2)) == [0, None]
+
+    run_scenario(scenario)
+
+
+@pytest.mark.parametrize("recreated", [False, True])
+def test_a_lost_deletion_marker_is_repeated_only_for_the_same_topic(run_scenario: Any, recreated: bool) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+        topic = "/brokers/topics/t"
+        await other.ensure_paths([topic, "/admin/delete_topics"])
+        stat = await store.exists(topic)
+        meanwhile = [Delete(topic), Create(topic)] if recreated else [SetData(topic, b"changed")]
+        await lose_write(mark_for_deletion(store, "t", stat.czxid), proxy, "request", other, meanwhile)
+        assert (await other.exists("/admin/delete_topics/t") is None) == recreated
+
+    run_scenario(scenario)
 
 
 def test_the_read_back_can_be_lost_too(run_scenario: Any) -> None:
