@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from kcontroller_chaos.analysis.judge import Ruling
-from kcontroller_chaos.audit.exchanges import Exchange
+from kcontroller_chaos.audit.exchanges import Connection, Exchange
 from kcontroller_chaos.audit.logs import LogChange, Logs
 from kcontroller_chaos.audit.roles import Roles
 from kcontroller_chaos.audit.znodes import Znodes
@@ -109,6 +109,8 @@ class Auditor:
 
     def event(self, event: Event) -> None:
         """An event was recorded after the previous step. Its time is `event["t_us"]`, which may be before now."""
+
+    def connecting(self, connection: Connection) -> None: ...
 
     def sent(self, exchange: Exchange) -> None: ...
 

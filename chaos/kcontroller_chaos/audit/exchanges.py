@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, Literal
 
+from kcontroller_chaos.analysis.intervals import FOREVER
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.wire.codec import decode
 from pytest_kcontroller.wire.errors import MalformedMessageError
@@ -107,6 +108,9 @@ class Connection:
         self.client = node_of(source)
         self.server = node_of(target)
         self.plane = plane
+        self.started_us = now_us()
+        self.connecting_until_us = FOREVER
+        """When the client first wrote, or its end ended."""
         self.client_end: str | None = None
         """Why the client's end has ended, or None while it is open."""
         self.server_end: str | None = None
@@ -122,6 +126,7 @@ class Connection:
                 self._answer(end, frame)
             elif len(frame) >= _REQUEST_START.size:
                 exchange = Exchange(self, frame, self._now_us())
+                self.connecting_until_us = min(self.connecting_until_us, exchange.sent_us)
                 self._requests.unread.append((end, exchange))
                 self._unanswered.append(exchange)
                 self._notify("sent", exchange)
@@ -153,5 +158,6 @@ class Connection:
             self.server_end = reason
             return
         self.client_end = reason
+        self.connecting_until_us = min(self.connecting_until_us, self._now_us())
         for exchange in (*(unread for _, unread in self._responses.unread), *self._unanswered):
             self._notify("abandoned", exchange)

@@ -62,6 +62,7 @@ class Audit:
         connection = Connection(source, target, plane, self._observed.now_us, self._exchanged)
         if not self._finished:
             self.on_connection(connection)
+            self._tell("connecting", None, connection)
         return connection
 
     def _exchanged(self, stage: Stage, exchange: Exchange) -> None:

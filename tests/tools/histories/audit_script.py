@@ -125,10 +125,13 @@ class Script:
 
     # --- requests
 
+    def connect(self, client: int | None, server: int, plane: str = "") -> None:
+        source = "client" if client is None else f"node-{client}"
+        self._connections[client, server] = self._audit.connection(source, f"node-{server}", plane)
+
     def send(self, client: int | None, server: int, request: Any, version: int | None = None) -> Call:
         if (client, server) not in self._connections:
-            source = "client" if client is None else f"node-{client}"
-            self._connections[client, server] = self._audit.connection(source, f"node-{server}", "")
+            self.connect(client, server)
         connection, api = self._connections[client, server], m.APIS[request.API_KEY]
         version = api.max_version if version is None else version
         body, number = encode(request, version), next(self._correlation_ids)

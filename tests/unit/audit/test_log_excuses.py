@@ -171,6 +171,45 @@ def test_no_fetch_is_due_while_the_leader_is_down(node, fetched_s, violated):
     assert script.breaks(FETCHES, "delayed") == violated
 
 
+@pytest.mark.parametrize(
+    ("node", "effect", "link", "connected_s", "fetched_s", "violated"),
+    [
+        (1, Pause(), (2, 1, "data"), 1, 7.6, False),
+        (1, Pause(), (2, 1, "data"), 1, 7.601, True),
+        (1, Pause(), (2, 1, "data"), 1.2, 5, True),
+        (1, Pause(), (2, 1, ""), 1, 5, True),
+        (1, Pause(), (2, 3, "data"), 1, 5, True),
+        (1, Pause(), (3, 1, "data"), 1, 5, True),
+        (3, Pause(), (2, 1, "data"), 1, 5, True),
+        (1, LinkCut(link="zookeeper"), (2, 1, "data"), 1, 5, True),
+    ],
+)
+def test_a_paused_leader_excuses_only_a_follower_that_is_connecting(
+    node, effect, link, connected_s, fetched_s, violated
+):
+    script = following()
+    script.fault(effect, node=node)
+    script.at(connected_s)
+    script.connect(*link)
+    script.at(5)
+    script.heal(node)
+    script.at(fetched_s)
+    script.fetch(2, epoch=0)
+    assert script.breaks(FETCHES, "delayed") == violated
+
+
+@pytest.mark.parametrize(("closed_s", "violated"), [(1.05, True), (1.051, False)])
+def test_a_short_attempt_to_connect_excuses_nothing(closed_s, violated):
+    script = following()
+    script.fault(Pause(), node=1)
+    script.connect(2, 1, "data")
+    script.at(closed_s)
+    script.reconnect(2, 1)
+    script.at(2)
+    script.heal(1)
+    assert script.breaks(FETCHES, "delayed") == violated
+
+
 @pytest.mark.parametrize(("responded_s", "violated"), [(1.55, True), (1.551, False)])
 def test_an_overdue_response_gives_the_follower_time_to_recover(responded_s, violated):
     script = following()

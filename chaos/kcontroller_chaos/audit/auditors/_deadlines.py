@@ -50,6 +50,16 @@ class Deadlines:
             (impairment._replace(end_us=impairment.end_us + 1) for impairment in found), NEXT_FETCH
         )
 
+    def running_during(self, node: int, span: Span) -> Stretches:
+        """Excludes only the parts of `span` in which the node is paused or frozen."""
+        overlaps = []
+        for pause in self.health.impairments(Part.PROCESS, node=node):
+            start_us = max(pause.start_us, span[0])
+            end_us = min(pause.end_us + 1, span[1])
+            if start_us < end_us:
+                overlaps.append(pause._replace(start_us=start_us, end_us=end_us))
+        return self.health.working(overlaps, NEXT_FETCH)
+
     def missed(self, needs: Stretches, span: Span, deadline_us: int, resume_us: int) -> int | None:
         """Returns the deadline that passed in `span`, or None. After an interruption, it is at least `resume_us` later."""
         ruling = decide(Obligation(span, needs, deadline_us - span[0], resume_us=resume_us))

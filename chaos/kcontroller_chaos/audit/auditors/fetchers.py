@@ -12,9 +12,10 @@ from kcontroller_chaos.analysis.intervals import FOREVER, Span, seconds
 from kcontroller_chaos.audit.auditor import Findings, Observed
 from kcontroller_chaos.audit.auditors._deadlines import Deadlines
 from kcontroller_chaos.audit.auditors._storage import EPOCH_END, FETCH, StorageAuditor, fetcher_of, log_dir_of
-from kcontroller_chaos.audit.exchanges import Exchange
+from kcontroller_chaos.audit.exchanges import Connection, Exchange
 from kcontroller_chaos.audit.logs import LogChange, StoredLog
 from kcontroller_chaos.audit.roles import writer_node
+from kcontroller_chaos.effects import DATA
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import RunEnded, ZkState
@@ -49,6 +50,10 @@ class _Delay(NamedTuple):
     until_us: int
 
 
+def _is_slow_to_open(connection: Connection) -> bool:
+    return connection.connecting_until_us - connection.started_us > SLACK_US // 2
+
+
 class Fetchers(StorageAuditor):
     """The rules:
 
@@ -62,6 +67,8 @@ class Fetchers(StorageAuditor):
 
     Time does not count while the follower is paused or shutting down, the leader is down or overdue with a response, or
     the link between them is cut. The follower then gets two backoffs, because it may find its connection closed.
+    The same applies while it waits to connect to a paused leader: a crash point before a response holds back the whole
+    link, including its handshakes.
     """
 
     invariants = ("followers-fetch-in-time",)
@@ -78,6 +85,8 @@ class Fetchers(StorageAuditor):
         self._waits: dict[StoredLog, _Wait] = {}
         self._delays: list[_Delay] = []
         self._in_flight: dict[tuple[int, int], Exchange] = {}
+        self._connections: defaultdict[tuple[int | None, int | None], list[Connection]] = defaultdict(list)
+        """By client and server: the latest data connection, and the earlier ones that were slow to open."""
         self._blocked_us: dict[tuple[int, int], int] = {}
         """When each fetcher last lost its connection or had an overdue response."""
         self._woken_us: dict[int | None, int] = {}
@@ -148,6 +157,13 @@ class Fetchers(StorageAuditor):
         due_us = exchange.sent_us + (self._poll_us if exchange.api == FETCH else 0)
         if t_us > due_us + SLACK_US // 2:
             self._blocked_us[fetcher] = min(t_us, due_us + REQUEST_TIMEOUT_US)
+
+    def connecting(self, connection: Connection) -> None:
+        if connection.plane == DATA:
+            connections = self._connections[connection.client, connection.server]
+            if connections and not _is_slow_to_open(connections[-1]):
+                connections.pop()
+            connections.append(connection)
 
     def sent(self, exchange: Exchange) -> None:
         if exchange.api == ApiKey.BEGIN_QUORUM_EPOCH or (fetcher := fetcher_of(exchange)) is None:
@@ -257,6 +273,10 @@ class Fetchers(StorageAuditor):
             leader, Part.LIFE
         )
         needs = working(Part.PROCESS, Part.STOPPING, node=node) & listening & working(Part.DATA, node=node, peer=leader)
+        for connection in self._connections[node, leader]:
+            connecting = connection.started_us, connection.connecting_until_us
+            if _is_slow_to_open(connection) and connecting[0] < until_us and wait.since_us < connecting[1]:
+                needs &= self._deadlines.running_during(leader, connecting)
         if (t_us := self._deadlines.missed(needs, span, deadline_us, self._recovery_us)) is not None:
             silent = f"broker {node} sent its leader {leader} no request for {log.tp}"
             seen = f"{silent} for {seconds(span[1] - wait.since_us)} after {wait.after}"
