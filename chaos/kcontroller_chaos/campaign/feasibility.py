@@ -258,7 +258,10 @@ def _met_needs(campaign: Campaign) -> Iterator[Need]:
     for workload in (spec.workload for spec in campaign.client_workloads):
         yield from _OF_CLIENT.get(type(workload), _OF_ANY_CLIENT)
         if isinstance(workload, Command):
-            yield from [Need.CONSUMES] * bool(workload.consumes) + [Need.FINAL_READ] * bool(workload.final_command)
+            if workload.consumes:
+                yield Need.CONSUMES
+            if workload.final_command:
+                yield Need.FINAL_READ
             if workload.expect:
                 yield Need.EXPECT
         elif type(workload).final_read is not Workload.final_read:

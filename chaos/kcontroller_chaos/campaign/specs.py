@@ -117,6 +117,7 @@ class Thresholds:
     max_records_duplicated: float | None = None
     max_records_reprocessed: float | None = None
     max_client_unavailable_s: float | None = None
+    max_longest_outage_s: float | None = None
     max_failover_ms: float | None = None
     max_writes_lost: float | None = None
     max_respawns: float | None = None

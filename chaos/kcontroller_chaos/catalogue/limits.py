@@ -38,7 +38,13 @@ class Limit:
 
 
 LIMITS = (
-    Limit("recovery_ms", "the recovery time of each fault", "ms", (Need.FAULT,), needs_elections=True),
+    Limit(
+        "recovery_ms",
+        "each election after a fault, without the wait for a session to expire",
+        "ms",
+        (Need.FAULT,),
+        needs_elections=True,
+    ),
     Limit("leaderless_partition_s", "the time without a leader, summed over all partitions", "s", (Need.TOPIC,)),
     Limit("records_lost", "the acknowledged records that are lost, whatever the cause", "records", (Need.RECORDS,)),
     Limit(
@@ -50,8 +56,13 @@ LIMITS = (
     Limit("records_duplicated", "the extra copies of records in the final logs", "records", (Need.RECORDS,)),
     Limit("records_reprocessed", "the times that your consumers process a record again", "records", (Need.CONSUMES,)),
     Limit(
-        "client_unavailable_s", "the time in which writing clients were not served", "s", (Need.WRITER,), system=None
+        "client_unavailable_s",
+        "the total time in which writing clients were not served",
+        "s",
+        (Need.WRITER,),
+        system=None,
     ),
+    Limit("longest_outage_s", "each wait of producers until a partition acknowledges a write", "s", (Need.WRITER,)),
     Limit(
         "failover_ms",
         "the time from the failure of a leader until the next owner",

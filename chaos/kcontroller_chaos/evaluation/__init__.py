@@ -6,6 +6,7 @@ The verdict:
     outcome          combining verdicts, and their exit codes
     coverage         whether enough of the run's plan happened
     limits           checking figures against `[thresholds]`
+    outage_limit     checking the longest outage, and notes on unmeasured outages
     known_failures   matching violations against `[[expected]]`
     attribution      violations that only repeat a known failure under another name
     host_trouble     what the host did to the run, and which violations that can explain

@@ -11,6 +11,7 @@ from typing import Any, Literal, NotRequired, TypedDict, cast
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts
 from kcontroller_chaos.analysis.clients.availability import ClientSpan
+from kcontroller_chaos.analysis.clients.outages import OutageSummary
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.analysis.server_faults import ServerReach
 from kcontroller_chaos.checking import InvariantEntry, Outcome
@@ -192,6 +193,7 @@ class Verdicts(Findings):
     lapsed: list[str]
     did_not_come: list[str]
     records: NotRequired[RecordCounts]
+    outages: NotRequired[OutageSummary]
     respawns: NotRequired[list[Respawn]]
     server_faults: NotRequired[list[ServerReach]]
 

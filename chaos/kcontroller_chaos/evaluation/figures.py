@@ -28,7 +28,7 @@ class PlacementFigure(Figure):
 
 FIGURES = (
     PlacementFigure(_LEADERLESS, "time without a leader", "partition-seconds"),
-    Figure("recovery_ms", "recovery time", "ms"),
+    Figure("recovery_ms", "longest election", "ms"),
     PlacementFigure("leader_moves", "leader moves", "moves"),
     PlacementFigure(
         "leader_imbalance", "leader imbalance", "leaders",
@@ -83,9 +83,10 @@ FIGURES = (
     Figure("stale_reads", "stale reads", "reads"),
     Figure("values_never_written", "values never written", "values"),
     Figure("failed_writes_stored", "failed writes stored", "writes"),
+    Figure("longest_outage_s", "longest outage", "s"),
 )  # fmt: skip
 """The built-in figures, in display order. A new one needs only an entry with a `measure`."""
-UNCOMPARED = ("records_acknowledged", "offsets_rewritten")
+UNCOMPARED = ("records_acknowledged", "offsets_rewritten", "longest_outage_s")
 """These mostly repeat `client_unavailable_s` and `records_lost`, and each compared figure costs the others power."""
 IMPROVED_BY_OUTAGES = (
     "recovery_ms", "leader_moves",
@@ -156,6 +157,12 @@ def leaderless_exceeded_us(history: History, limit_s: float) -> int | None:
         now_us += duration_us
         left_us -= leaderless * duration_us
     return None
+
+
+def awaiting_first_leader_s(history: History) -> float:
+    """Returns the part of the time without a leader in which new partitions waited for their first one."""
+    placement = Placement(history.controllers)
+    return sum(placement.never_led * duration_us for duration_us in replay(history, placement)) / 1e6
 
 
 def _levels(placement: Placement) -> Iterator[tuple[str, float]]:

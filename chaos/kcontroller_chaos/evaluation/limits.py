@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts
+from kcontroller_chaos.analysis.clients.outages import PartitionOutages
 from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES, read_anomalies
 from kcontroller_chaos.analysis.clients.write_availability import missed_while_down, stuck_clients, write_availability
 from kcontroller_chaos.analysis.clients.writes import write_analysis
@@ -18,7 +19,8 @@ from kcontroller_chaos.analysis.ownership.znodes import has_ended
 from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Verdict
 from kcontroller_chaos.evaluation.documents import Recovery
-from kcontroller_chaos.evaluation.figures import Figures, leaderless_exceeded_us, unmeasured
+from kcontroller_chaos.evaluation.figures import Figures, awaiting_first_leader_s, leaderless_exceeded_us, unmeasured
+from kcontroller_chaos.evaluation.outage_limit import check_longest_outage
 from kcontroller_chaos.evaluation.recovery import elapsed_us
 from kcontroller_chaos.evaluation.service_figures import write_figures
 from kcontroller_chaos.history.read import History
@@ -44,6 +46,7 @@ class Measurements:
     recovery: Sequence[Recovery]
     records: RecordCounts | None = None
     failovers: Sequence[Failover] = ()
+    outages: PartitionOutages | None = None
 
 
 def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[InvariantEntry]:
@@ -111,6 +114,9 @@ def _doubt(figure: str, history: History) -> tuple[float, str]:
 
 def _check(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     """A limit on a time is unknown if stalls of the host can account for the excess."""
+    if limit.figure == "longest_outage_s":
+        return check_longest_outage(measured.history, measured.outages, maximum)
+
     check = _CHECKS.get(limit.figure, _check_figure)
     verdict = check(limit, maximum, measured)
     witness = verdict.witness
@@ -172,6 +178,8 @@ def _exceeded(limit: Limit, maximum: float, value: float, measured: Measurements
     seen = f"{limit.figure} is {_amount(value, limit)}; the limit is {_amount(maximum, limit)}"
     if limit.figure in ANOMALIES:
         seen += f"; {read_anomalies(measured.history)[limit.figure].example}"
+    if limit.figure == "leaderless_partition_s" and (creation_s := awaiting_first_leader_s(measured.history)):
+        seen += f"; the figure includes {creation_s:.3f} s from the creation of partitions to their first leaders"
     if causes := _causes(limit, measured.records):
         witness["causes"] = causes
         seen += f" ({', '.join(f'{cause}: {count}' for cause, count in causes.items())})"
@@ -199,13 +207,13 @@ def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> V
         took = f"{'' if slowest['recovered'] == 'yes' else 'at least '}{_amount(value, limit)}"
         return Verdict.violated(
             len(recoveries),
-            seen=f"the recovery from {_label(slowest)} took {took}; the limit is {_amount(maximum, limit)}",
+            seen=f"the election after {_label(slowest)} took {took}; the limit is {_amount(maximum, limit)}",
             where=f"fault {slowest['fault']}",
             witness={"fault": slowest["fault"], "value": value, "limit": maximum, "t_us": slowest["effect_us"]},
         )
 
     if endless := [_label(entry) for entry in recoveries if entry["recovered"] == "no"]:
-        return Verdict.unknown(f"the end of the recovery from {', '.join(endless)} was not seen")
+        return Verdict.unknown(f"the end of the election after {', '.join(endless)} was not seen")
     return Verdict.of(len(recoveries), "no fault caused an election")
 
 

@@ -51,6 +51,8 @@ class Placement:
         self.controller: int | None = None
         """The broker that holds /controller, unless its process has exited."""
         self.partitions = 0
+        self.never_led = 0
+        """The number of partitions that have not had a leader yet."""
         self.leaders = Counter[int]()
         """Broker -> the number of state znodes that name it as the leader, whether or not it is live."""
         self.replicas = Counter[int]()
@@ -154,6 +156,8 @@ class Placement:
             self.leaders[leader] += 1
             if leader >= 0 and partition.last_leader not in (_NO_LEADER, leader):
                 self.leader_moves += 1
+            if leader >= 0 and partition.last_leader == _NO_LEADER:
+                self.never_led -= 1
         partition.leader = leader
         if leader >= 0:
             partition.last_leader = leader
@@ -164,6 +168,8 @@ class Placement:
             return
         for partition in self._topics.get(topic, {}).values():
             self.partitions += sign
+            if partition.last_leader == _NO_LEADER:
+                self.never_led += sign
             self.leaders[partition.leader] += sign
             for broker in partition.replicas:
                 self.replicas[broker] += sign

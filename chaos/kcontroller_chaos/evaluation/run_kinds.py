@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts, analyse, has_records
+from kcontroller_chaos.analysis.clients.outages import PartitionOutages
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.evaluation.cluster_states import fault_states
 from kcontroller_chaos.evaluation.coverage import Plan
@@ -36,6 +37,7 @@ class MeasuredRun:
     records: RecordCounts | None
     states: Mapping[FaultKey, list[str]]
     respawns: list[Respawn]
+    outages: PartitionOutages | None = None
     recovery: list[Recovery] = field(default_factory=list)
     brokers: list[FinalBroker] = field(default_factory=list)
     failovers: list[Failover] = field(default_factory=list)
@@ -45,6 +47,8 @@ class MeasuredRun:
         """Adds the keys of verdicts.json that only some runs have."""
         if self.records is not None:
             verdicts["records"] = self.records
+        if self.outages is not None:
+            verdicts["outages"] = self.outages.summary()
         if self.program:
             verdicts["failovers"] = self.failovers
             verdicts["respawns"] = self.respawns
@@ -55,10 +59,13 @@ def measure_cluster(
 ) -> MeasuredRun:
     recovery = recoveries(history, faults, elected, converged=converged)
     records = _record_counts(history)
+    outages = None if records is None else analyse(history).outages
 
     values = figures(history, recovery)
     values |= declared_figures(history, program=False)
     values |= _client_figures(history, records)
+    if outages is not None:
+        values["longest_outage_s"] = outages.longest_s
 
     return MeasuredRun(
         program=False,
@@ -66,6 +73,7 @@ def measure_cluster(
         records=records,
         states=fault_states(history, faults, elected, program=False),
         respawns=respawns(history, {}),
+        outages=outages,
         recovery=recovery,
         brokers=list(final_brokers(history)),
     )

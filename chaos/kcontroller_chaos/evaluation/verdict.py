@@ -30,6 +30,7 @@ from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.evaluation.limits import Measurements, check_limits
 from kcontroller_chaos.evaluation.measuring import describe_figure, measure_plugin_figures
 from kcontroller_chaos.evaluation.notes import clock_notes, link_notes, suspension_notes
+from kcontroller_chaos.evaluation.outage_limit import outage_notes
 from kcontroller_chaos.evaluation.outcome import overall_verdict
 from kcontroller_chaos.evaluation.parts import (
     healed_part,
@@ -162,9 +163,10 @@ def evaluate_history(
         measured = measure_program(history, faults, run, plan)
     else:
         measured = measure_cluster(history, faults, elected, converged=ended and _liveness_held(entries))
-    limits = check_limits(
-        run, Measurements(history, measured.figures, measured.recovery, measured.records, measured.failovers)
+    measurements = Measurements(
+        history, measured.figures, measured.recovery, measured.records, measured.failovers, measured.outages
     )
+    limits = check_limits(run, measurements)
     entries = sorted((*entries, *limits), key=lambda entry: entry["name"])
     for entry in entries:
         entry["began_us"] = violation_start_us(history, entry)
@@ -291,6 +293,8 @@ def _notes(
     yield from clock_notes(history)
     if measured.records is not None:
         yield from analyse(history).notes
+    if history.of(RunStarted) and history.log_error is None:
+        yield from outage_notes(measured.outages, run.get("thresholds") or {})
     yield from suspension_notes(history, invariants)
     yield from measured.notes
     yield from unchecked_notes(entries)

@@ -198,7 +198,8 @@ def _partition(witness: Witness) -> str | None:
         return str(tp)
     if {"topic", "partition"} <= witness.keys():
         return f"{witness['topic']}-{witness['partition']}"
-    subject = str(witness.get("what", ""))  # in a metadata witness: `controller`, `brokers` or a partition
+    # In a metadata witness, `what` is `controller`, `brokers` or a partition.
+    subject = str(witness.get("what") or witness.get("partition", ""))
     return subject if re.search(r"-\d+$", subject) else None
 
 

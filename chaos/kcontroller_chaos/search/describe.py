@@ -10,6 +10,7 @@ from typing import Any
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.analysis.breaches import plugin_label, rule_label
+from kcontroller_chaos.analysis.clients.outages import LongestOutage
 from kcontroller_chaos.analysis.failed_calls import call_lines, without_call
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.audit.auditors import controller_responses
@@ -103,7 +104,18 @@ def _figure_items(details: Verdicts) -> Iterator[str]:
         ongoing = any(
             failover["outcome"] == "unfinished" for failover in failovers
         )  # the figure stops with the workload
-        yield f"unavailable for {'at least ' if ongoing else ''}{unavailable_s:.1f} s"
+        total = " in total" if "outages" in details else ""
+        yield f"unavailable for {'at least ' if ongoing else ''}{unavailable_s:.1f} s{total}"
+    if "outages" in details:
+        yield from _outage_items(details["outages"]["longest"])
+
+
+def _outage_items(entries: Sequence[LongestOutage]) -> Iterator[str]:
+    longest = max(entries, key=lambda entry: entry["outage_us"] or 0, default=None)
+    if longest is not None and longest["outage_us"]:
+        yield f"longest outage {'at least ' if longest['unfinished'] else ''}{longest['outage_us'] / 1e6:.1f} s"
+    if missed := sum(entry["outage_us"] is None for entry in entries):
+        yield f"outages not measured during {pluralize(missed, 'fault')}"
 
 
 def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = False) -> list[str]:

@@ -20,6 +20,7 @@ from kcontroller_chaos.analysis.clients.entries import (
 from kcontroller_chaos.analysis.clients.final_logs import TOPIC_DELETED, UNACKNOWLEDGED, FinalLogs
 from kcontroller_chaos.analysis.clients.late_start import late_start_notes
 from kcontroller_chaos.analysis.clients.ledger import COMPACTION, RECORD_OPERATIONS, TRANSACTIONS, Ledger
+from kcontroller_chaos.analysis.clients.outages import PartitionOutages
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stuck import producer_outages
 from kcontroller_chaos.analysis.clients.tally import Tally
@@ -122,6 +123,9 @@ class Analysis:
         produced = [message for partition in logs.partitions.values() for message in partition.produced.values()]
         self.counts = self._count(history, ledger, causes, logs, produced)
         self._add_command_counts(history, commands, consumers, produced)
+        sends = ledger.availability.sends
+        is_unsupported = self._missing_feature and not self.counts["acknowledged"]
+        self.outages = PartitionOutages(history, sends) if sends and not is_unsupported else None
         self._command_notes = [*_command_notes(history, commands), *_forced_stop_notes(history)]
 
     @property

@@ -6,14 +6,14 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from statistics import median_low
-from typing import TypedDict
+from typing import NamedTuple, TypedDict
 
 from kcontroller_chaos.analysis.clients.downtime import Sender, downtimes, without_downtime
 from kcontroller_chaos.analysis.clients.stuck import LastOutage
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span, merged
 from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
-from kcontroller_chaos.history.operations import INVOKE, OK, Operation
+from kcontroller_chaos.history.operations import INVOKE, OK, STOPPED, Operation
 from kcontroller_chaos.history.read import History
 
 MAX_BUCKETS = 200
@@ -31,9 +31,20 @@ class ClientSpan(TypedDict):
     max_ms: float | None
 
 
+class Send(NamedTuple):
+    """A completed produce operation. One that the harness stopped is neither acknowledged nor failed."""
+
+    sender: Sender
+    partition: int | None
+    from_us: int
+    to_us: int
+    acknowledged: bool
+    failed: bool
+
+
 @dataclass(slots=True)
-class _Wait:
-    """One producer's time on one partition since its first invocation after an acknowledgement."""
+class Wait:
+    """The time of producers on one partition since their first invocation after an acknowledgement."""
 
     from_us: int
     to_us: int
@@ -44,11 +55,11 @@ class _Wait:
     def is_outage(self) -> bool:
         return self.failed or self.to_us - self.from_us > SLOW_ACK_US
 
-    def outages(self, history: History) -> list[_Wait]:
+    def outages(self, history: History) -> list[Wait]:
         """A fault on the producer splits the wait, and may have caused its error. Only long parts count then."""
         span = self.from_us, self.to_us
         parts = without_downtime(history, span, self.senders)
-        waits = [self] if parts == [span] else [_Wait(*part) for part in parts]
+        waits = [self] if parts == [span] else [Wait(*part) for part in parts]
         return [wait for wait in waits if wait.is_outage]
 
 
@@ -56,21 +67,28 @@ class Availability:
     """Receives the steps of the produce operations that expect an acknowledgement."""
 
     def __init__(self) -> None:
-        self._waits: dict[tuple[str, int, str, int], _Wait] = {}
-        self._outages: list[_Wait] = []
+        self._waits: dict[tuple[str, int, str, int], Wait] = {}
+        self._outages: list[Wait] = []
         self._latencies: list[tuple[int, int]] = []
         """The completion time and the latency of each acknowledged operation."""
         self._errors_us: list[int] = []
         self._observed = defaultdict[Sender, list[Span]](list)
         """When each completed operation was in progress."""
+        self.sends = defaultdict[str, list[Send]](list)
+        """By topic."""
 
-    def add(self, step: Operation, invoked_us: int) -> None:
-        key = (step["workload"], step["process"], step["topic"], step["partition"])
+    def add(self, step: Operation, invoked_us: int, *, by_command: bool = False) -> None:
+        """A command has one wait for each topic, because it may learn the partition only from the acknowledgement."""
+        sender = step["workload"], step["process"]
+        key = (*sender, step["topic"], -1 if by_command else step["partition"])
         t_us = step["t_us"]
-        wait = self._waits.setdefault(key, _Wait(invoked_us, t_us, [(step["workload"], step["process"])]))
+        wait = self._waits.setdefault(key, Wait(invoked_us, t_us, [sender]))
         wait.to_us = t_us
         if step["type"] != INVOKE:
-            self._observed[step["workload"], step["process"]].append((invoked_us, t_us))
+            self._observed[sender].append((invoked_us, t_us))
+            is_ok = step["type"] == OK
+            failed = not is_ok and step.get("error") != STOPPED
+            self.sends[step["topic"]].append(Send(sender, step.get("partition"), invoked_us, t_us, is_ok, failed))
         if step["type"] == OK:
             self._latencies.append((t_us, t_us - invoked_us))
             if self._waits.pop(key).is_outage:
@@ -85,7 +103,7 @@ class Availability:
             return None
 
         waits = [*self._outages, *self._waits.values()]
-        waits += [_Wait(*last.span, last.senders) for last in last_outages]
+        waits += [Wait(*last.span, last.senders) for last in last_outages]
         outages = [outage for wait in waits for outage in wait.outages(history)]
 
         total_us = 0

@@ -116,7 +116,7 @@ class Ledger:
             if step["type"] == OK:
                 records[value] = produced, step.get("partition")
         if not step.get("implied"):
-            self.availability.add({**step, "partition": -1}, invoked_us)
+            self.availability.add(step, invoked_us, by_command=True)
 
     def _place(self, topic: str) -> None:
         """Gives each record of a command to the partition that acknowledged it, or else to one that has it."""

@@ -308,7 +308,8 @@ def test_a_simulated_run_shows_the_effect_of_a_selector():
     # The survivors lead (4, 2, 2) or (3, 3, 2) partitions.
     assert stock["figures"]["leader_imbalance"] > 2 * spread["figures"]["leader_imbalance"] > 0
     assert {name for name, value in stock["figures"].items() if value is None} == RECORD_FIGURES | SERVICE_FIGURES | {
-        "plan_duration_s"
+        "plan_duration_s",
+        "longest_outage_s",
     }
 
 

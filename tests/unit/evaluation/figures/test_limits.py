@@ -77,10 +77,16 @@ def test_the_witness_has_the_fault_or_figure_the_value_and_the_limit(exceeded):
     recovery, leaderless = (limits_of(exceeded)[name] for name in (RECOVERY, LEADERLESS))
     value = figures["recovery_ms"]
     assert recovery["witness"] == {"fault": "crash", "value": value, "limit": 0.5, "t_us": crash["effect_us"]}
-    assert recovery["seen"] == f"the recovery from crash (kill) took {value:g} ms; the limit is 0.5 ms"
+    assert recovery["seen"] == f"the election after crash (kill) took {value:g} ms; the limit is 0.5 ms"
     assert f"is {figures['leaderless_partition_s']} s; the limit is 1 s" in failure_reason(exceeded.details)
     # The killed broker led two partitions, so the limit was reached after about half a second.
     assert leaderless["began_us"] == pytest.approx(exceeded.details["faults"][0]["applied_us"] + 500_000, abs=20_000)
+
+
+def test_the_time_without_a_leader_names_the_share_of_topic_creation(exceeded):
+    calm = run(spec("", noop_fault="kill"))
+    creation_s = calm.details["figures"]["leaderless_partition_s"]
+    assert f"includes {creation_s:.3f} s from the creation of partitions" in limits_of(exceeded)[LEADERLESS]["seen"]
 
 
 @pytest.mark.slow
@@ -111,7 +117,9 @@ def test_expected_can_name_a_limit_that_is_set():
 def test_a_limit_without_elections_is_never_exercised_and_noted():
     text = CAMPAIGN.replace('"kill"', '"latency"') + f"{RECOVERY} = 1\n"
     summary = run(replace(spec(""), campaign=text))
-    assert summary.notes == [f"never exercised: {RECOVERY} (no fault caused an election)"]
+    unmeasured_outages, unexercised = summary.notes
+    assert unmeasured_outages.startswith(f"outages were not measured: {RECOVERY} counts only elections")
+    assert unexercised == f"never exercised: {RECOVERY} (no fault caused an election)"
 
 
 def recovery(name, recovered, published_ms):
@@ -122,9 +130,9 @@ def recovery(name, recovered, published_ms):
 @pytest.mark.parametrize(
     ("entries", "verdict", "seen"),
     [
-        ([recovery("a", "no", 1), recovery("b", "yes", 11)], "violated", "from b (kill) took 11 ms"),
-        ([recovery("a", "no", 11), recovery("b", "yes", 1)], "violated", "from a (kill) took at least 11 ms"),
-        ([recovery("a", "no", 1), recovery("b", "yes", 1)], "unknown", "from a (kill) was not seen"),
+        ([recovery("a", "no", 1), recovery("b", "yes", 11)], "violated", "after b (kill) took 11 ms"),
+        ([recovery("a", "no", 11), recovery("b", "yes", 1)], "violated", "after a (kill) took at least 11 ms"),
+        ([recovery("a", "no", 1), recovery("b", "yes", 1)], "unknown", "after a (kill) was not seen"),
     ],
 )
 def test_a_recovery_without_an_end_neither_holds_nor_hides_another(entries, verdict, seen):

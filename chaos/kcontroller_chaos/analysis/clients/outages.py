@@ -1,0 +1,169 @@
+"""Collects the outages of all partitions, and gives each fault the longest (docs/4-internals/figures.md)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import product
+from operator import attrgetter
+from typing import TypedDict
+
+from kcontroller_chaos.analysis.clients.availability import Send
+from kcontroller_chaos.analysis.clients.gaps import Gap, Outage, find_gaps
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
+from kcontroller_chaos.analysis.intervals import Span
+from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import AdminInvoke
+
+
+class LongestOutage(TypedDict):
+    """The longest outage during a fault, or outside all faults if `fault` is None."""
+
+    fault: str | None
+    kind: str | None
+    mode: str | None
+    outage_us: int | None
+    """0 if the producers had no outage, and None if they could have missed a longer one."""
+    partition: str | None
+    from_us: int | None
+    unfinished: bool
+
+
+class OutageSummary(TypedDict):
+    """`outages` in verdicts.json."""
+
+    longest: list[LongestOutage]
+    resolution_us: int
+    topics_without_producer: list[str]
+
+
+class PartitionOutages:
+    """What the producers of a run show about each partition. `sends` has at least one send for each of its topics."""
+
+    def __init__(self, history: History, sends: Mapping[str, Sequence[Send]]) -> None:
+        self._history = history
+        self._faults = [fault for fault in all_fault_periods(history) if fault.fault is not None]
+        self._period = self._measured_period(sends)
+        self.gaps: list[Gap] = []
+        """The gaps that have or could hide an outage, and the longest of each partition."""
+        self.outages: list[Outage] = []
+        self.undivided: list[str] = []
+        """The topics whose producers did not report partitions, so that one partition's outage can go unnoticed."""
+
+        partitions = defaultdict[str, set[int]](set)
+        for change in facts_of(history).topics:
+            partitions[change.name].update(change.partitions)
+        self.without_producer = sorted(name for name in partitions if name not in sends and not name.startswith("__"))
+        """Topics, and single partitions of the other topics."""
+        for topic in sorted(sends):
+            self._add_topic(topic, sends[topic], partitions[topic])
+        self._idle = [span for gap in self.gaps for span in gap.idle]
+
+    @property
+    def longest(self) -> Outage | None:
+        return _longest(self.outages)
+
+    @property
+    def longest_s(self) -> float | None:
+        """None if the producers could have missed a longer outage."""
+        longest_us = self.longest.length_us if self.longest else 0
+        on_cluster = [fault for fault in self._faults if not fault.on_workload]
+        return None if self._may_have_missed(on_cluster, longest_us) else longest_us / 1e6
+
+    @property
+    def resolution_us(self) -> int:
+        """The longest time for which the producers of a partition were idle."""
+        return max((end - start for start, end in self._idle), default=0)
+
+    def faults_during(self, outage: Outage) -> list[FaultPeriod]:
+        return [fault for fault in self._faults if fault.asked_us < outage.to_us and outage.from_us <= fault.to_us]
+
+    def summary(self) -> OutageSummary:
+        during = defaultdict[str | None, list[Outage]](list)
+        for outage in self.outages:
+            names = [fault.fault for fault in self.faults_during(outage)]
+            for name in names or [None]:
+                during[name].append(outage)
+
+        by_name = defaultdict[str | None, list[FaultPeriod]](list)  # a fault has a period for each of its nodes
+        for fault in self._faults:
+            by_name[fault.fault].append(fault)
+
+        entries = []
+        for name, periods in by_name.items():
+            entry = _entry(periods[0], _longest(during[name]))
+            if self._may_have_missed(periods, entry["outage_us"] or 0):
+                entry = _entry(periods[0], None)
+                entry["outage_us"] = None
+            entries.append(entry)
+        if during[None]:
+            entries.append(_entry(None, _longest(during[None])))
+        return OutageSummary(
+            longest=entries, resolution_us=self.resolution_us, topics_without_producer=self.without_producer
+        )
+
+    def _measured_period(self, sends: Mapping[str, Sequence[Send]]) -> Span:
+        """Returns the time from the first send or fault to the last send, healing or admin action."""
+        times_us = [send.from_us for of_topic in sends.values() for send in of_topic]
+        for fault in self._faults:
+            times_us += [fault.applied_us, fault.to_us]
+        actions_us = [event["t_us"] for event in self._history.of(AdminInvoke)]
+        return min(times_us), max(times_us + actions_us)
+
+    def _add_topic(self, topic: str, sends: Sequence[Send], partitions: set[int]) -> None:
+        by_partition = defaultdict[int, list[Send]](list)
+        unplaced = []
+        for send in sends:
+            number = 0 if partitions == {0} else send.partition
+            if number is None:
+                unplaced.append(send)
+            else:
+                by_partition[number].append(send)
+
+        for number in sorted(by_partition):
+            self._add_gaps(f"{topic}-{number}", by_partition[number])
+        if unplaced:  # they show only the outages of the topic as a whole
+            self._add_gaps(topic, sends)
+
+        unused = sorted(partitions - by_partition.keys())
+        if unplaced and (unused or not by_partition):
+            self.undivided.append(topic)
+        else:
+            self.without_producer += [f"{topic}-{number}" for number in unused]
+
+    def _add_gaps(self, name: str, sends: Sequence[Send]) -> None:
+        gaps = list(find_gaps(self._history, name, sends, self._period))
+        longest = max(gaps, key=attrgetter("length_us"), default=None)
+        for gap in gaps:
+            self.outages += gap.outages
+            if gap is longest or gap.outages or gap.length_us > SLOW_ACK_US:
+                self.gaps.append(gap)
+
+    def _may_have_missed(self, faults: Iterable[FaultPeriod], longest_us: int) -> bool:
+        """Whether producers were idle for more than `longest_us`, during all of a fault or a long part of it."""
+        if self.undivided:
+            return True
+        for fault, (start, end) in product(faults, self._idle):
+            missed_us = min(end, fault.to_us) - max(start, fault.applied_us)
+            is_whole = start <= fault.applied_us and fault.to_us <= end
+            if missed_us > max(longest_us, SLOW_ACK_US if is_whole else MAX_SILENCE_US):
+                return True
+        return False
+
+
+def _longest(outages: Sequence[Outage]) -> Outage | None:
+    return max(outages, key=attrgetter("length_us"), default=None)
+
+
+def _entry(fault: FaultPeriod | None, outage: Outage | None) -> LongestOutage:
+    return LongestOutage(
+        fault=fault.fault if fault else None,
+        kind=fault.request["fault_kind"] if fault else None,
+        mode=fault.request.get("mode") if fault else None,
+        outage_us=outage.length_us if outage else 0,
+        partition=outage.partition if outage else None,
+        from_us=outage.from_us if outage else None,
+        unfinished=outage.unfinished if outage else False,
+    )

@@ -1,0 +1,125 @@
+"""Checks `max_longest_outage_s`, and notes the outages that a run could not measure (docs/4-internals/figures.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from operator import attrgetter
+from typing import Any
+
+from kcontroller_chaos.analysis.clients.gaps import Gap, Outage
+from kcontroller_chaos.analysis.clients.outages import PartitionOutages
+from kcontroller_chaos.analysis.health.stalls import unstalled
+from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.ownership.znodes import has_ended
+from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
+from kcontroller_chaos.checking import Verdict
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.wording import abridge
+
+_BLIND_LIMITS = {
+    "max_recovery_ms": "counts only elections, without the wait for a session to expire",
+    "max_leaderless_partition_s": "takes a paused or cut off leader for live until its session expires",
+}
+"""The limits that can hold during a long outage, and why."""
+_COARSE_US = 1_000_000
+"""Longer pauses between sends get a note whatever the limit, because each fault can add one to the total."""
+_RAISE_RATE = "raise the producer's `rate`"
+
+
+def check_longest_outage(history: History, outages: PartitionOutages | None, limit_s: float) -> Verdict:
+    """The limit is violated if producers tried in vain for longer, and holds if no gap between acknowledgements is."""
+    if outages is None:
+        return Verdict.unknown(
+            "no producer waited for an acknowledgement: a `produce` workload needs `acks` other than 0 and a high "
+            "enough `rate`, and a `command` must print an `invoke` before each `produce`"
+        )
+
+    limit_us = round(limit_s * 1e6)
+    too_long = [outage for outage in outages.outages if _certain_us(history, outage, limit_us) > limit_us]
+    if too_long:
+        return _violation(outages, max(too_long, key=attrgetter("length_us")), limit_s)
+
+    gap = max(outages.gaps, key=attrgetter("length_us"))
+    if gap.length_us > limit_us:
+        return Verdict.unknown(_describe_doubt(history, gap, limit_us))
+    if outages.undivided:
+        return Verdict.unknown(_describe_undivided(outages))
+    if not has_ended(history):
+        return Verdict.unknown("the run did not finish")
+    return Verdict.of(1)
+
+
+def _certain_us(history: History, outage: Outage, limit_us: int) -> int:
+    """Returns the outage's length without the host's stalls, and without the idle times in which it may have ended."""
+    length_us = unstalled(history).free_us(outage.from_us, outage.to_us)
+    for start, end in outage.idle:
+        precedes_quick_ack = not outage.unfinished and end == outage.idle[-1][1] and outage.to_us - end <= SLOW_ACK_US
+        if precedes_quick_ack or end - start > limit_us:
+            length_us -= end - start
+    return length_us
+
+
+def _violation(outages: PartitionOutages, outage: Outage, limit_s: float) -> Verdict:
+    faults = {fault.fault: fault.name for fault in outages.faults_during(outage)}
+    during = f"during {', '.join(faults.values())}" if faults else "outside all faults"
+    length = f"at least {seconds(outage.length_us)}" if outage.unfinished else seconds(outage.length_us)
+    return Verdict.violated(
+        1,
+        seen=f"{outage.partition} acknowledged no write for {length}, {during}; the limit is {limit_s:.12g} s",
+        where=f"{seconds(outage.from_us)} into the run",
+        witness={
+            "partition": outage.partition,
+            "faults": list(faults),
+            "value": outage.length_us / 1e6,
+            "limit": limit_s,
+            "t_us": outage.from_us,
+        },
+    )
+
+
+def _describe_doubt(history: History, gap: Gap, limit_us: int) -> str:
+    seen = f"{gap.partition} acknowledged no write for {seconds(gap.length_us)} from {seconds(gap.from_us)} on"
+    stalled_us = unstalled(history).delay_us(gap.from_us, gap.to_us)
+    if stalled_us > gap.idle_us or gap.length_us - stalled_us <= limit_us:
+        return f"{seen}, but the host stalled for {seconds(stalled_us)}"
+    if not gap.outages and limit_us < SLOW_ACK_US:
+        return f"{seen}, but a wait of up to {SLOW_ACK_US / 1e6:g} s is no outage: {_RAISE_RATE}, or the limit"
+    return f"{seen}, but had no known send for {seconds(gap.idle_us)} of that: {_RAISE_RATE}, or the limit"
+
+
+def _describe_undivided(outages: PartitionOutages) -> str:
+    return (
+        f"the outages of single partitions of {abridge(outages.undivided)} were not measured: "
+        "print `partition` with each acknowledgement, or add a `produce` workload"
+    )
+
+
+def outage_notes(outages: PartitionOutages | None, thresholds: Mapping[str, Any]) -> Iterator[str]:
+    if outages is None:
+        blind = [f"{name} {why}" for name, why in _BLIND_LIMITS.items() if thresholds.get(name) is not None]
+        if blind:
+            yield (
+                f"outages were not measured: {', and '.join(blind)}; "
+                "add a `produce` workload with acknowledgements, and set max_longest_outage_s"
+            )
+        return
+
+    if outages.without_producer:
+        yield f"no producer measured the outages of {abridge(outages.without_producer)}"
+    if outages.undivided and thresholds.get("max_longest_outage_s") is None:
+        yield _describe_undivided(outages)
+    if _is_too_coarse(outages, thresholds.get("max_client_unavailable_s")):
+        yield (
+            f"a partition got no send for up to {outages.resolution_us / 1e6:.1f} s, so each outage can read that much "
+            f"too long or too short: {_RAISE_RATE}"
+        )
+
+
+def _is_too_coarse(outages: PartitionOutages, total_limit_s: float | None) -> bool:
+    """Whether the pauses between sends approach the limit on the total, or are most of the longest outage."""
+    if total_limit_s is not None and outages.resolution_us > min(total_limit_s * 1e6 / 2, _COARSE_US):
+        return True
+    longest = outages.longest
+    if longest is None:
+        return False
+    return any(end - start > max(SLOW_ACK_US, longest.length_us / 2) for start, end in longest.idle)

@@ -1,0 +1,96 @@
+"""`longest_outage_s` and its limit, on handwritten operations (docs/4-internals/figures.md)."""
+
+from kcontroller_chaos.evaluation.verdict import evaluate_history
+from kcontroller_chaos.history.operations import STOPPED
+from kcontroller_chaos.history.read import build_history
+from tests.tools.histories.events import HELD, UNKNOWN, VIOLATED, S, at, fault, stall
+from tests.tools.named_rows import table
+
+
+def send(from_s, to_s, outcome="ok", **fields):
+    return from_s, to_s, outcome, fields
+
+
+def served(from_s, to_s, **fields):
+    """Four quick acknowledgements in each second."""
+    return [send(quarter / 4, quarter / 4 + 0.01, **fields) for quarter in range(4 * from_s, 4 * to_s)]
+
+
+def evaluate(sends, events=(), *, limit_s=2, ended=True):
+    """The sends are those of a command. The first two seconds of partition 0 go well."""
+    started = at(0, "workload.started", workload="own", name="command", arguments={"processes": 1})
+    events = [at(0, "run.started"), started, *events]
+    if ended:
+        events.append(at(70, "run.ended"))
+    steps = []
+    for number, (from_s, to_s, outcome, fields) in enumerate([*served(0, 2), *sends]):
+        step = {"id": number, "workload": "own", "process": 0, "f": "client-produce", "value": str(number)}
+        step |= {"topic": "t", "partition": 0, **fields}
+        steps.append(step | {"type": "invoke", "t_us": round(from_s * S), "error": None})
+        steps.append(step | {"type": outcome, "t_us": round(to_s * S)})
+    numbered = [event | {"seq": seq} for seq, event in enumerate(events)]
+    history = build_history(numbered, operations=sorted(steps, key=lambda step: step["t_us"]))
+    return evaluate_history(history, None, (), run={"thresholds": {"max_longest_outage_s": limit_s}})
+
+
+PAUSED_PRODUCER = fault(2.1, 6.9, node=None, target="workload:own")
+CASES = {
+    "no outage": (served(2, 9), fault(3, 8), 0, HELD),
+    "the gap equals the limit": ([send(2, 3.76)], [], 1.76, HELD),
+    "only the gap exceeds the limit": ([send(2, 4)], [], 2, UNKNOWN),
+    "the wait exceeds the limit": ([send(2, 4.01)], [], 2.01, VIOLATED),
+    "outages that touch stay apart": ([send(2, 3.5), send(3.5, 5), send(5, 6.5)], [], 1.5, HELD),
+    "another producer is served": ([send(2, 7, process=1), *served(2, 7)], [], 0, HELD),
+    "another partition is served": ([send(2, 7), *served(0, 7, partition=1)], [], 5, VIOLATED),
+    "producers take turns": ([send(2, 3.5, "info"), send(3.5, 5, process=1)], [], 3, VIOLATED),
+    "pipelined send": ([send(2, 2.2), send(2.1, 7.2)], [], 5, VIOLATED),
+    "quick errors": ([*served(2, 7, outcome="fail"), send(7, 7.1)], [], 5.1, VIOLATED),
+    "never served again": ([send(2, 4, "info"), send(4, 7, "info", error=STOPPED)], [], 5, VIOLATED),
+    "stopped during a normal send": ([send(2, 2.1, "info", error=STOPPED)], [], 0, HELD),
+    "abandoned send": ([send(2, 6, "info", error=STOPPED), send(3, 3.1), send(4, 4.1)], [], 0, HELD),
+    "idle before a quick acknowledgement": ([send(2, 3, "info"), send(4.5, 4.6)], [], 2.6, UNKNOWN),
+    "idle before a slow acknowledgement": ([send(2, 2.1, "info"), send(3.6, 4.6)], [], 2.6, VIOLATED),
+    "rare errors": ([send(2, 2.1, "info"), send(7, 7.1, "info"), send(7.2, 7.3)], [], 5.3, UNKNOWN),
+    "idle during a fault": (served(9, 10), fault(3, 8), None, UNKNOWN),
+    "idle for longer than its outage": ([send(2, 3), *served(9, 10)], fault(2, 8), None, UNKNOWN),
+    "finished before a fault": ([], fault(3, 8), None, UNKNOWN),
+    "partitions are not reported": (served(0, 2, topic="u", partition=None), [], None, UNKNOWN),
+    "a stall explains the excess": ([send(2, 7)], [stall(3, 6.5)], 5, UNKNOWN),
+    "a stall is too short": ([send(2, 7)], [stall(3, 5)], 5, VIOLATED),
+    "a stall at another time": ([send(2, 7)], [stall(10, 20)], 5, VIOLATED),
+    "the producer is paused": ([send(2, 7)], PAUSED_PRODUCER, 0, UNKNOWN),
+    "a wait outlasts the producer's pause": ([send(2, 9.9)], PAUSED_PRODUCER, 3, VIOLATED),
+}
+
+
+@table("sends,events,longest_s,verdict", CASES)
+def test_figure_and_limit_of_two_seconds(sends, events, longest_s, verdict):
+    verdicts = evaluate(sends, events)
+    (limit,) = verdicts["invariants"]
+    assert (verdicts["figures"]["longest_outage_s"], limit["verdict"]) == (longest_s, verdict)
+
+
+def test_each_fault_gets_the_longest_outage_that_overlaps_it():
+    faults = [
+        *fault(0.5, 1.5, name="harmless"),
+        *fault(1.9, 4, name="first"),
+        *fault(6, 8, name="second"),
+        *fault(20, 30, name="unobserved"),
+    ]
+    verdicts = evaluate([send(2, 3), send(3, 7), *served(7, 10), send(10, 11.5, "info")], faults)
+
+    rows = {row["fault"]: (row["outage_us"], row["unfinished"]) for row in verdicts["outages"]["longest"]}
+    assert rows == {
+        "harmless": (0, False),
+        "first": (4 * S, False),
+        "second": (4 * S, False),
+        "unobserved": (None, False),
+        None: (1.5 * S, True),
+    }
+    (limit,) = verdicts["invariants"]
+    assert limit["seen"].startswith("t-0 acknowledged no write for 4.000 s, during first (mine), second (mine);")
+
+
+def test_the_limit_does_not_hold_in_an_unfinished_run():
+    (limit,) = evaluate([], ended=False)["invariants"]
+    assert (limit["verdict"], limit["seen"]) == (UNKNOWN, "the run did not finish")
