@@ -244,7 +244,8 @@ class Draft:
         return {"layout": "layout.txt", "layout_configs": self.chance(0.5)}
 
     def client(self, kind: str) -> Table:
-        entry = {"kind": kind, **self.values(CATALOGUE.workloads[kind].keys)}
+        drawn = [key for key in CATALOGUE.workloads[kind].keys if key.name != "ready_s"]
+        entry = {"kind": kind, **self.values(drawn)}
         if entry.get("idempotent"):
             entry["acks"] = "all"
         partitions = self.partitions.get(entry.get("topic", ""), sum(self.partitions.values()))

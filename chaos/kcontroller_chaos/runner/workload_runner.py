@@ -17,6 +17,7 @@ from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
+from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.workloads.workload import Workload, recorded_keys
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
@@ -73,6 +74,8 @@ class WorkloadRunner:
         self._consumers: dict[str, Command] = {}
         self._expected: ExpectedMessages | None = None
         self._ready: list[asyncio.Event] = []
+        self._first_acks: list[tuple[asyncio.Event, int]] = []
+        """For each client of a producer with `ready_s`: its first acknowledgement, and the time at which the wait ends."""
         self._ids: list[str] = []
         """The workloads that this runner started. In a test, several runners share the recorder."""
         self._final: list[tuple[WorkloadSpec, Process]] = []
@@ -107,6 +110,9 @@ class WorkloadRunner:
                     work = self._run_copy(spec, spec.workload, process, copy)
                 else:
                     work = _call(spec, "run", spec.workload.run, process)
+                if isinstance(spec.workload, Produce) and spec.workload.ready_s:
+                    until_us = self._clock.now_us() + round(scaled(spec.workload.ready_s) * 1e6)
+                    self._first_acks.append((process._ready, until_us))
                 running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
             if type(spec.workload).final_read is not Workload.final_read:
                 self._final.append((spec, self._process(spec, seed, 0, final=True)))
@@ -129,9 +135,16 @@ class WorkloadRunner:
             self._record(WorkloadExited(workload=spec.id, copy=process.number))
 
     async def wait_until_ready(self) -> None:
-        """Waits for every client that has `ready`. One that does not get ready raises in its own task."""
+        """Waits for every client that has `ready`. One that does not get ready raises in its own task.
+
+        A producer that is not served within its `ready_s` is no error: the run measures that as an outage.
+        """
         for ready in self._ready:
             await ready.wait()
+        for acknowledged, until_us in self._first_acks:
+            with suppress(TimeoutError):
+                async with within(max(0, until_us - self._clock.now_us()) / 1e6):
+                    await acknowledged.wait()
 
     def ready_again_s(self, copy: Copy) -> float:
         """Returns the time for a copy to meet `ready` again, if a fault ends its process now."""

@@ -8,7 +8,7 @@ from functools import partial
 from itertools import count
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.history.operations import FAIL
+from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads._records import MAX_RATE, RecordWorkload, complete_batch, invoke_batch, up_to
 from kcontroller_chaos.workloads.process import Process
@@ -28,6 +28,9 @@ class Produce(RecordWorkload):
     idempotent: bool = parameter(False, "use an idempotent producer, which also retries when the outcome is unknown")
     batch: int = parameter(1, "greatest number of records in a request", least=1, most=1000)
     burst: int = parameter(1, "greatest number of requests that are sent without a pause", least=1, most=1000)
+    ready_s: float = parameter(
+        0, "how long the schedule waits for each client's first acknowledgement", unit="s", least=0, most=3600
+    )
 
     @property
     def _acks(self) -> int:
@@ -36,6 +39,8 @@ class Produce(RecordWorkload):
     def check(self, topics: Mapping[str, int]) -> KeyProblem | None:
         if self.idempotent and self._acks != ACKS_ALL:
             return "idempotent", "an idempotent producer needs acks=all", 'set `acks = "all"`, or remove `idempotent`'
+        if self.ready_s and self._acks == 0:
+            return "ready_s", "a producer with acks=0 gets no acknowledgement", "change `acks`, or remove `ready_s`"
         return super().check(topics)
 
     async def run(self, on: Process) -> None:
@@ -60,5 +65,7 @@ class Produce(RecordWorkload):
                         needs_key = True  # the topic is compacted; with unique keys, it keeps every record
                         sent = await send(data)
                     complete_batch(operations, sent)
+                    if sent.type == OK:
+                        on._ready.set()
                     if not on.running:
                         return

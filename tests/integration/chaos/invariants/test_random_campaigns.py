@@ -35,7 +35,7 @@ NOT_DRAWN = {
     "the nodes would have bugs": {"cluster.kafka_compat"},
     "it concerns a user's plugin": {"cluster.strict_policies", "thresholds.choices_differed"},
     "it needs Kafka's brokers": {"cluster.controllers"},
-    "random times reach the same moments": {"workload.when", "when converged"},
+    "random times reach the same moments": {"workload.when", "when converged", "produce.ready_s"},
     "sim ignores it": {"cluster.kafka_release"},
     "Kafka's controller may be elected again": {"kind failover_within"},
 }
