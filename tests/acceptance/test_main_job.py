@@ -48,6 +48,13 @@ def test_a_selector_holds_under_a_session_expiry_and_a_partition(run):
     assert {entry["reason"] for entry in result["plugin_calls"] if entry["calls"]} == {"offline", "preferred"}
 
 
+def test_the_producer_measures_an_outage_and_loses_nothing(run):
+    figures = verdicts(run)["figures"]
+    assert figures["longest_outage_s"] > 1
+    assert figures["records_acknowledged"] > 0
+    assert figures["records_lost"] == 0
+
+
 def test_spark_reports_that_run(project, run):
     assert "1 of 1 run held" in kcontroller(project, "report runs -o report")
     summary = json.loads((project / "report/summary.json").read_text())

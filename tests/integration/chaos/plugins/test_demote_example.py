@@ -14,7 +14,9 @@ pytestmark = pytest.mark.simulated
 
 EXAMPLE = Path(__file__).parents[4] / "docs/examples/demote"
 CODE = (EXAMPLE / "demote.py").read_text()
-CAMPAIGN = (EXAMPLE / "demote.toml").read_text()
+SECTIONS = (EXAMPLE / "demote.toml").read_text().split("\n\n")
+CAMPAIGN = "\n\n".join(section for section in SECTIONS if 'kind = "produce"' not in section)
+"""Without the producer, which takes most of a simulated run's time."""
 OPTION = ", brokers = [0]"
 IGNORING = CODE.replace("return broker in self.demoted", "return False")
 LEADER_LEAVES = """
