@@ -1,4 +1,4 @@
-"""Applies a variant's settings to a spec. None of them is an input of the schedule, so a seed keeps its schedule."""
+"""Applies a variant's settings to a spec. A seed keeps its schedule."""
 
 from __future__ import annotations
 
@@ -12,25 +12,54 @@ from typing import Any
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.expansion import layout_table
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.keys import VARY
+from kcontroller_chaos.campaign.keys import CLUSTER, VARY
 from kcontroller_chaos.campaign.layout import read_layout
 from kcontroller_chaos.campaign.layout_configs import select_configs
 from kcontroller_chaos.campaign.plans import is_plan_entry, read_plan
+from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.campaign.toml_format import document_lines
-from kcontroller_chaos.search.spec import RunSpec
+from kcontroller_chaos.search.spec import RunSpec, StoredSchedule
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.kafka.sources import selected_source
+from pytest_kcontroller.model.kafka_config import InvalidSetting
 
 RELEASE_KEY = "kafka_release"
+TIMEOUT_KEY = "session_timeout_ms"
 KEYS_HINT = (
-    "use selectors.REASON, assignment, config.NAME, plan, layout or kafka_release, as in selectors.all=least-loaded"
+    "use selectors.REASON, assignment, config.NAME, session_timeout_ms, plan, layout or kafka_release, "
+    "as in selectors.all=least-loaded"
 )
-SYSTEM_KEYS_HINT = "use env.NAME or system.KEY, as in env.SYNCHRONOUS=on"
+SYSTEM_KEYS_HINT = "use session_timeout_ms, env.NAME or system.KEY, as in env.SYNCHRONOUS=on"
+_VARIED_CLUSTER_KEYS = ("selectors", "assignment", "config", "layout", RELEASE_KEY, TIMEOUT_KEY)
+_TIMEOUT_PLACEHOLDER = "{session_timeout_ms}"
 
 
 def variant_spec(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any], where: str) -> RunSpec:
     """Returns the spec with the settings applied. Raises UsageError, located at `where`, if one is invalid."""
+    spec = _without_timeout(spec, campaign, settings, where)
+    if TIMEOUT_KEY in settings:
+        return _with_timeout(spec, settings[TIMEOUT_KEY], where)
+    return spec
+
+
+def planning_campaign(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any]) -> Campaign:
+    """Returns the campaign of a valid variant with the file's session timeout, on which generated faults depend."""
+    planning = _without_timeout(spec, campaign, settings, where="")
+    with environment(spec.env):
+        return planning.load_campaign()
+
+
+def with_schedule_of(campaign: Campaign, spec: RunSpec) -> RunSpec:
+    """Returns the spec with the schedule that `campaign` generates from the spec's seed."""
+    schedule = build_schedule(campaign, spec.seed)
+    actions = tuple(action.entry for action in schedule.actions)
+    stored = StoredSchedule(spec.seed, actions, schedule.no_fault_reason, schedule.concurrent_topics)
+    return replace(spec, schedule=stored, recorded=True)  # otherwise it would also run with the former placement
+
+
+def _without_timeout(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any], where: str) -> RunSpec:
+    settings = {key: value for key, value in settings.items() if key != TIMEOUT_KEY}
     if settings and campaign.program is not None:
         return _system_variant(spec, campaign, settings, where)
     config: dict[str, Any] = {}
@@ -47,7 +76,7 @@ def variant_spec(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any],
                 raise UsageError(f"{key} = {value!r} is not a file name", where=where, hint=f"write {key}=./FILE")
             files[key] = str(value)
         elif key != "assignment" and not (group == "selectors" and name):
-            raise UsageError(f"unknown key {key!r}", where=where, hint=KEYS_HINT)
+            raise UsageError(f"unknown key {key!r}", where=where, hint=_cluster_hint(key) or KEYS_HINT)
         elif not value or not isinstance(value, str | Mapping):
             hint = 'give its name, or a JSON object with "name" and its options'
             raise UsageError(f"{key} = {value!r} does not name a plugin", where=where, hint=hint)
@@ -58,11 +87,46 @@ def variant_spec(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any],
     selectors = campaign.catalogue.plugins.override_selectors(spec.selectors, selectors, where=f"{where}: selectors")
     spec = replace(spec, selectors=selectors)
     if (invalid := backends.backend(spec.backend).find_invalid_config(config, spec.kafka_release)) is not None:
-        raise UsageError(invalid.what, where=where, hint=invalid.hint)
+        raise UsageError(invalid.what, where=where, hint=_config_hint(invalid))
     if config or files:
         spec = _rewritten(spec, campaign, config, files, where)
     spec.check(where)
     return spec
+
+
+def _cluster_hint(key: str) -> str:
+    """Returns how to set a key of [cluster] in a comparison, or an empty string for any other key."""
+    name = key.removeprefix("cluster.")
+    if name == TIMEOUT_KEY:
+        return f"use the key {TIMEOUT_KEY}, as in {TIMEOUT_KEY}=6000"
+    if name in CLUSTER.names and name not in _VARIED_CLUSTER_KEYS:
+        return f"a variant cannot change `{name}`: set it in the campaign's [cluster], for both variants"
+    return ""
+
+
+def _config_hint(invalid: InvalidSetting) -> str:
+    """Replaces a hint that refers to a key of [cluster], because it is meant for a campaign file."""
+    for name in CLUSTER.names:
+        if name == invalid.name or f"`{name}` of the cluster" in invalid.hint:
+            return _cluster_hint(name) or KEYS_HINT
+    return invalid.hint
+
+
+def _with_timeout(spec: RunSpec, value: object, where: str) -> RunSpec:
+    if type(value) is not int:
+        hint = f"give milliseconds, as in {TIMEOUT_KEY}=6000"
+        raise UsageError(f"{TIMEOUT_KEY} = {value!r} is not an integer", where=where, hint=hint)
+    with environment(spec.env):
+        campaign = spec.load_campaign()
+    document = tomllib.loads(campaign.text)
+    if campaign.program is not None and _TIMEOUT_PLACEHOLDER not in _text(document):
+        hint = f"pass {_TIMEOUT_PLACEHOLDER} to it in [system], or vary its own setting with env.NAME"
+        raise UsageError("the service requests its own session timeout", where=where, hint=hint)
+    document.setdefault("cluster", {})[TIMEOUT_KEY] = value
+    for options in document.get(VARY, {}).values():  # the variant's value applies to every seed
+        for option in options.values():
+            option.get("cluster", {}).pop(TIMEOUT_KEY, None)
+    return _checked(replace(spec, campaign=_heading(campaign) + _text(document)), where)
 
 
 def _with_release(spec: RunSpec, value: object, where: str) -> RunSpec:
@@ -116,6 +180,10 @@ def _system_variant(spec: RunSpec, campaign: Campaign, settings: Mapping[str, An
         spec = replace(spec, campaign=_heading(campaign) + _text(document))
     except TypeError as error:
         raise UsageError(str(error), where=where, hint="give a value that [system] accepts") from None
+    return _checked(spec, where)
+
+
+def _checked(spec: RunSpec, where: str) -> RunSpec:
     try:
         spec.check()
     except UsageError as error:  # its location is a line of a text that the user never sees

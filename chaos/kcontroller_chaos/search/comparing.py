@@ -26,7 +26,7 @@ from kcontroller_chaos.figures import Figure
 from kcontroller_chaos.runner.run import setting_notes
 from kcontroller_chaos.runner.unused import NONE_CHOSEN, dropped_options
 from kcontroller_chaos.search import describe
-from kcontroller_chaos.search.compared_variants import variant_spec
+from kcontroller_chaos.search.compared_variants import TIMEOUT_KEY, planning_campaign, variant_spec, with_schedule_of
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, implied_reasons_of
 from kcontroller_chaos.search.variables import environment
@@ -36,6 +36,11 @@ from pytest_kcontroller.plugin.options import split_choice
 DEFAULT_SEEDS = range(1, 51)
 _RECOVERY = "recovery_ms"
 _FAILOVER = "failover_ms"
+_OUTAGE = "longest_outage_s"
+_NO_PRODUCER = (
+    "Outages were not measured: add a `produce` workload. The time without a leader omits paused and unreachable "
+    "brokers, and an election counts from when ZooKeeper shows the failure."
+)
 
 
 @dataclass(slots=True)
@@ -45,6 +50,8 @@ class _Variant:
     name: str
     settings: dict[str, Any]
     spec: RunSpec
+    planning: Campaign | None = None
+    """Generates the schedules in place of the spec's campaign, if the comparison varies the session timeout."""
     targets: dict[int, frozenset[tuple[str, int | None]]] = field(default_factory=dict)
     """For each finished seed: the faults and the nodes that they affected."""
     figures: dict[int, Mapping[str, float | None]] = field(default_factory=dict)
@@ -58,6 +65,10 @@ class _Variant:
     known_failures: int = 0
     unfinished: dict[str, set[int]] = field(default_factory=lambda: {_RECOVERY: set(), _FAILOVER: set()})
     """The seeds of the held runs in which a recovery or a failover did not finish."""
+
+    def spec_for(self, seed: int) -> RunSpec:
+        spec = replace(self.spec, seed=seed)
+        return spec if self.planning is None else with_schedule_of(self.planning, spec)
 
     def add(self, run: RunSummary) -> None:
         details: Mapping[str, Any] = run.details or {}
@@ -105,7 +116,7 @@ def compare(
     """Runs the spec with the settings `a` and with the settings `b`, once for each seed, and compares their figures.
 
     The keys are `selectors.REASON`, `assignment`, `config.NAME`, `plan`, `layout` and `kafka_release`, or with `[system]`,
-    `env.NAME` and `system.KEY`.
+    `env.NAME` and `system.KEY`. Both kinds of campaign also take `session_timeout_ms`.
     The runs use the spec's backend, and simulated runs get a directory only with `keep`. `on_run` is called for each
     finished run. A violation is a result, not an exception. Raises UsageError before anything runs if a setting is
     invalid or the extra `compare` is missing.
@@ -129,6 +140,9 @@ def compare(
         _Variant(name, dict(settings), variant_spec(spec, campaign, settings, f"variant {name}"))
         for name, settings in (("A", a), ("B", b))
     )
+    if spec.schedule is None and (TIMEOUT_KEY in a or TIMEOUT_KEY in b):
+        first.planning = planning_campaign(spec, campaign, a)
+        second.planning = planning_campaign(spec, campaign, b)
     excluded = []
     with or_default(executor) as chosen, closing(chosen.run(_specs(first, second, seeds))) as runs:
         for run in runs:
@@ -140,8 +154,7 @@ def compare(
     if missing := 2 * len(seeds) - len(first.targets) - len(second.targets):
         raise KControllerError(f"the executor returned no result for {missing} of {2 * len(seeds)} runs")
     held = [seed for seed in seeds if seed in first.figures and seed in second.figures]
-    builtin = {figure.name: figure for figure in FIGURES if figure.name not in UNCOMPARED}
-    figures = list((builtin | first.plugin_figures | second.plugin_figures).values())
+    figures = list((_builtin_figures(campaign) | first.plugin_figures | second.plugin_figures).values())
     results = compare_figures([(figure, _pairs(figure, first, second, held)) for figure in figures])
     endings = (
         {seed: Ending(done.work["balance_us"], variant.brokers[seed]) for seed, done in variant.done.items()}
@@ -167,11 +180,20 @@ def compare(
         notes=(
             *_file_notes(campaign, first, second),
             *_setting_notes(spec, first, second),
+            *_outage_notes(campaign, first, second, held),
             *_notes(first, second, held, figures),
             *_notes(second, first, held, figures),
         ),
         shortfalls=unequal,
     )
+
+
+def _builtin_figures(campaign: Campaign) -> dict[str, Figure]:
+    """Each figure widens the intervals of the others, so the longest outage is compared only if it has a limit."""
+    left_out = set(UNCOMPARED)
+    if any(option.thresholds.max_longest_outage_s is not None for option in (campaign, *campaign.alternatives)):
+        left_out.discard(_OUTAGE)
+    return {figure.name: figure for figure in FIGURES if figure.name not in left_out}
 
 
 def _specs(a: _Variant, b: _Variant, seeds: Sequence[int]) -> Iterator[RunSpec]:
@@ -180,15 +202,13 @@ def _specs(a: _Variant, b: _Variant, seeds: Sequence[int]) -> Iterator[RunSpec]:
     Real runs take turns (A B B A), so that a change in the machine's load affects both variants alike.
     """
     if a.spec.simulated:
-        return (replace(variant.spec, seed=seed) for variant in (a, b) for seed in seeds)
-    return (
-        replace(variant.spec, seed=seed) for n, seed in enumerate(seeds) for variant in ((b, a) if n % 2 else (a, b))
-    )
+        return (variant.spec_for(seed) for variant in (a, b) for seed in seeds)
+    return (variant.spec_for(seed) for n, seed in enumerate(seeds) for variant in ((b, a) if n % 2 else (a, b)))
 
 
 def _variant_of(run: RunSummary, a: _Variant, b: _Variant) -> _Variant:
     """Results arrive in any order. If both variants have the same spec, the first result of a seed counts as A's."""
-    is_a = run.spec.to_json() == replace(a.spec, seed=run.spec.seed).to_json()
+    is_a = run.spec.to_json() == a.spec_for(run.spec.seed).to_json()
     return a if is_a and run.spec.seed not in a.targets else b
 
 
@@ -234,6 +254,14 @@ def _file_notes(campaign: Campaign, a: _Variant, b: _Variant) -> list[str]:
     # A variant may have rewritten the campaign's text, so its line numbers are not those of the user's file.
     originals = {_without_location(note): note for note in campaign.ineffective}
     return list(dict.fromkeys(originals.get(_without_location(note), note) for note in notes))
+
+
+def _outage_notes(campaign: Campaign, a: _Variant, b: _Variant, seeds: list[int]) -> list[str]:
+    if campaign.program is not None or not seeds:
+        return []
+    runs = (*a.figures.values(), *b.figures.values())
+    measured = any(figures.get("client_unavailable_s") is not None for figures in runs)
+    return [] if measured else [_NO_PRODUCER]
 
 
 def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:

@@ -30,7 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     add("file", type=Path, metavar="FILE", help="a campaign file (TOML) or builtin:NAME")
     for name in "ab":
-        keys = "selectors.REASON, assignment, config.NAME, plan, layout or kafka_release"
+        keys = "session_timeout_ms, selectors.REASON, assignment, config.NAME, plan, layout or kafka_release"
         keys += ", or with [system], env.NAME or system.KEY"
         text = f"a setting of variant {name.upper()}: {keys}; may be repeated"
         add(f"--{name}", action="append", default=[], metavar="KEY=VALUE", help=text)
