@@ -63,6 +63,11 @@ def fault_name(name: str) -> str:
     return f"network {name}" if re.match("partition([: ]|$)", name) else name
 
 
+def with_setup(title: str, label: str) -> str:
+    """Returns `Records with sim`, or only the title if the setup needs no label."""
+    return f"{title} with {shorten(label, 100)}" if label else title
+
+
 def with_selector_once(setup: str) -> str:
     """If every election reason has a selector, names the one that most of them share as `all=NAME`."""
 

@@ -57,6 +57,11 @@ _INVARIANT = {
     "began_us": _NUMBER,
     "known": _TEXT,
 }
+_OUTAGE = {
+    **_strings("fault", "kind", "mode", "partition"),
+    **_numbers("outage_us", "from_us"),
+    "unfinished": BooleanType(),
+}
 _FIGURE = {**_strings("label", "unit"), "lower_is_better": BooleanType()}
 _PLUGIN_CALLS = {
     **_strings("name", "reason"),
@@ -110,6 +115,9 @@ VERDICTS_JSON: Final = _struct(
     respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
     plugin_figures=ArrayType(_struct(name=_TEXT, **_FIGURE)),
     plugin_calls=ArrayType(_struct(**_PLUGIN_CALLS)),
+    outages=_struct(
+        longest=ArrayType(_struct(**_OUTAGE)), resolution_us=_NUMBER, topics_without_producer=ArrayType(_TEXT)
+    ),
 )
 
 #: One line of a shard summary (docs/4-internals/formats.md).

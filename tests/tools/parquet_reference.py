@@ -38,7 +38,7 @@ _TABLES = {
         "start_us effect_us controller_us published_us answered_us recovery_us": (
             "Steps and duration of the [recovery](docs/4-internals/figures.md#recovery-time)"
         ),
-        "recovered": "`yes`, `no` or `nothing to recover`",
+        "recovered": "`yes`, `no` or `nothing to recover` (no election)",
     },
     "elections": {
         "epoch node session zxid": "The new controller and its transaction",

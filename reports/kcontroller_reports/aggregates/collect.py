@@ -20,6 +20,7 @@ from kcontroller_reports.aggregates.history import build_history
 from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
+from kcontroller_reports.aggregates.outages import summarize_outages
 from kcontroller_reports.aggregates.plugin_calls import sum_plugin_calls
 from kcontroller_reports.aggregates.records import sum_records
 from kcontroller_reports.aggregates.run import Run
@@ -55,6 +56,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     invariants = threads.submit(_invariants, runs)
     figures = threads.submit(_figures, runs)
     limits = threads.submit(limit_results, runs)
+    outages = threads.submit(summarize_outages, runs)
     coverage = threads.submit(coverage_matrix, runs)
     summary = count_runs(rows)
     if not summary.total:
@@ -82,6 +84,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         invariants=invariants.result(),
         figures=figures.result(),
         limits=limits.result(),
+        outages=outages.result(),
         history=history.result(),
         coverage=coverage.result(),
         records=records.result() if records else (),

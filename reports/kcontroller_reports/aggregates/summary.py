@@ -14,6 +14,7 @@ from kcontroller_reports.aggregates.coverage import Coverage
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.limits import LimitResult
+from kcontroller_reports.aggregates.outages import Outages
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.run import Run
@@ -133,7 +134,7 @@ class FaultFailure:
 
 @dataclass(frozen=True, slots=True)
 class Recovery:
-    """The recoveries from one kind of fault. Of `n`, `not_ended` had no end. `idle` more faults had nothing to recover."""
+    """The recoveries from one kind of fault. Of `n`, `not_ended` had no end. `idle` more faults caused no election."""
 
     setup: str
     fault: str
@@ -231,6 +232,7 @@ class Summary:
     figures: tuple[FigureRange, ...] = ()
     branches: tuple[str, ...] = ()
     limits: tuple[LimitResult, ...] = ()
+    outages: Outages = field(default_factory=Outages)
 
     def count(self, outcome: str) -> int:
         return sum(setup.count(outcome) for setup in self.setups)

@@ -1,4 +1,4 @@
-"""Trends of recovery time and unavailability by revision, and the rule that flags a change (docs/4-internals/trends.md)."""
+"""Trends of elections and leaderless time by revision, and the rule that flags a change (docs/4-internals/trends.md)."""
 
 from __future__ import annotations
 

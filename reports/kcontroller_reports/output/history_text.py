@@ -22,7 +22,7 @@ from kcontroller_reports.aggregates.trends import ALPHA, BASELINE, FACTOR, FIGUR
 from kcontroller_reports.formatting import milliseconds, shorten, with_plain_options
 from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
-TITLES: Final = {"recovery_s": "recovery time", "leaderless_partition_s": "unavailability"}
+TITLES: Final = {"recovery_s": "longest election", "leaderless_partition_s": "time without a leader"}
 RULE: Final = (
     f"A commit is flagged if its median differs by a factor of more than {FACTOR} from each of the last {BASELINE}"
     f" medians since the previous flag, and its seeds differ from the previous commit's with p < {ALPHA} (sign test for"
@@ -195,7 +195,7 @@ def _gap(missing: Missing) -> str:
 
 
 def figure_text(figure: str, value: float) -> str:
-    """Formats a value of a trend. Unavailability is summed over partitions, so it stays in seconds."""
+    """Formats a value of a trend. The time without a leader is summed over partitions, so it stays in seconds."""
     if figure == "recovery_s":
         return milliseconds(value * 1e6)
     return f"{value:,.2f} s" if value < 100 else f"{value:,.0f} s"

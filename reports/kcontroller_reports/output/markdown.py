@@ -16,6 +16,7 @@ from urllib.parse import quote
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import MAX_COMMAND, capitalize_first
 from kcontroller_reports.output.history_text import night_text
+from kcontroller_reports.output.impact import Impact
 from kcontroller_reports.output.overview import FailureLines, Overview
 from kcontroller_reports.output.sections import Section
 from kcontroller_reports.output.status import OUTCOME_WORDS, night_outcome
@@ -132,10 +133,18 @@ def _runs(summary: Summary, overview: Overview) -> str:
         f"{escape(nights[0].day)} {squares} {escape(night_text(nights[-1]))}" if nights else "",
         "\n".join([*news, *(f"- {escape(line)}" for line in status.changes)]),
         " · ".join(escape(part) for part in overview.header),
-        *map(escape, overview.injected),
+        _impact(overview.impact).rstrip(),
         *(f"Tested: {escape(words)}." for _, words in overview.coverage if len(overview.coverage) == 1),
         escape(status.store),
     )
+
+
+def _impact(impact: Impact) -> str:
+    text = _paragraphs(*map(escape, impact.outages), *(escape(line.text) for line in impact.losses))
+    text += table_md(impact.worst)
+    if impact.others.rows:
+        text += _fold(impact.others.title, "", table_md(impact.others))
+    return text + _paragraphs(" ".join(map(escape, impact.definitions)), *map(escape, impact.gaps))
 
 
 def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[str]:

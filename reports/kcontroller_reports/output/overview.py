@@ -1,4 +1,4 @@
-"""The overview that opens a report in the terminal and on the page: header, verdicts, failures and recovery times.
+"""The overview that opens a report in the terminal and on the page: header, verdicts, failures and outages.
 
 Every count comes with its total, every failure with a cause and a replay command, and empty lines are left out.
 """
@@ -14,11 +14,12 @@ from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
-from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Setup, Summary
+from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options
 from kcontroller_reports.output.causes import by_cause, message_of, other_bugs, title_of
 from kcontroller_reports.output.commands import Reproduction, repeat
 from kcontroller_reports.output.history_text import occurrence_text, origin_links
+from kcontroller_reports.output.impact import Impact, build_impact
 from kcontroller_reports.output.plugin_lines import plugin_lines
 from kcontroller_reports.output.screen import Block, fit, table, wrap
 from kcontroller_reports.output.setup_labels import shared_settings
@@ -33,10 +34,10 @@ from kcontroller_reports.output.status import (
     setup_key,
     verdicts,
 )
-from kcontroller_reports.output.summary_tables import NO_END_NOTE, RECOVERY_ENDS, Tables
+from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table
 from pytest_kcontroller.model.text import json_or_none
-from pytest_kcontroller.model.wording import abridge, inflect, pluralize
+from pytest_kcontroller.model.wording import inflect, pluralize
 
 #: With the five lines that list the report's files, the summary fills a screen of 30 lines.
 SCREEN_LINES = 25
@@ -91,7 +92,7 @@ class Overview:
     verdicts: Verdicts
     status: Status
     limits: Table  # the worst ones of the current setups
-    injected: tuple[str, ...]  # the faults and their recovery times, for the first current setups
+    impact: Impact
     plugin_lines: Table  # of the current setups
     plugin_calls: Table  # of the current setups
     plugin_situations: Table  # of the current setups
@@ -117,7 +118,7 @@ def build_overview(summary: Summary) -> Overview:
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found),
         limits=_of_current_setups(summary, tables.limits()),
-        injected=tuple(filter(None, (_injected(summary, setup) for setup in current))),
+        impact=build_impact(summary),
         plugin_lines=plugin_lines(merged).cut(SHOWN_LIMITS),
         plugin_calls=plugins.plugin_calls(),
         plugin_situations=plugins.plugin_situations(),
@@ -132,19 +133,6 @@ def build_overview(summary: Summary) -> Overview:
         ),
         remarks=summary.remarks,
     )
-
-
-def _injected(summary: Summary, setup: Setup) -> str:
-    """Lists the kinds of faults that were applied, the one with the longest recovery first."""
-    longest = {row.fault: row.max_us for row in summary.recovery if row.setup == setup.name}
-    applied = [kind for kind in summary.fault_kinds if kind.setup == setup.name and kind.applied]
-    texts = []
-    for kind in sorted(applied, key=lambda kind: -(longest.get(kind.fault) or 0)):
-        time = seconds(longest.get(kind.fault))
-        recovery = f", longest recovery: {time}" if time else ""
-        texts.append(f"{fault_name(kind.fault)} ({pluralize(kind.applied, 'fault')}{recovery})")
-    where = f" with {with_plain_options(setup.label)}" if setup.label else ""
-    return f"Injected{where}: {abridge(texts, limit=_MAX_FAULTS)}." if texts else ""
 
 
 def _of_current_setups(summary: Summary, whole: Table) -> Table:
@@ -172,6 +160,8 @@ def _without_defaults(summary: Summary) -> Summary:
 def overview_text(overview: Overview, *, width: int = 118) -> str:
     """Formats the overview for one terminal screen, without a final newline. Control characters are escaped."""
     omitted = ["setups"] if len(overview.setups.rows) > SHOWN_SETUPS else []
+    if overview.impact.others.rows:
+        omitted.append("faults")
     totals = {"failures": overview.failure_count}
     for topic, content in (("limits", overview.limits), ("plugin calls", overview.plugin_lines)):
         warnings = sum(bool(content.warns(row)) for row in content.rows)
@@ -204,6 +194,7 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
     ):
         yield Block(3, "changes", wrap(line, width))
     yield from _table_blocks("limits", overview.limits)
+    yield from _impact_blocks(overview.impact, width)
     for plugin in overview.plugin_lines.rows:
         lines = wrap(plugin.text, width)
         yield Block(3, "warnings on plugin calls", lines) if plugin.style else Block(6, "plugin calls", lines)
@@ -212,12 +203,17 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
     for number, (setup, coverage) in enumerate(overview.coverage):
         text = f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}"
         yield Block(9 if number else 7, "coverage", wrap(text, width))
-    for number, (setup, recovery) in enumerate(overview.recovery):
-        title = f"Recovery{f' with {setup}' if setup else ''}"
-        head = wrap(title if number else f"{title} ({RECOVERY_ENDS})", width)
-        yield Block(8, "recovery", [*head, *table(recovery, without="setup")])
-    if any(row.not_ended for _, recovery in overview.recovery for row in recovery.rows):
-        yield Block(9, "recovery", wrap(NO_END_NOTE, width, indent=0))
+
+
+def _impact_blocks(impact: Impact, width: int) -> Iterator[Block]:
+    for line in impact.outages:
+        yield Block(4, "outages", wrap(line, width))
+    for loss in impact.losses:
+        yield Block(4, "records", wrap(loss.text, width))
+    yield Block(5, "faults", table(impact.worst))
+    yield Block(8, "definitions", wrap(" ".join(impact.definitions), width, indent=0, most=6), continues=True)
+    for line in impact.gaps:
+        yield Block(4, "outages", wrap(line, width))
 
 
 def _table_blocks(topic: str, content: Table) -> Iterator[Block]:

@@ -466,7 +466,7 @@ def recovery_svg(times: Mapping[str, Sequence[float]], counts: Mapping[str, int]
         axes.set_axisbelow(True)
         axes.spines["left"].set_visible(False)
         return svg(
-            axes, label="recovery time by fault kind, logarithmic: " + ", ".join(shorten(name, 40) for name, _ in rows)
+            axes, label="election time by fault kind, logarithmic: " + ", ".join(shorten(name, 40) for name, _ in rows)
         )
 
 

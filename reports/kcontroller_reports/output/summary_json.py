@@ -10,6 +10,7 @@ from typing import IO, Any, Literal, NotRequired, TypedDict
 
 from kcontroller_chaos.checking import plain_name
 from kcontroller_reports.aggregates.failures import Consequence, Failure
+from kcontroller_reports.aggregates.outages import FaultOutage
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import OUTCOMES, Summary
 from kcontroller_reports.output.commands import replay_command
@@ -18,7 +19,7 @@ from kcontroller_reports.output.table import Column, Table, stored
 
 SCHEMA_VERSION = 1
 #: These tables are left out if they have no row.
-OPTIONAL = ("limits", "records", "failovers", "writes", "respawns", "plugin_calls")
+OPTIONAL = ("limits", "records", "failovers", "writes", "respawns", "plugin_calls", "outages")
 _ENCODER = json.JSONEncoder(indent=1, ensure_ascii=True, allow_nan=False, default=asdict)
 
 
@@ -106,7 +107,24 @@ def tables(summary: Summary) -> list[Table]:
     """Returns the tables of the file. The last one, `results`, is streamed."""
     of = Tables(summary)
     lists = of.setups(), _failures(summary), of.invariants(), of.recovery(), of.faults(), of.figures(), of.records()
-    return [table for table in (*lists, of.limits(), of.plugin_calls(), *of.service(), of.runs()) if table.key]
+    optional = _outages(summary), of.limits(), of.plugin_calls(), *of.service()
+    return [table for table in (*lists, *optional, of.runs()) if table.key]
+
+
+def _outages(summary: Summary) -> Table:
+    columns = [
+        *stored("setup"),
+        Column(key="fault", description="null for the outages outside all faults"),
+        Column(key="applied", description="the number of faults; one on several nodes counts once"),
+        Column(key="measured", description="the number of these faults during which outages were measured"),
+        Column(key="longest_us", description="0 if there was no outage; null if not measured"),
+        Column(key="unfinished", description="whether the longest outage lasted until its run's end"),
+        *stored("partition"),
+    ]
+    measured = {entry.setup for entry in summary.outages.coverage if entry.measured}
+    rows = [row for row in summary.outages.by_fault if row.setup in measured]
+    note = "The longest outage during each kind of fault, for the setups that measured outages."
+    return Table("Outages", columns, rows, note, key="outages", row_type=FaultOutage)
 
 
 def _failures(summary: Summary) -> Table:

@@ -25,7 +25,6 @@ from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero
 from pytest_kcontroller.model.plugin_wording import never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
 
-RECOVERY_ENDS = "ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr"
 NO_END_NOTE = (
     '"No end seen" means that the new controller never finished its failover or a new leader never responded, usually '
     "because another fault interrupted it, or that the run did not converge. It does not affect the verdict."
@@ -37,7 +36,9 @@ Link = Callable[[str, str], str | None]
 _TIMES = ("p50_us", "p95_us", "p99_us", "max_us")
 _CAMPAIGN = Column("campaign", "campaign", style="first name")
 _PLUGIN = shown("plugin", attrgetter("label"), "first name")
-_UNAVAILABLE = number("unavailable, max", "unavailable_max_us", seconds, description="the largest value of a run")
+_UNAVAILABLE = number(
+    "total outage, worst run", "unavailable_max_us", seconds, description="the largest value of a run"
+)
 _UNCOUNTED = "the number of runs without a final read, whose losses are unknown"
 _TIME_UNITS = {limit.name: f" {limit.unit}" for limit in LIMITS if limit.unit in ("ms", "s")}
 #: The mark and the CSS class of each result of a limit.
@@ -181,14 +182,16 @@ class Tables:
             number("n", "n", description="the number of recoveries, including those with no end seen"),
             *_percentiles(),
             number("no end seen", "not_ended", nonzero),
-            number("nothing to recover", "nothing_to_recover", nonzero, "soft", value=attrgetter("idle"), type=int),
+            number("no election", "nothing_to_recover", nonzero, "soft", value=attrgetter("idle"), type=int),
         ]
         note = (
-            f"A recovery begins with the fault's effect, so it excludes the session timeout. It {RECOVERY_ENDS}. "
+            "An election is timed from the fault's effect, such as a session's expiry, so it excludes the session timeout. "
+            "It ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr. "
+            "A fault can stop writes without any election. "
             f"p50 needs {NEEDED_FOR_P50} values, p95 {NEEDED_FOR_P95}, p99 {NEEDED_FOR_P99}."
         ) + (f" {NO_END_NOTE}" if any(row.not_ended for row in rows) else "")
-        headline = _durations(rows, "recovery", "recoveries")
-        return self._table("Recovery", model.Recovery, rows, columns, note=note, headline=headline)
+        headline = _durations(rows, "election", "elections")
+        return self._table("Elections", model.Recovery, rows, columns, key="recovery", note=note, headline=headline)
 
     def faults(self) -> Table:
         def step(name: str) -> list[Column]:
@@ -296,7 +299,7 @@ class Tables:
 
         rows = self._summary.records
         columns = [*_losses(), _UNAVAILABLE, Column("lost by cause", "lost_by_cause", causes, "wide")]
-        note = "A lost record was acknowledged but is absent after healing."
+        note = "A lost record was acknowledged but is absent after healing. The total outage sums one run's outages."
         return self._table("Records", Records, rows, columns, note=note, headline=_lost(rows))
 
     def service(self) -> list[Table]:
@@ -321,8 +324,8 @@ class Tables:
             self._table(
                 "Writes", Writes, service.writes,
                 [_CAMPAIGN, *_losses(), _UNAVAILABLE, *stored(*anomalies)], headline=_lost(service.writes),
-                note="A lost write was acknowledged but is absent from the final read. Unavailable is the time in one "
-                "run in which no node acknowledged a write.",
+                note="A lost write was acknowledged but is absent from the final read. The total outage is the time in "
+                "one run in which no node acknowledged a write.",
             ),
             self._table(
                 "Reads", Writes, read, [_CAMPAIGN, *reads], key="",

@@ -212,10 +212,11 @@ def test_overview_has_verdicts_causes_and_replay_commands(
         "     first seen at commit 4f2a91c0ff (2026-01-02); no earlier commit was checked for it",
         "     in 1 of 4 runs with process; to repeat it at commit 4f2a91c0ff",
         f"     -> kcontroller campaign run campaigns/smoke.toml --seeds 4 {choices}",
+        "Outages were not measured. To measure them, add a produce workload that waits for acknowledgements.",
         "  setup                        runs  violated  environment  unfinished  held",
         "  process                         4                      1           1     2",
         "  process · mutant KAFKA-6082     1         1",
-        "More in report.html: recovery, details",
+        "More in report.html: faults, details",
     ]
     assert result.remarks == (
         "runs/smoke/seed-5: verdicts.json is missing: the run was killed, or is still running; its verdict is unknown",

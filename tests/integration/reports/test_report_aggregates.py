@@ -14,6 +14,7 @@ import pytest
 
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_reports.aggregates.coverage import KindCoverage
+from kcontroller_reports.aggregates.outages import summarize_outages
 from kcontroller_reports.inputs.read import find_sources, read_rows
 from kcontroller_reports.report import write_report
 from kcontroller_reports.spark.filesystem import Location
@@ -142,6 +143,48 @@ def test_percentiles_are_nearest_ranks_and_need_enough_values(summary, count, pe
     assert (row.p50_us, row.p95_us, row.p99_us) == percentiles
     assert row.max_us == count
     assert row.times == tuple(range(1, count + 1, 2 if count == 601 else 1))
+
+
+def outages(*longest, resolution_us=10, idle=()):
+    """Each entry is a fault's id, its outage, the partition and whether it was unfinished."""
+    entries = [dict(zip(("fault", "outage_us", "partition", "unfinished"), entry, strict=True)) for entry in longest]
+    return {"longest": entries, "resolution_us": resolution_us, "topics_without_producer": idle}
+
+
+def test_outages_are_aggregated_by_fault_with_what_was_measured(spark, tmp_path):
+    injected = faults(
+        fault("kill", id="k"),
+        fault("pause", id="p", node="1"),
+        fault("pause", id="p", node="2"),
+        fault("stall", None, status="skipped"),
+    )
+    first = outages(("k", 30, "a-0", True), ("p", None, None, False), (None, 7, "a-1", True), idle=["y", "x"])
+    second = outages(("p", 0, None, False), ("k", 50, "a-2", False), resolution_us=20, idle=["x"])
+    runs = [
+        run("new", 1, outages=first, records={"client_unavailable_s": 9}, **injected),
+        run("new", 2, outages=second, **injected),
+        run("old", 3, records={"client_unavailable_s": 2.5}, **injected),
+        run("no-producer", 4),
+        run("release", 7, info={"versions": {"kafka": "3.9.1"}}),
+        run("no-producer", 5, info=SIM, **faults(fault("partition:all"))),
+        run("service", 6, info={"system": {"command": ["mine"]}}, figures={"client_unavailable_s": 1}),
+    ]
+    write_runs(tmp_path / "a.runs.jsonl.gz", runs)
+
+    found = summarize_outages(read_rows(spark, find_sources(spark, [tmp_path])))
+
+    assert rows(found.by_fault) == [
+        ("process", None, 0, 0, 7, True, "a-1"),
+        ("process", "kill", 3, 2, 50, False, "a-2"),
+        ("process", "pause", 3, 1, 0, False, None),
+        ("sim", "partition:all", 1, 0, None, False, None),
+    ]
+    assert rows(found.coverage) == [
+        ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False),
+        ("process · Kafka 3.9.1", 1, False, 0, None, 0, None, 0, (), True),
+        ("process · program mine", 1, True, 0, None, 1, 1_000_000, 0, (), False),
+        ("sim", 1, False, 0, None, 0, None, 0, (), False),
+    ]
 
 
 def test_fault_on_two_nodes_has_one_recovery(summary):

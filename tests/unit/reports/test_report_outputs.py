@@ -13,6 +13,7 @@ from xml.etree import ElementTree
 import pytest
 
 from kcontroller_reports.aggregates.failures import Consequence
+from kcontroller_reports.aggregates.outages import FaultOutage, Outages
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Service, Writes
 from kcontroller_reports.aggregates.summary import (
@@ -301,10 +302,12 @@ def test_formatting() -> None:
 
 def test_explains_no_end_seen_only_if_it_occurs() -> None:
     for not_ended in (0, 1):
-        result = summary(recovery=(Recovery("process", "kill", 1, not_ended, 0, None, None, None, 1e3, (1e3,)),))
+        took = math.inf if not_ended else 1e3
+        recovery = Recovery("process", "kill", 1, not_ended, 0, None, None, None, took, (took,))
+        result = summary(recovery=(recovery,), outages=Outages((FaultOutage("process", "kill", applied=1),)))
         block = build_overview(result)
         for text in (overview_text(block), report_md(result, block), page_html(result, block)):
-            assert ("never finished its failover" in text) == bool(not_ended)
+            assert ("never finished its failover" in " ".join(text.split())) == bool(not_ended)
 
 
 # --- setups, remarks and unfinished runs ---
@@ -332,7 +335,7 @@ def test_figures_never_combine_setups() -> None:
         ("process", "1", "9.00 s"), ("sim", "1", "1 ms"), ("sim · mutant KAFKA-1", "1", "5 ms"),
     ]  # fmt: skip
     page = page_html(content, block)
-    assert page.count('aria-label="recovery time') == 3, "one plot per setup"
+    assert page.count('aria-label="election time') == 3, "one plot per setup"
 
 
 def test_one_setup_has_no_label() -> None:

@@ -27,6 +27,7 @@ from kcontroller_reports.aggregates.history_types import (
     Revision,
 )
 from kcontroller_reports.aggregates.limits import LimitResult
+from kcontroller_reports.aggregates.outages import FaultOutage, Outages
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import FaultKind, Invariant, Recovery, StoreCounts, Summary
@@ -374,15 +375,10 @@ def test_a_label_names_a_selector_of_all_reasons_once(selectors, label):
     assert with_plain_options(f"selectors {selectors} · commit 1") == f"selectors {label} · commit 1"
 
 
-def test_the_first_screen_has_the_applied_faults_and_their_recovery():
-    applied = FaultKind(RUN.setup, "partition:all", 3, 1, 2, 2, 2, 1, 1, 1, 1)
-    skipped = replace(applied, fault="kill", applied=0)
-    recovery = Recovery(RUN.setup, applied.fault, 2, 0, 0, None, None, None, 9e3, (1e3, 9e3))
-    content = summary(fault_kinds=(applied, skipped), recovery=(recovery,))
-    terminal, _, page = formats(content)
+def test_a_network_partition_is_renamed_only_for_display():
+    content = summary(fault_kinds=(FaultKind(RUN.setup, "partition:all", 3, 1, 2, 2, 2, 1, 1, 1, 1),))
 
-    assert "injected: network partition:all (2 faults, longest recovery: 9 ms)." in page.partition("<details")[0]
-    assert "network partition:all" in terminal
+    assert "network partition:all" in report_md(content, build_overview(content))
     assert json.loads(json_of(content.runs, content))["faults"][0]["fault"] == "partition:all"
     assert fault_name("partition_move") == "partition_move"
 
@@ -417,8 +413,8 @@ def test_unfolds_one_picture(tmp_path: Path) -> None:
         content = summary_of(runs, failures=failures, recovery=(recovery,))
         page = page_html(content, build_overview(content))
         timeline = re.search(r'(?s)<details class="fold" open>.*?"story" open>.*?(seed \d+)', page)
-        assert bool(timeline) + ("<h2>Recovery times" in page) + (')" open>' in page) == 1
-        return timeline[1] if timeline else "recovery" if "<h2>Recovery times" in page else "failure"
+        assert bool(timeline) + ("<h2>Election times" in page) + (')" open>' in page) == 1
+        return timeline[1] if timeline else "recovery" if "<h2>Election times" in page else "failure"
 
     (tmp_path / "timeline.json").write_text(json.dumps(timeline_json(3)))
     packed = [
@@ -448,6 +444,7 @@ def test_a_passing_night_fits_two_screens(tmp_path: Path, browser: Any) -> None:
         invariants=tuple(Invariant(*name, "safety", 1, 1, 0, 0, 0, 1, None) for name in names),
         recovery=tuple(Recovery(*name, 1, 0, 0, None, None, None, 1e3, (1e3,)) for name in names[::20]),
         fault_kinds=tuple(FaultKind(*name, 1, 0, 1, 1, 1, 1, 1, 1, 1) for name in names),
+        outages=Outages(tuple(FaultOutage(*name, applied=1) for name in names)),
         store=StoreCounts(added=400, stored=9000),
     )
     overview = build_overview(content)
@@ -533,6 +530,7 @@ def huge(root: Path, setups: int, text: str) -> Summary:
         invariants=tuple(Invariant(*name, text, 1, 0, 1, 0, 0, 1, None) for name in names),
         recovery=tuple(Recovery(*name, 1, 1, 0, None, None, None, math.inf, (math.inf,)) for name in names),
         fault_kinds=tuple(FaultKind(*name, 1, 0, 1, 1, 1, 1, 1, 1, 1) for name in names),
+        outages=Outages(tuple(FaultOutage(*name, applied=1) for name in names)),
         remarks=(text,) * 200,
         store=StoreCounts(added=1, stored=10**6),
     )

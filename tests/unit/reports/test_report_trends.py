@@ -145,7 +145,7 @@ def test_the_first_screen_names_only_rises_that_still_stand() -> None:
     history = History(
         trends=(trend("fixed", "higher", "lower"), trend("slow", "higher", "none"), trend("same", "none"))
     )
-    assert history_lines(history) == ["slow: recovery time rose from 20.0 ms to 40.0 ms at commit c1 (2026-03-02)"]
+    assert history_lines(history) == ["slow: longest election rose from 20.0 ms to 40.0 ms at commit c1 (2026-03-02)"]
     many = history_lines(History(trends=tuple(trend(f"slow-{n}", "higher") for n in range(9))))
     assert many[2:] == ["7 more figures rose; see Trends in the report"]
 

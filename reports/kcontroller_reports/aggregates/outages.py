@@ -1,0 +1,125 @@
+"""Finds the longest outage during each kind of fault, from `outages` in verdicts.json. No row mixes setups."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pyspark.sql import DataFrame, Row
+
+from kcontroller_chaos.evaluation.measuring import MAX_VALUE
+from kcontroller_reports.aggregates.figures import aggregate
+
+
+@dataclass(frozen=True, slots=True)
+class FaultOutage:
+    """The longest outage during one kind of fault, or outside all faults if `fault` is None."""
+
+    setup: str
+    fault: str | None
+    applied: int  # a fault on several nodes counts once
+    measured: int = 0  # the faults during which a producer would have noticed an outage
+    longest_us: int | None = None  # 0 if there was no outage, and None if it was not measured
+    unfinished: bool = False  # whether the longest one lasted until its run's end
+    partition: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class OutageCoverage:
+    """What the runs of one setup could measure. Runs without a verdicts.json are left out."""
+
+    setup: str
+    runs: int
+    is_service: bool = False
+    measured: int = 0  # the runs that recorded single outages
+    resolution_us: int | None = None  # the worst one
+    only_total: int = 0  # the other runs that have `client_unavailable_s`: older ones, and those of a service
+    total_max_us: int | None = None  # the largest of those totals
+    runs_with_idle_topics: int = 0
+    idle_topics: tuple[str, ...] = ()  # topics and partitions without a producer
+    is_apache_kafka: bool = False  # its brokers do not record when an election ends
+
+    @property
+    def unmeasured(self) -> int:
+        return self.runs - self.measured - self.only_total
+
+
+@dataclass(frozen=True, slots=True)
+class Outages:
+    by_fault: tuple[FaultOutage, ...] = ()
+    coverage: tuple[OutageCoverage, ...] = ()
+
+    @property
+    def untimed_setups(self) -> set[str]:
+        """The setups that cannot time an election."""
+        return {entry.setup for entry in self.coverage if entry.is_apache_kafka}
+
+
+_APPLIED = """array_distinct(transform(
+    filter(result.faults, f -> f.id IS NOT NULL AND f.applied_us IS NOT NULL),
+    f -> named_struct('id', f.id, 'fault', concat_ws(':', f.kind, f.mode))))"""
+# Each run has one row without a fault. It gets the outage outside all faults, and counts the run.
+_NO_FAULT = "array(named_struct('id', '', 'fault', string(NULL)))"
+_TOTAL_S = "coalesce(result.records.client_unavailable_s, result.figures.client_unavailable_s)"
+
+
+def summarize_outages(runs: DataFrame) -> Outages:
+    """Takes run rows, and needs one query."""
+    per_run = runs.where("result.overall IS NOT NULL").selectExpr(
+        "setup",
+        "info.system IS NOT NULL AS is_service",
+        "info.versions.kafka IS NOT NULL AS is_apache_kafka",
+        "result.outages.*",
+        "transform(result.outages.longest, o -> coalesce(o.fault, '')) AS ids",
+        f"if(result.outages IS NULL AND abs({_TOTAL_S}) <= {MAX_VALUE}, {_TOTAL_S}, NULL) AS total_s",
+        f"concat({_NO_FAULT}, coalesce({_APPLIED}, array())) AS faults",
+    )
+    per_fault = per_run.selectExpr("*", "inline(faults)").selectExpr(
+        "*", "get(longest, int(array_position(ids, id)) - 1) AS o"
+    )
+    rows = aggregate(
+        per_fault.groupBy("setup", "fault"),
+        n="count(*)",
+        measured="count(o.outage_us)",
+        worst="max(struct(o.outage_us, o.unfinished, o.partition))",
+        is_service="any(is_service)",
+        is_apache_kafka="any(is_apache_kafka)",
+        with_outages="count(longest)",
+        resolution_us="max(resolution_us)",
+        only_total="count(total_s)",
+        total_s="max(total_s)",
+        with_idle_topics="count_if(size(topics_without_producer) > 0)",
+        idle_topics="array_distinct(flatten(collect_set(if(fault IS NULL, topics_without_producer, NULL))))",
+    ).collect()
+    rows.sort(key=lambda row: (row["setup"], row["fault"] or ""))
+    return Outages(
+        by_fault=tuple(_fault_outage(row) for row in rows if row["fault"] is not None or row["measured"]),
+        coverage=tuple(_coverage(row) for row in rows if row["fault"] is None),
+    )
+
+
+def _fault_outage(row: Row) -> FaultOutage:
+    is_fault = row["fault"] is not None
+    return FaultOutage(
+        setup=row["setup"],
+        fault=row["fault"],
+        applied=row["n"] if is_fault else 0,
+        measured=row["measured"] if is_fault else 0,
+        longest_us=row["worst"]["outage_us"],
+        unfinished=bool(row["worst"]["unfinished"]),
+        partition=row["worst"]["partition"],
+    )
+
+
+def _coverage(row: Row) -> OutageCoverage:
+    return OutageCoverage(
+        setup=row["setup"],
+        runs=row["n"],
+        is_service=row["is_service"],
+        is_apache_kafka=row["is_apache_kafka"],
+        measured=row["with_outages"],
+        resolution_us=row["resolution_us"],
+        only_total=row["only_total"],
+        total_max_us=None if row["total_s"] is None else round(row["total_s"] * 1e6),
+        runs_with_idle_topics=row["with_idle_topics"],
+        idle_topics=tuple(sorted(filter(None, row["idle_topics"]))),
+    )

@@ -1,0 +1,175 @@
+"""The first screen's account of what clients saw: the outages during each kind of fault, and the lost records."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from kcontroller_reports.aggregates.groups import grouped
+from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage
+from kcontroller_reports.aggregates.summary import Summary
+from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options, with_setup
+from kcontroller_reports.output.loss_lines import loss_lines
+from kcontroller_reports.output.status import current_setups
+from kcontroller_reports.output.summary_tables import NO_END_NOTE
+from kcontroller_reports.output.table import Cell, Table, nonzero, shown
+from pytest_kcontroller.model.wording import abridge, pluralize
+
+SHOWN_FAULTS = 5
+_SHOWN_LINES = 4
+_SHOWN_TOPICS = 5
+_OUTSIDE = "outside all faults"
+_ELECTION = "An election is timed from when the cluster notices the fault, so it excludes the session timeout."
+_FAILOVER = "A failover is timed from the fault on a leader until the next leader, so it includes the session timeout."
+
+
+@dataclass(frozen=True, slots=True)
+class Impact:
+    """Covers the current setups."""
+
+    outages: tuple[str, ...]  # the longest outage, and the totals of runs that recorded no single ones
+    losses: tuple[Cell, ...]
+    worst: Table
+    others: Table  # the rows that are folded
+    gaps: tuple[str, ...]  # what was not measured
+    definitions: tuple[str, ...]  # of the table's columns
+
+
+@dataclass(frozen=True, slots=True)
+class _Row:
+    outage: FaultOutage
+    election: str  # empty if it was not measured
+    failover: str
+    leader_change_us: float  # the longest election or failover
+
+
+def build_impact(summary: Summary) -> Impact:
+    setups = current_setups(summary)
+    labels = {setup.name: with_plain_options(setup.label) if len(setups) > 1 else "" for setup in setups}
+    coverage = [entry for entry in summary.outages.coverage if entry.setup in labels]
+    rows = sorted(_rows(summary, labels), key=_rank)
+    table = _table(rows, labels, has_outages=any(entry.measured for entry in coverage))
+    others = rows[SHOWN_FAULTS:]
+    losses = loss_lines(summary, labels)
+    if len(losses) > _SHOWN_LINES:
+        losses[_SHOWN_LINES:] = [Cell("The sections Records and Writes have the other setups.", "soft")]
+    return Impact(
+        outages=(*_longest(rows, labels), *_totals(coverage, labels)),
+        losses=tuple(losses),
+        worst=replace(table, rows=rows[:SHOWN_FAULTS]),
+        others=replace(table, title=pluralize(len(others), "more row"), rows=others),
+        gaps=tuple(_gaps(coverage)),
+        definitions=tuple(_definitions(rows, coverage)),
+    )
+
+
+def _rows(summary: Summary, labels: Mapping[str, str]) -> Iterator[_Row]:
+    services = {entry.setup for entry in summary.outages.coverage if entry.is_service}
+    untimed = summary.outages.untimed_setups
+    elections = grouped(summary.recovery, lambda row: (row.setup, row.fault))
+    failovers = grouped(summary.service.failovers, lambda row: (row.setup, row.fault))
+    for outage in summary.outages.by_fault:
+        if outage.setup not in labels:
+            continue
+        key = (outage.setup, outage.fault or "")
+        is_service = outage.setup in services
+        changes = failovers.get(key, []) if is_service else elections.get(key, [])
+        longest_us = max((row.max_us for row in changes if row.max_us is not None), default=None)
+        if not changes or outage.setup in untimed:
+            yield _Row(outage, "", "", 0)
+        elif is_service:
+            yield _Row(outage, "", seconds(longest_us) or "no failover", longest_us or 0)
+        else:
+            yield _Row(outage, seconds(longest_us) or "no election", "", longest_us or 0)
+
+
+def _rank(row: _Row) -> tuple[int, bool, float]:
+    """Orders outages first, then the faults that may have had one, and then those that had none."""
+    outage = row.outage
+    return -(outage.longest_us or 0), outage.measured == outage.applied, -row.leader_change_us
+
+
+def _table(rows: Sequence[_Row], labels: Mapping[str, str], *, has_outages: bool) -> Table:
+    columns = [
+        shown("fault", lambda row: _OUTSIDE if row.outage.fault is None else fault_name(row.outage.fault), "first"),
+        shown("count", lambda row: nonzero(row.outage.applied), "number"),
+    ]
+    if has_outages:
+        columns.append(shown("longest outage", lambda row: _outage_cell(row.outage), "number"))
+    columns += [
+        shown("longest election", lambda row: row.election, "number"),
+        shown("longest failover", lambda row: row.failover, "number"),
+        shown("setup", lambda row: labels[row.outage.setup], "soft wide"),
+    ]
+    return Table("", columns, rows)
+
+
+def _outage_cell(outage: FaultOutage) -> Cell:
+    if outage.longest_us is None:
+        return Cell("not measured", "soft")
+    text = _length(outage) if outage.longest_us else "none"
+    if outage.measured < outage.applied:
+        text += f" ({outage.measured:,} of {outage.applied:,} measured)"
+    return Cell(text, "outage" if outage.longest_us else "")
+
+
+def _length(outage: FaultOutage) -> str:
+    time = _rounded(outage.longest_us or 0)
+    return f"at least {time}" if outage.unfinished else time
+
+
+def _rounded(us: int) -> str:
+    """A producer samples too rarely for hundredths of a long outage to mean anything."""
+    return f"{us / 1e6:,.1f} s" if us >= 1e6 else seconds(us)
+
+
+def _longest(rows: Sequence[_Row], labels: Mapping[str, str]) -> Iterator[str]:
+    if not rows or not rows[0].outage.longest_us:
+        return
+    worst = rows[0].outage
+    same = (worst.setup, worst.longest_us, worst.partition)
+    faults = []
+    for outage in (row.outage for row in rows):
+        if outage.fault and (outage.setup, outage.longest_us, outage.partition) == same:
+            faults.append(fault_name(outage.fault))
+    when = f"during {abridge(faults, limit=SHOWN_FAULTS)}" if faults else _OUTSIDE
+    title = with_setup("Longest outage", labels[worst.setup])
+    end = " They had not resumed when the run ended." if worst.unfinished else ""
+    yield f"{title}: writes to {worst.partition} stopped for {_length(worst)} {when}.{end}"
+
+
+def _totals(coverage: Sequence[OutageCoverage], labels: Mapping[str, str]) -> Iterator[str]:
+    entries = sorted((entry for entry in coverage if entry.only_total), key=lambda entry: -(entry.total_max_us or 0))
+    for entry in entries[:_SHOWN_LINES]:
+        title = with_setup("Total of a run's outages", labels[entry.setup])
+        total = f"{_rounded(entry.total_max_us)} in the worst run" if entry.total_max_us else "no outage"
+        yield f"{title}: {total}. {entry.only_total:,} of {pluralize(entry.runs, 'run')} recorded only a total."
+
+
+def _gaps(coverage: Sequence[OutageCoverage]) -> Iterator[str]:
+    runs = sum(entry.runs for entry in coverage)
+    if unmeasured := sum(entry.unmeasured for entry in coverage):
+        share = f" in {unmeasured:,} of {pluralize(runs, 'run')}" if unmeasured < runs else ""
+        line = f"Outages were not measured{share}."
+        if any(entry.unmeasured and not entry.is_service for entry in coverage):
+            line += " To measure them, add a produce workload that waits for acknowledgements."
+        yield line
+    if topics := sorted({topic for entry in coverage for topic in entry.idle_topics}):
+        names = abridge([shorten(topic, 40) for topic in topics], limit=_SHOWN_TOPICS)
+        affected = sum(entry.runs_with_idle_topics for entry in coverage)
+        share = f"{affected:,} of {pluralize(runs, 'run')}"
+        yield f"Topics or partitions without a producer, in {share}: {names}. Their outages are unknown."
+
+
+def _definitions(rows: Sequence[_Row], coverage: Sequence[OutageCoverage]) -> Iterator[str]:
+    if rows and any(entry.measured for entry in coverage):
+        yield "An outage lasts from a producer's first unacknowledged send to a partition until its next acknowledgement."
+        if resolution_us := max(entry.resolution_us or 0 for entry in coverage):
+            yield f"Producers idled for up to {_rounded(resolution_us)}, so an outage can be off by that much."
+    if any(row.election for row in rows):
+        yield _ELECTION
+    if any(row.election and math.isinf(row.leader_change_us) for row in rows):
+        yield NO_END_NOTE
+    if any(row.failover for row in rows):
+        yield _FAILOVER
