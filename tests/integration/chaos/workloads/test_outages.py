@@ -3,7 +3,7 @@
 import json
 from collections import defaultdict
 from itertools import pairwise
-from random import Random
+from random import Random  # noqa: TID251 - seeded, and outside any run
 
 import pytest
 
