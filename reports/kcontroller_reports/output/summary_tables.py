@@ -12,6 +12,7 @@ from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_chaos.comparison import wording
+from kcontroller_chaos.evaluation.figures import FIGURES
 from kcontroller_reports.aggregates import summary as model
 from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
 from kcontroller_reports.aggregates.limits import LimitResult, Result
@@ -22,6 +23,7 @@ from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
 from kcontroller_reports.formatting import fault_name, milliseconds, seconds, with_selector_once
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
+from kcontroller_reports.schemas import STORED_LABELS
 from pytest_kcontroller.model.plugin_wording import never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
 
@@ -227,8 +229,8 @@ class Tables:
     def figures(self) -> Table:
         columns = [
             _CAMPAIGN,
-            *stored("figure"),
-            Column("figure", "label", style="name"),
+            *stored("figure", "label"),
+            shown("figure", _figure_label, "name"),
             Column("unit", "unit"),
             Column("better", "lower_is_better", {True: "lower", False: "higher", None: ""}.__getitem__),
             number("runs", "runs"),
@@ -365,6 +367,12 @@ class Tables:
         headline = f"{pluralize(summary.total, 'run')}, worst first"
         omitted = summary.total - len(summary.runs)
         return Table("Runs", columns, summary.runs, "", headline, "results", Run, omitted=omitted)
+
+
+def _figure_label(row: model.FigureRange) -> str:
+    if row.label == STORED_LABELS.get(row.figure):
+        return next(figure.label for figure in FIGURES if figure.name == row.figure)
+    return row.label
 
 
 def _percentiles() -> list[Column]:

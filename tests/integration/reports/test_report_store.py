@@ -252,12 +252,6 @@ def test_a_store_of_every_format_opens(spark: SparkSession, store: Path) -> None
     assert stored["cause_key"]
 
 
-def released_summary(directory: Path) -> Any:
-    """The summary.json that a release wrote, with the current label of `recovery_ms`."""
-    text = (directory / "expected-summary.json").read_text()
-    return json.loads(text.replace('"label": "recovery time"', '"label": "longest election"'))
-
-
 def with_keys_of(expected: Any, actual: Any) -> Any:
     """`actual` without the keys that later releases have added."""
     if isinstance(expected, dict) and isinstance(actual, dict):
@@ -271,7 +265,7 @@ def test_the_store_of_a_release_gives_its_summary_and_takes_new_runs(spark: Spar
     stored_stores.unpacked("0.3.0", tmp_path)
     store, out = tmp_path / "store", tmp_path / "report"
     write_report(spark, None, out, store=store)
-    expected = released_summary(tmp_path)
+    expected = json.loads((tmp_path / "expected-summary.json").read_text())
     actual = json.loads((out / "summary.json").read_text())
     for key in ("invariants", "recovery", "faults", "records"):  # setups are now in the order of their commits
         for summary in (expected, actual):
@@ -295,7 +289,7 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
 ) -> None:
     store = stored_stores.unpacked("0.4.0", tmp_path) / "store"
     write_report(spark, None, tmp_path / "report", store=store)
-    expected = released_summary(tmp_path)
+    expected = json.loads((tmp_path / "expected-summary.json").read_text())
     actual = json.loads((tmp_path / "report/summary.json").read_text())
     assert with_keys_of(expected, actual) == expected
 
@@ -319,7 +313,7 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
 def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark, tmp_path, version, added, stored):
     store = stored_stores.unpacked(version, tmp_path) / "store"
     write_report(spark, None, tmp_path / "report", store=store, everything=True)
-    expected = released_summary(tmp_path)
+    expected = json.loads((tmp_path / "expected-summary.json").read_text())
     actual = json.loads((tmp_path / "report/summary.json").read_text())
     assert with_keys_of(expected, actual) == expected
     assert "| recovery time |" not in (tmp_path / "report/report.md").read_text(), "only the JSON keeps this label"
