@@ -6,12 +6,13 @@ from collections.abc import Iterator, Mapping
 from operator import attrgetter
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.applications import applications
 from kcontroller_chaos.analysis.clients.gaps import Gap, Outage
 from kcontroller_chaos.analysis.clients.outages import PartitionOutages
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.analysis.ownership.znodes import has_ended
-from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
+from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.wording import abridge
@@ -46,6 +47,10 @@ def check_longest_outage(history: History, outages: PartitionOutages | None, lim
         return Verdict.unknown(_describe_undivided(outages))
     if not has_ended(history):
         return Verdict.unknown("the run did not finish")
+    if unfinished := [outage.partition for outage in outages.outages if outage.unfinished]:
+        return Verdict.unknown(
+            f"the producers stopped during an outage of {abridge(unfinished)}: let them run longer after the last healing"
+        )
     return Verdict.of(1)
 
 
@@ -84,13 +89,16 @@ def _describe_doubt(history: History, gap: Gap, limit_us: int) -> str:
         return f"{seen}, but the host stalled for {seconds(stalled_us)}"
     if not gap.outages and limit_us < SLOW_ACK_US:
         return f"{seen}, but a wait of up to {SLOW_ACK_US / 1e6:g} s is no outage: {_RAISE_RATE}, or the limit"
-    return f"{seen}, but had no known send for {seconds(gap.idle_us)} of that: {_RAISE_RATE}, or the limit"
+    hint = f"{_RAISE_RATE}, or the limit"
+    if applications(history):
+        hint = "send more often, and print `partition` with errors too"
+    return f"{seen}, but had no known send for {seconds(gap.idle_us)} of that: {hint}"
 
 
 def _describe_undivided(outages: PartitionOutages) -> str:
     return (
         f"the outages of single partitions of {abridge(outages.undivided)} were not measured: "
-        "print `partition` with each acknowledgement, or add a `produce` workload"
+        "print `partition` with each result, or add a `produce` workload"
     )
 
 
@@ -108,11 +116,24 @@ def outage_notes(outages: PartitionOutages | None, thresholds: Mapping[str, Any]
         yield f"no producer measured the outages of {abridge(outages.without_producer)}"
     if outages.undivided and thresholds.get("max_longest_outage_s") is None:
         yield _describe_undivided(outages)
+    yield from _longer_wait_notes(outages)
     if _is_too_coarse(outages, thresholds.get("max_client_unavailable_s")):
         yield (
             f"a partition got no send for up to {outages.resolution_us / 1e6:.1f} s, so each outage can read that much "
             f"too long or too short: {_RAISE_RATE}"
         )
+
+
+def _longer_wait_notes(outages: PartitionOutages) -> Iterator[str]:
+    """A partition can serve one workload and not another, for example if their `acks` differ."""
+    longest_us = outages.longest.length_us if outages.longest else 0
+    for workload, own in outages.by_workload.items():
+        wait = max(own, key=attrgetter("length_us"), default=None)
+        if wait is not None and wait.length_us - wait.longest_idle_us > longest_us + MAX_SILENCE_US:
+            yield (
+                f"the workload {workload} waited {seconds(wait.length_us)} for {wait.partition}, which served another "
+                "workload meanwhile; the longest outage omits that wait, so give each workload its own `topic`"
+            )
 
 
 def _is_too_coarse(outages: PartitionOutages, total_limit_s: float | None) -> bool:
@@ -122,4 +143,4 @@ def _is_too_coarse(outages: PartitionOutages, total_limit_s: float | None) -> bo
     longest = outages.longest
     if longest is None:
         return False
-    return any(end - start > max(SLOW_ACK_US, longest.length_us / 2) for start, end in longest.idle)
+    return longest.longest_idle_us > max(SLOW_ACK_US, longest.length_us / 2)

@@ -140,7 +140,8 @@ def compare(
         _Variant(name, dict(settings), variant_spec(spec, campaign, settings, f"variant {name}"))
         for name, settings in (("A", a), ("B", b))
     )
-    if spec.schedule is None and (TIMEOUT_KEY in a or TIMEOUT_KEY in b):
+    varies_timeout = TIMEOUT_KEY in a or TIMEOUT_KEY in b
+    if spec.schedule is None and varies_timeout:
         first.planning = planning_campaign(spec, campaign, a)
         second.planning = planning_campaign(spec, campaign, b)
     excluded = []
@@ -154,7 +155,8 @@ def compare(
     if missing := 2 * len(seeds) - len(first.targets) - len(second.targets):
         raise KControllerError(f"the executor returned no result for {missing} of {2 * len(seeds)} runs")
     held = [seed for seed in seeds if seed in first.figures and seed in second.figures]
-    figures = list((_builtin_figures(campaign) | first.plugin_figures | second.plugin_figures).values())
+    builtin = _builtin_figures(campaign, varies_timeout=varies_timeout)
+    figures = list((builtin | first.plugin_figures | second.plugin_figures).values())
     results = compare_figures([(figure, _pairs(figure, first, second, held)) for figure in figures])
     endings = (
         {seed: Ending(done.work["balance_us"], variant.brokers[seed]) for seed, done in variant.done.items()}
@@ -188,10 +190,11 @@ def compare(
     )
 
 
-def _builtin_figures(campaign: Campaign) -> dict[str, Figure]:
-    """Each figure widens the intervals of the others, so the longest outage is compared only if it has a limit."""
+def _builtin_figures(campaign: Campaign, *, varies_timeout: bool) -> dict[str, Figure]:
+    """Each figure widens the intervals of the others, so the longest outage needs a limit or a varied timeout."""
     left_out = set(UNCOMPARED)
-    if any(option.thresholds.max_longest_outage_s is not None for option in (campaign, *campaign.alternatives)):
+    options = (campaign, *campaign.alternatives)
+    if varies_timeout or any(option.thresholds.max_longest_outage_s is not None for option in options):
         left_out.discard(_OUTAGE)
     return {figure.name: figure for figure in FIGURES if figure.name not in left_out}
 

@@ -38,15 +38,17 @@ def with_longer_timeout(spec):
 
 @pytest.mark.slow
 def test_the_shorter_timeout_has_the_shorter_outage():
-    comparison = compared(CLUSTER + KILL + PRODUCER + LIMIT, seeds=range(11))
+    comparison = compared(CLUSTER + KILL + PRODUCER, seeds=range(11))
     better = {figure.name: figure.better for figure in comparison.figures}
     assert (better["client_unavailable_s"], better["longest_outage_s"]) == ("A", "A")
 
 
-def test_the_longest_outage_is_not_compared_without_its_limit():
-    comparison = compared(CLUSTER + KILL + PRODUCER)
+@pytest.mark.parametrize("limit", ["", LIMIT], ids=["no limit", "limit"])
+def test_other_comparisons_have_the_longest_outage_only_with_its_limit(limit):
+    comparison = compared(CLUSTER + KILL + PRODUCER + limit, {"config.controlled.shutdown.enable": False})
     names = {figure.name for figure in comparison.figures}
-    assert names & {"client_unavailable_s", "longest_outage_s"} == {"client_unavailable_s"}
+    assert "client_unavailable_s" in names
+    assert ("longest_outage_s" in names) == bool(limit)
     assert not any("`produce`" in note for note in comparison.notes)
 
 

@@ -69,6 +69,7 @@ LIMIT_BORDERS = {
     "records_duplicated": (TOPIC, PRODUCE),
     "records_reprocessed": (TOPIC + COMMAND, 'consumes = ["t"]\n'),
     "client_unavailable_s": (TOPIC + '[[workload]]\nkind = "probe"\n', PRODUCE),
+    "longest_outage_s": (TOPIC + '[[workload]]\nkind = "probe"\n', PRODUCE),
     "failover_ms": (SYSTEM + KILL, '[[invariants]]\nkind = "one_owner"\npath = "/a"\n'),
     "writes_lost": (SYSTEM + COMMAND, 'final_command = "true"\n'),
     **dict.fromkeys(("respawns", "unexplained_respawns"), (SYSTEM, "respawn = true\n")),

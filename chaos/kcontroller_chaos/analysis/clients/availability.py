@@ -41,6 +41,10 @@ class Send(NamedTuple):
     acknowledged: bool
     failed: bool
 
+    @property
+    def workload(self) -> str:
+        return self.sender[0]
+
 
 @dataclass(slots=True)
 class Wait:

@@ -40,6 +40,10 @@ class Period:
     def idle_us(self) -> int:
         return sum(end - start for start, end in self.idle)
 
+    @property
+    def longest_idle_us(self) -> int:
+        return max((end - start for start, end in self.idle), default=0)
+
 
 @dataclass(frozen=True, slots=True)
 class Outage(Period):

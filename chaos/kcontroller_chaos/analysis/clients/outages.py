@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import product
 from operator import attrgetter
 from typing import TypedDict
 
@@ -49,6 +48,8 @@ class PartitionOutages:
         self.gaps: list[Gap] = []
         """The gaps that have or could hide an outage, and the longest of each partition."""
         self.outages: list[Outage] = []
+        self.by_workload = defaultdict[str, list[Outage]](list)
+        """For partitions with several workloads: the outages that each would have measured alone."""
         self.undivided: list[str] = []
         """The topics whose producers did not report partitions, so that one partition's outage can go unnoticed."""
 
@@ -60,6 +61,7 @@ class PartitionOutages:
         for topic in sorted(sends):
             self._add_topic(topic, sends[topic], partitions[topic])
         self._idle = [span for gap in self.gaps for span in gap.idle]
+        self._idle.sort(key=lambda span: span[1] - span[0], reverse=True)
 
     @property
     def longest(self) -> Outage | None:
@@ -70,7 +72,7 @@ class PartitionOutages:
         """None if the producers could have missed a longer outage."""
         longest_us = self.longest.length_us if self.longest else 0
         on_cluster = [fault for fault in self._faults if not fault.on_workload]
-        return None if self._may_have_missed(on_cluster, longest_us) else longest_us / 1e6
+        return None if self._may_have_missed(on_cluster, self.longest) else longest_us / 1e6
 
     @property
     def resolution_us(self) -> int:
@@ -93,8 +95,9 @@ class PartitionOutages:
 
         entries = []
         for name, periods in by_name.items():
-            entry = _entry(periods[0], _longest(during[name]))
-            if self._may_have_missed(periods, entry["outage_us"] or 0):
+            longest = _longest(during[name])
+            entry = _entry(periods[0], longest)
+            if self._may_have_missed(periods, longest):
                 entry = _entry(periods[0], None)
                 entry["outage_us"] = None
             entries.append(entry)
@@ -141,14 +144,28 @@ class PartitionOutages:
             if gap is longest or gap.outages or gap.length_us > SLOW_ACK_US:
                 self.gaps.append(gap)
 
-    def _may_have_missed(self, faults: Iterable[FaultPeriod], longest_us: int) -> bool:
-        """Whether producers were idle for more than `longest_us`, during all of a fault or a long part of it."""
-        if self.undivided:
-            return True
-        for fault, (start, end) in product(faults, self._idle):
-            missed_us = min(end, fault.to_us) - max(start, fault.applied_us)
-            is_whole = start <= fault.applied_us and fault.to_us <= end
-            if missed_us > max(longest_us, SLOW_ACK_US if is_whole else MAX_SILENCE_US):
+        workloads = sorted({send.workload for send in sends})
+        if len(workloads) > 1:
+            for workload in workloads:
+                own = [send for send in sends if send.workload == workload]
+                for gap in find_gaps(self._history, name, own, self._period):
+                    self.by_workload[workload] += gap.outages
+
+    def _may_have_missed(self, faults: Iterable[FaultPeriod], longest: Outage | None) -> bool:
+        """Whether the producers were idle during a fault for longer than they saw the outage `longest`."""
+        seen_us = longest.length_us - longest.longest_idle_us if longest else 0
+        return bool(self.undivided) or any(self._was_idle(fault, seen_us) for fault in faults)
+
+    def _was_idle(self, fault: FaultPeriod, least_us: int) -> bool:
+        """Whether an idle time of over `least_us` contains the fault, or covers that much of it."""
+        length_us = fault.to_us - fault.applied_us
+        shortest_us = length_us if SLOW_ACK_US < length_us < MAX_SILENCE_US else MAX_SILENCE_US
+        least_us = max(least_us, shortest_us)
+        for start, end in self._idle:
+            if end - start <= least_us:
+                break
+            contains_fault = start <= fault.applied_us and fault.to_us <= end
+            if contains_fault or min(end, fault.to_us) - max(start, fault.applied_us) > least_us:
                 return True
         return False
 

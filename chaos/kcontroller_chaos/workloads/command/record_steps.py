@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from kcontroller_chaos.history.operations import CONSUME, OK
+from kcontroller_chaos.history.operations import CONSUME, FAIL, INFO, OK
 from pytest_kcontroller.cluster.records import ACKS_ALL
 from pytest_kcontroller.model.text import int_or_none
 
@@ -34,6 +34,10 @@ def record_fields(
             raise invalid(name, "an integer")
         if number >= 0:  # clients use negative numbers for what they do not know
             fields[name] = number
+    if printed["type"] in (FAIL, INFO):  # only outages use this partition, so an invalid one is no error
+        partition = _integer(printed.get("partition", -1))
+        if partition is not None and partition >= 0:
+            fields["partition"] = partition
     if "offset" in fields and "partition" not in fields:
         raise invalid("partition", "an integer, because the step has an `offset`")
     return fields

@@ -83,7 +83,8 @@ def test_the_figure_agrees_with_the_gaps_between_acknowledgements(seed, tmp_path
     assert (longest_s or 0) <= gap_s <= max(longest_s or 0, 0.5) + pause_s
     verdict = outage_limit(summary)["verdict"]
     if verdict == "unknown":
-        assert 3 - pause_s < gap_s <= 3 + 2 * pause_s
+        is_unfinished = "stopped during an outage" in outage_limit(summary)["seen"]
+        assert 3 < gap_s <= 3 + 2 * pause_s or (is_unfinished and gap_s <= 3)
     else:
         assert verdict == ("violated" if gap_s > 3 else "held")
 
@@ -108,6 +109,13 @@ def test_a_producer_without_acknowledgements_measures_nothing():
     summary = run(producer(acks=0), on_leader("kill"), max_longest_outage_s=60)
     assert outage_limit(summary)["verdict"] == "unknown"
     assert summary.details["figures"]["longest_outage_s"] is None
+
+
+def test_a_workload_that_waits_while_another_is_served_gets_a_note():
+    summary = run(producer(), producer(acks=1), on_leader("partition") + 'mode = "data"\n')
+    assert summary.details["figures"]["longest_outage_s"] < 1
+    (note,) = summary.notes
+    assert note.startswith("the workload produce-0 waited ")
 
 
 def test_topics_without_a_producer_are_named():
