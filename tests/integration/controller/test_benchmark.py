@@ -36,6 +36,20 @@ def test_kafka_comparison_reports_a_missing_release(tmp_path: Path) -> None:
     assert re.fullmatch(r".*: Kafka \S+ is not in this directory; .*\n  -> add its jars.*\n", done.stderr)
 
 
+@pytest.mark.exhaustive
+def test_the_benchmark_of_outages_measures_every_row() -> None:
+    command = [sys.executable, ROOT / "benchmarks" / "outages.py", "--backends", "sim", "--rounds", "1", "--json"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(120), check=False)
+    assert done.returncode == 0, done.stderr
+    rows = json.loads(done.stdout)["outages_s"]["sim"]
+    assert len(rows) == 10
+    for fault, (simulated_s,) in rows.items():
+        if fault.startswith(("kill", "pause", "isolation")):
+            assert 3.5 < simulated_s < 8, f"{fault} lasts until the session of 6 s expires"
+        else:
+            assert simulated_s < 2, fault
+
+
 def test_make_bench_continues_after_a_failure(tmp_path: Path) -> None:
     """Tests only the Makefile, with a fake Python that fails for one benchmark."""
     (tmp_path / "bin").mkdir()
