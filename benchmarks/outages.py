@@ -3,8 +3,8 @@
     python benchmarks/outages.py [--rounds 3] [--backends sim process kafka] [--out DIR] [--json]
 
 One campaign has three nodes, one partition with three replicas, and a session timeout of 6 s. An idempotent producer sends
-five records per second, with a timeout of 1 s. Five faults target a follower, and the same five then target the leader, which
-may also be the controller. Each lasts 12 s, and starts 3 s after the cluster has converged from the previous one.
+five records per second, with a timeout of 1 s. Five faults target a follower, and the same five then target the leader,
+which may also be the controller. Each lasts 12 s, and starts 3 s after the cluster has converged from the previous one.
 
 A round runs the campaign with one seed. The backends run side by side, because the real ones mostly wait. A cell is the
 median and the range of the longest outage during its fault, from verdicts.json. A run that did not hold is an error.
