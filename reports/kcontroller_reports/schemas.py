@@ -43,8 +43,6 @@ _NUMBER: Final = LongType()
 DAMAGED: Final = "_damaged"
 #: The parts of a verdict, in order.
 PARTS: Final = ("injected", "operations", "observed", "invariants", "healed")
-#: The labels that summary.json and the table `figures` keep for programs, although the report displays newer ones.
-STORED_LABELS: Final = {"recovery_ms": "recovery time"}
 
 # The fields that verdicts.json and the tables share.
 _FAULT_STRINGS = _strings("kind", "mode", "target", "node", "status", "why")

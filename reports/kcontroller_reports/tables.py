@@ -125,9 +125,8 @@ def invariant_table(rows: DataFrame) -> DataFrame:
 
 def figure_table(rows: DataFrame) -> DataFrame:
     """Returns one row per figure that a run measured. A description that the run stored precedes the built-in one."""
-    labels = {figure.name: figure.label for figure in FIGURES} | schemas.STORED_LABELS
     builtin = ", ".join(
-        f"named_struct('name', {figure.name!r}, 'label', {labels[figure.name]!r}, 'unit', {figure.unit!r}, "
+        f"named_struct('name', {figure.name!r}, 'label', {figure.label!r}, 'unit', {figure.unit!r}, "
         f"'lower_is_better', {figure.lower_is_better})"
         for figure in FIGURES
     )

@@ -10,6 +10,7 @@ from typing import Any
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.comparison.result import ENDS_WORSE, Comparison, ExcludedRun, FigureComparison, Shortfall
 from kcontroller_chaos.compat.plain_names import plain_text
+from kcontroller_chaos.evaluation.figures import display_label
 from pytest_kcontroller.model.text import without_numbers
 from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
@@ -69,8 +70,13 @@ def shortfalls(comparison: Comparison) -> list[str]:
     return [*lines, *([f"and {more} more causes; --json and comparison.json list all"] if more else [])]
 
 
+def figure_label(figure: FigureComparison) -> str:
+    return display_label(figure.name, figure.label)
+
+
 def title(figure: FigureComparison) -> str:
-    return f"{figure.label} ({figure.unit})" if figure.unit not in ("", *figure.label.split()) else figure.label
+    label = figure_label(figure)
+    return f"{label} ({figure.unit})" if figure.unit not in ("", *label.split()) else label
 
 
 def conclusion(comparison: Comparison, figure: FigureComparison) -> str:
@@ -158,7 +164,7 @@ def notes(comparison: Comparison) -> list[str]:
         lines.append(
             "Too few pairs can show neither a difference nor equality: run at least 10 seeds, and preferably 50."
         )
-    if partial := [figure.label for figure in figures if len(figure.seeds) < comparison.pairs]:
+    if partial := [figure_label(figure) for figure in figures if len(figure.seeds) < comparison.pairs]:
         lines.append(f"Only the pairs in which both runs measured it count for: {', '.join(partial)}.")
     lines += _exception_notes(comparison, [figure for figure in figures if figure.ties], "a difference, of any size")
     lines += _exception_notes(comparison, [figure for figure in figures if not figure.ties], "another difference")

@@ -28,7 +28,7 @@ class PlacementFigure(Figure):
 
 FIGURES = (
     PlacementFigure(_LEADERLESS, "time without a leader", "partition-seconds"),
-    Figure("recovery_ms", "longest election", "ms"),
+    Figure("recovery_ms", "recovery time", "ms"),
     PlacementFigure("leader_moves", "leader moves", "moves"),
     PlacementFigure(
         "leader_imbalance", "leader imbalance", "leaders",
@@ -106,6 +106,11 @@ _RECORD_FIGURES = {
 
 Figures = dict[str, float | None]
 """Figure name -> value, or None if the run cannot measure it."""
+
+
+def display_label(name: str, label: str) -> str:
+    """Returns the label for people. JSON and tables keep the released one, which readers took for an outage."""
+    return "longest election" if (name, label) == ("recovery_ms", "recovery time") else label
 
 
 def unmeasured() -> Figures:

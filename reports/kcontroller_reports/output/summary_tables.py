@@ -12,7 +12,7 @@ from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_chaos.comparison import wording
-from kcontroller_chaos.evaluation.figures import FIGURES
+from kcontroller_chaos.evaluation.figures import display_label
 from kcontroller_reports.aggregates import summary as model
 from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
 from kcontroller_reports.aggregates.limits import LimitResult, Result
@@ -23,7 +23,6 @@ from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
 from kcontroller_reports.formatting import fault_name, milliseconds, seconds, with_selector_once
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
-from kcontroller_reports.schemas import STORED_LABELS
 from pytest_kcontroller.model.plugin_wording import never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
 
@@ -370,9 +369,7 @@ class Tables:
 
 
 def _figure_label(row: model.FigureRange) -> str:
-    if row.label == STORED_LABELS.get(row.figure):
-        return next(figure.label for figure in FIGURES if figure.name == row.figure)
-    return row.label
+    return display_label(row.figure, row.label)
 
 
 def _percentiles() -> list[Column]:
