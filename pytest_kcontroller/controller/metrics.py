@@ -34,7 +34,7 @@ TIMERS = (
     "UncleanLeaderElectionEnableRateAndTimeMs",
     "UpdateMetadataResponseReceivedRateAndTimeMs",
 )
-"""As in Kafka, these exist before their first event."""
+"""These exist before their first event. docs/4-internals/protocols.md lists how the names differ from Kafka's."""
 
 
 @dataclass(slots=True)
