@@ -224,12 +224,14 @@ class Replicas:
         online: Online | None = None,
         with_offline: Iterable[TopicPartition] = (),
         active: Container[TopicPartition] = (),
+        held: Container[int] = (),
     ) -> tuple[PendingIsr, ...]:
         """Returns the ISR changes to send: retries, and expansions by assigned followers that are `live` again.
 
         The controller removes dead followers, not the leader. With `online`, only replicas known to be online are
         added, and live members known to be offline are removed. Only the partitions in `with_offline` can have those.
         These rules are for idle partitions. The ISR of an `active` partition changes only through `propose`.
+        The followers in `held` are not added.
         """
         changes: list[PendingIsr] = []
         for tp in sorted({**self._under_replicated, **{tp: None for tp in with_offline if tp in self._led}}):
@@ -238,7 +240,7 @@ class Replicas:
             if (
                 pending is None
                 and tp not in active
-                and (pending := _next_isr_change(replica, live, online)) is not None
+                and (pending := _next_isr_change(replica, live, online, held)) is not None
             ):
                 self._host(replace(replica, pending=pending))
             if pending is not None:
@@ -318,10 +320,11 @@ def _is_under_replicated(replica: Replica) -> bool:
     return replica.pending is not None or any(member not in replica.isr for member in replica.replicas)
 
 
-def _next_isr_change(replica: Replica, live: Callable[[int], bool], online: Online | None) -> PendingIsr | None:
-    joining = tuple(
-        r for r in replica.replicas if r not in replica.isr and live(r) and (online is None or online(replica, r))
-    )
+def _next_isr_change(
+    replica: Replica, live: Callable[[int], bool], online: Online | None, held: Container[int]
+) -> PendingIsr | None:
+    candidates = (r for r in replica.replicas if r not in replica.isr and r not in held)
+    joining = tuple(r for r in candidates if live(r) and (online is None or online(replica, r)))
     if joining and replica.refused:
         # One ineligible follower fails a whole change. So take turns, as in Kafka, where each fetch adds one follower.
         joining = tuple(r for r in joining if r not in replica.refused) or (min(joining, key=replica.refused.index),)

@@ -36,6 +36,8 @@ class BrokerState:
         self.refusals = Refusals(record)
         self.records_metadata = False
         """Whether to record each metadata update."""
+        self.held: dict[int, set[TopicPartition]] = {}
+        """The nodes that a test keeps from fetching, each with the partitions that this broker has led since before."""
         self.broker_epoch = UNKNOWN_EPOCH
         """The czxid of the current registration, or -1 before the first."""
         self.on_change: Callable[[], None] = lambda: None
@@ -60,21 +62,29 @@ class BrokerState:
         self.on_replicas_changed(hosted)
         return hosted
 
+    def set_held(self, nodes: Iterable[int]) -> None:
+        """Replaces the nodes that a test keeps from fetching."""
+        led = [replica.tp for replica in self.replicas.hosted if replica.leader == self.broker]
+        self.held = {node: self.held.get(node, set(led)) for node in nodes}
+        self.on_change()
+
     def pending_isrs(self) -> tuple[PendingIsr, ...]:
         """Returns the ISR changes to send; see Replicas.pending.
 
-        A live follower of an idle partition counts as caught up, unless the controller reports its replica as offline.
+        A live follower of an idle partition counts as caught up, unless it is held or the controller reports its
+        replica as offline.
         """
         if self.log_dirs is not None and self.log_dirs.halted:
             return ()
         active = () if self.log_dirs is None else self.log_dirs.logs
         if not self.several_dirs:
-            return self.replicas.pending(self.metadata.live, active=active)
+            return self.replicas.pending(self.metadata.live, active=active, held=self.held)
         return self.replicas.pending(
             self.metadata.live,
             lambda replica, broker: self.metadata.online(replica.tp, replica.leader_epoch, broker),
             self.metadata.with_offline,
             active,
+            self.held,
         )
 
     def admit(self, request: ControllerRequest) -> ErrorCode:

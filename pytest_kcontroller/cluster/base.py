@@ -30,6 +30,7 @@ from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS, Capability
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, REQUEST_S, Cluster
 from pytest_kcontroller.cluster.owners import describe_children, ephemeral_owner, read_owner
 from pytest_kcontroller.cluster.program import Program
+from pytest_kcontroller.cluster.replication_holds import Link, ReplicationHolds
 from pytest_kcontroller.cluster.reports import pending_work
 from pytest_kcontroller.cluster.tree import (
     WHOLE_CLUSTER,
@@ -53,7 +54,7 @@ from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.model.topology import MAX_NODE_ID
-from pytest_kcontroller.model.toxics import LATENCY, Direction, cut_toxics, slow_toxics
+from pytest_kcontroller.model.toxics import LATENCY, Direction, Toxic, cut_toxics, slow_toxics
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
 from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS, assigner_for
@@ -247,6 +248,9 @@ class BaseCluster(Cluster):
         self.settings = settings
         self.directory = directory
         self._controller_ids = settings.controller_ids
+        self.replication_holds = ReplicationHolds(self, self._notify_held)
+        self.on_toxic: Callable[[Link, Toxic, bool], None] = lambda link, toxic, present: None
+        """Called after a toxic is added to a link, and before it is removed."""
         self._randrange = NamedRng(settings.seed).stream("cluster/topics").randrange
         self._plugins = plugins or load_plugins(settings.plugins)
         limit_s = scale_timeout(settings.plugin_limit_s)
@@ -278,6 +282,10 @@ class BaseCluster(Cluster):
     @abstractmethod
     async def renew_admin(self) -> None:
         """Replaces `admin` after its session has expired."""
+
+    @abstractmethod
+    async def _notify_held(self, held: tuple[int, ...]) -> None:
+        """Gives the ids of the held nodes to the current and future processes of the built-in nodes."""
 
     def has(self, wanted: Capability[object], node: int | None = None) -> bool:
         return wanted in (support.CONTROLLERS if node in self.controllers else self.capabilities)

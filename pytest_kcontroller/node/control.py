@@ -9,6 +9,7 @@
     {"cmd": "jump", "by_ms": 3600000}         shifts the node's wall clock
     {"cmd": "metadata"}                       returns the metadata cache as "metadata"
     {"cmd": "metrics"}                        returns the controller metrics as "metrics"
+    {"cmd": "set-held", "nodes": "1 2"}       sets the nodes that a test keeps from fetching
     {"cmd": "link", "node": "3", "plane": "control", "address": "HOST:PORT"}   sets the address of a joining node
 
 A response has "ok": true, or "ok": false and an "error". The socket works even if ZooKeeper or the network is down.
@@ -75,6 +76,7 @@ class Reporting(Protocol):
     def jump(self, by_ms: int) -> None: ...
     def metrics(self) -> dict[str, object]: ...
     def add_link(self, broker: int, plane: str, address: Address) -> None: ...
+    def set_held(self, nodes: tuple[int, ...]) -> None: ...
 
 
 class ControlError(EnvironmentFailure):
@@ -97,6 +99,7 @@ class ControlServer:
             "jump": self._jump,
             "link": self._link,
             "close-session": self._close_session,
+            "set-held": self._set_held,
         }
         self._holds = holds
         self._server: asyncio.Server | None = None
@@ -158,6 +161,11 @@ class ControlServer:
     def _link(self, command: Mapping[str, Any]) -> dict[str, object]:
         address = Address.parse(str(command.get("address")))
         self._node.add_link(int(str(command.get("node"))), str(command.get("plane")), address)
+        return {}
+
+    def _set_held(self, command: Mapping[str, Any]) -> dict[str, object]:
+        ids = str(command.get("nodes")).split()
+        self._node.set_held(tuple(map(int, ids)))
         return {}
 
     async def _respond(self, line: bytes) -> dict[str, object]:

@@ -91,6 +91,7 @@ class Node:
             log_dirs=self._log_dirs,
         )
         self._broker.state.records_metadata = settings.record_metadata
+        self.set_held(settings.held)
         self._topic_configs = TopicConfigs(settings.node_id, settings.config)
         self._broker.replica_manager = ReplicaManager(
             runtime,
@@ -461,6 +462,10 @@ class Node:
     def add_link(self, broker: int, plane: str, address: Address) -> None:
         """Sets the address at which a joining node is reached."""
         self._links[f"{broker}/{plane}"] = str(address)
+
+    def set_held(self, nodes: tuple[int, ...]) -> None:
+        """Sets the nodes that a test keeps from fetching."""
+        self._broker.state.set_held(nodes)
 
     def metrics(self) -> dict[str, object]:
         return self._controller.metrics()

@@ -106,6 +106,8 @@ class NodeSettings:
     """The address at which a controller-only node serves clients, and relays to a broker's CLIENT listener."""
     zookeeper_user: str | None = None
     """USER:PASSWORD for ZooKeeper's `digest` scheme."""
+    held: tuple[int, ...] = ()
+    """The ids of the nodes that a test keeps from fetching, when this node starts."""
 
     def __post_init__(self) -> None:
         """Validates the settings. Raises a UsageError that names the invalid key."""

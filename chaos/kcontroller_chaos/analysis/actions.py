@@ -65,6 +65,8 @@ def _on_node(call: Event) -> tuple[Effect, tuple[str, ...]] | None:
             return Pause(main_only=call["options"].get("processes") == "main"), ("resume", "kill", "stop", "restart")
         case "kill" | "stop":
             return Exit(graceful=call["action"] == "stop"), ("restart",)
+        case "hold_replication":
+            return LinkCut(link=DATA, connections="outbound"), ("release_replication",)
         case "expire_session":
             return SessionEnd(at_once=True), ()
         case _:

@@ -6,7 +6,7 @@ Source: kafka.server.ReplicaManager (3.9).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import NamedTuple, NoReturn
 
@@ -113,10 +113,24 @@ class ReplicaManager:
 
     def reconcile(self, tps: Iterable[TopicPartition]) -> None:
         """Starts, updates or ends the roles of partitions whose replica state may have changed."""
-        if self._log_dirs.logs or self._leaders or self._followed or not self.purgatory.is_empty:
+        if self._log_dirs.logs or self._leaders or self._followed or not self.purgatory.is_empty or self._state.held:
             for tp in tps:
                 self._reconcile(tp)
+                self._track_held_members(tp)
                 self.purgatory.wake(tp)
+
+    def _track_held_members(self, tp: TopicPartition) -> None:
+        """Activates an idle partition if a member of its ISR was held before this broker became the leader.
+
+        In Kafka, a follower that has never fetched from its leader lags even behind an empty log (Replica.isCaughtUp).
+        """
+        for node, led_before in self._state.held.items():
+            replica = self._state.replicas.get(tp)
+            if replica is None or replica.leader != self.broker or replica.stopped or self._tasks is None:
+                led_before.discard(tp)
+            elif node != self.broker and node in replica.isr and tp not in led_before and tp not in self._leaders:
+                with suppress(PartitionError):  # the log directory has failed, which takes the replica offline
+                    self._activate(replica)
 
     def _reconcile(self, tp: TopicPartition) -> None:
         replica = self._state.replicas.get(tp)
@@ -155,7 +169,7 @@ class ReplicaManager:
 
     def _follow(self, log: Log, replica: Replica, tasks: Nursery) -> None:
         if (fetcher := self._fetchers.get(replica.leader)) is None:
-            fetcher = Fetcher(self._state, self._peer(replica.leader), self._clock, self._settings)
+            fetcher = Fetcher(self._state, self._peer(replica.leader, self._address_of), self._clock, self._settings)
             fetcher.on_committed = self.purgatory.wake
             self._fetchers[replica.leader] = fetcher
             tasks.start(fetcher.run(), name=f"fetcher {replica.leader}")
@@ -177,12 +191,18 @@ class ReplicaManager:
             raise PartitionError(error.code, str(error)) from error
         self._reconcile(replica.tp)
 
-    def _peer(self, broker: int) -> Peer:
-        return Peer(broker, self._transport, partial(self._address_of, broker), f"broker-{self._state.broker}")
+    def _peer(self, broker: int, address_of: Callable[[int], Address | None]) -> Peer:
+        return Peer(broker, self._transport, partial(address_of, broker), f"broker-{self._state.broker}")
 
     def _address_of(self, broker: int) -> Address | None:
         known = self._state.metadata.seen_brokers.get(broker)
         return self._link(broker) or (None if known is None else known.address)
+
+    def _announcement_address(self, follower: int) -> Address | None:
+        """A hold cuts this broker's data links, but its followers must still fetch, so it then uses the control link."""
+        if self.broker in self._state.held:
+            return self._state.address_of(follower)
+        return self._address_of(follower)
 
     def _on_config_changed(self, topic: str) -> None:
         self.reconcile([tp for tp in self._leaders if tp.topic == topic])
@@ -313,7 +333,8 @@ class ReplicaManager:
 
     def _announcer(self, follower: int, tasks: Nursery) -> Announcer:
         if (announcer := self._announcers.get(follower)) is None:
-            announcer = self._announcers[follower] = Announcer(self._peer(follower), partial(self._unfetched, follower))
+            peer = self._peer(follower, self._announcement_address)
+            announcer = self._announcers[follower] = Announcer(peer, partial(self._unfetched, follower))
             tasks.start(announcer.run(), name=f"announcer {follower}")
         return announcer
 

@@ -66,6 +66,9 @@ class NodeKind(ABC, Generic[N]):
     async def introduce(self, node: int) -> None:
         """Gives the existing nodes the address of a node that is about to join."""
 
+    async def notify_held(self, held: tuple[int, ...]) -> None:
+        """Sends the ids of the held nodes to each node that needs them, lacks them and is not paused."""
+
     def providers(self) -> Sequence[object]:
         """Returns the objects that implement this kind's capabilities."""
         return ()

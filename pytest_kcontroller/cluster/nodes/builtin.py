@@ -53,6 +53,8 @@ class BuiltinNode(SupervisedNode):
             close_grace_s=scaled(settings.close_grace_s),
         )
         """The settings for the next start."""
+        self._known_held = settings.held
+        """The held nodes, as the latest process knows them."""
 
     @property
     def _settings_file(self) -> Path:
@@ -67,6 +69,7 @@ class BuiltinNode(SupervisedNode):
     def _prepare(self) -> None:
         history = self._run / "history" / f"{self._name}.jsonl"
         replace(self.settings, history=str(history)).save(self._settings_file)
+        self._known_held = self.settings.held
 
     async def _before_polling(self) -> None:
         """Waits briefly for the first log line, which reports readiness or a start-up error."""
@@ -87,6 +90,21 @@ class BuiltinNode(SupervisedNode):
         except ControlError:
             return None
 
+    @property
+    def has_outdated_holds(self) -> bool:
+        return self._known_held != self.settings.held
+
+    async def send_held(self) -> str | None:
+        """Sends `settings.held` to a process that runs. Returns the reason if that must be retried."""
+        async with self._launching:  # a process that is being spawned has the earlier settings
+            if not self.alive or self._paused:
+                return None
+        held = self.settings.held
+        if await self.send_command("set-held", nodes=" ".join(map(str, held))) is None:
+            return "its control socket does not respond"
+        self._known_held = held
+        return None
+
     def partitions(self, log_dir: Path) -> list[str]:
         with contextlib.suppress(OSError):
             return [str(partition) for partition in parse_checkpoint((log_dir / CHECKPOINT).read_bytes())]
@@ -102,12 +120,19 @@ class BuiltinNodes(NodeKind[BuiltinNode]):
         return (NodeControl(self.nodes),)
 
     def create(self, node: int) -> BuiltinNode:
-        settings = node_settings(self._context, node)
+        settings = replace(node_settings(self._context, node), held=self._cluster.replication_holds.nodes)
         machine = self._host.machine(node)
         return BuiltinNode(settings, machine, self._directory, self._context.on_exit, self._host.python)
 
     async def introduce(self, node: int) -> None:
         await introduce_to(self._context, list(self.nodes.values()), node)
+
+    async def notify_held(self, held: tuple[int, ...]) -> None:
+        for node in list(self.nodes.values()):
+            node.settings = replace(node.settings, held=held)
+            if node.has_outdated_holds:
+                goal = f"node {node.node} knows which nodes are held"
+                await self._cluster.wait_until(goal, node.send_held, timeout_s=scaled(INTRODUCE_S))
 
 
 def node_settings(context: NodeContext, node: int) -> NodeSettings:

@@ -32,7 +32,7 @@ from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import find_serving, four_letter_word
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.toxics import Toxic
+from pytest_kcontroller.model.toxics import Toxic, cut_toxics
 from pytest_kcontroller.runtime.platforms import raise_macos_descriptor_limit, require_linux
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
@@ -223,6 +223,7 @@ class RealCluster(BaseCluster):
         async with self._joining:  # so that each new node gets its own id and is introduced to earlier ones
             node = self._next_node_id()
             await self.links.add(node, self.host.relays.addresses[node])
+            await self.replication_holds.cut_links_to(node)
             await self._kind.introduce(node)
             self._kind.nodes[node] = self._kind.create(node)
             await self.restart(node)
@@ -232,9 +233,11 @@ class RealCluster(BaseCluster):
         return await self.process(node).kill(scaled(KILL_S))
 
     async def terminate(self, node: int) -> None:
+        self.replication_holds.check_stoppable(node)
         self.process(node).request_exit(self.process(node).stop_signal)
 
     async def stop_node(self, node: int) -> int:
+        self.replication_holds.check_stoppable(node)
         return await self.process(node).terminate(scaled(self.stop_s))
 
     async def launch(self, node: int) -> None:
@@ -251,6 +254,10 @@ class RealCluster(BaseCluster):
 
     async def resume(self, node: int) -> None:
         await self.process(node).resume()
+        await self._notify_held(self.replication_holds.nodes)  # the node may have missed a release
+
+    async def _notify_held(self, held: tuple[int, ...]) -> None:
+        await self._kind.notify_held(held)
 
     async def not_ready_reason(self, node: int) -> str | None:
         reason = await super().not_ready_reason(node) if self.has(BROKERS) else None
@@ -272,20 +279,36 @@ class RealCluster(BaseCluster):
     # --- links and sessions
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
+        link = (source, target, plane)
+        if self.replication_holds.defer(link, toxic, present=True):
+            return
         self._kind.check_link(source, target)
         await self.links.impair(source, target, plane, toxic)
+        self.on_toxic(link, toxic, True)
         await self._link_changed(source, target, plane)
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
+        link = (source, target, plane)
+        if self.replication_holds.defer(link, toxic, present=False):
+            return
+        self.on_toxic(link, toxic, False)
         await self.links.restore(source, target, plane, toxic)
         await self._link_changed(source, target, plane)
 
     async def heal(self, source: str, target: str, plane: str) -> None:
+        link = (source, target, plane)
+        if self.replication_holds.covers(link):
+            await super().heal(*link)
+            return
+        for toxic in (*cut_toxics(), *cut_toxics(reset=False)):
+            self.on_toxic(link, toxic, False)
         await self.links.heal(source, target, plane)
         await self._link_changed(source, target, plane)
 
     async def link_state(self, source: str, target: str, plane: str) -> LinkState:
-        return LinkState(toxics=await self.links.in_force(source, target, plane))
+        link = (source, target, plane)
+        toxics = await self.links.in_force(*link)
+        return LinkState(toxics=self.replication_holds.without_hold(link, toxics))
 
     async def reset(self, source: str, target: str, plane: str) -> None:
         self._kind.check_link(source, target)

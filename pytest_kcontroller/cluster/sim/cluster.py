@@ -87,7 +87,8 @@ class SimCluster(BaseCluster):
 
     def _start_node(self, node: int) -> None:
         settings = self.settings.for_node(node, zookeeper="zookeeper:2181", listen=f"node-{node}:{CONTROL_PORT}")
-        self._nodes[node] = SimNode(self._world, replace(settings, links=self._data_links), self._exited)
+        settings = replace(settings, links=self._data_links, held=self.replication_holds.nodes)
+        self._nodes[node] = SimNode(self._world, settings, self._exited)
         self._nodes[node].start(self._plugins)
 
     async def wait_ready(self, node: int) -> None:
@@ -123,6 +124,7 @@ class SimCluster(BaseCluster):
 
     async def add_node(self) -> int:
         node = self._next_node_id()
+        await self.replication_holds.cut_links_to(node)
         self._start_node(node)
         await self.wait_ready(node)
         return node
@@ -159,15 +161,27 @@ class SimCluster(BaseCluster):
     async def resume(self, node: int) -> None:
         self._nodes[node].resume()
 
+    async def _notify_held(self, held: tuple[int, ...]) -> None:
+        for node in self._nodes.values():
+            node.set_held(held)
+
     # --- links and sessions
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
+        link = (source, target, plane)
+        if self.replication_holds.defer(link, toxic, present=True):
+            return
         if ZOOKEEPER in (source, target):
             self._link_node(source, target).impair_zookeeper(toxic)
         else:
             self._link(source, target, plane).impair(toxic)
+        self.on_toxic(link, toxic, True)
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
+        link = (source, target, plane)
+        if self.replication_holds.defer(link, toxic, present=False):
+            return
+        self.on_toxic(link, toxic, False)
         if ZOOKEEPER in (source, target):
             self._link_node(source, target).restore_zookeeper(toxic)
         else:
@@ -176,7 +190,8 @@ class SimCluster(BaseCluster):
     async def link_state(self, source: str, target: str, plane: str) -> LinkState:
         if ZOOKEEPER in (source, target):
             return LinkState(toxics=self._link_node(source, target).zookeeper_link.toxics)
-        return LinkState(toxics=self._link(source, target, plane).toxics)
+        link = (source, target, plane)
+        return LinkState(toxics=self.replication_holds.without_hold(link, self._link(*link).toxics))
 
     def _link_node(self, source: str, target: str) -> SimNode:
         return self._nodes[int(source if target == ZOOKEEPER else target)]

@@ -204,6 +204,13 @@ class SimNode:
     def metrics(self) -> Mapping[str, Any] | None:
         return self._node.metrics() if self.responsive and self._node is not None else None
 
+    def set_held(self, held: tuple[int, ...]) -> None:
+        """Notifies this process and later ones of the held nodes. A paused node reacts when it resumes."""
+        self._settings = replace(self._settings, held=held)
+        if self.alive:
+            assert self._loop is not None and self._node is not None
+            self._loop.call_soon(self._node.set_held, held)
+
     def close_session(self) -> None:
         """Tells the node to close its session. A paused node does so when it resumes."""
         self._check_running("close its session")
