@@ -238,6 +238,9 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
         if (clusters := _clusters(item)) and read_settings(item.config).keep != "never":
             item.config.stash[interrupted_key] = clusters[0][1].cluster.directory
         raise
+    finally:
+        for _, opened in _clusters(item, also_by="request"):
+            opened.cluster._add_notes()
 
 
 def _options_of(item: pytest.Item, options: KcSettings) -> KcSettings:

@@ -181,8 +181,11 @@ class ProcessRun(RealRun):
     def record(self, event: HistoryEvent, /) -> None:
         self._recorder(event)
 
+    def transactions(self) -> TxnEventSource:
+        return TxnEventSource(self._log)
+
     def feed(self) -> Feed:
-        return Feed(self.tail(), TxnEventSource(self._log))
+        return Feed(self.tail(), self.transactions())
 
     def history(self) -> History:
         self.cluster.host.export_txn_log(self.directory / ZOOKEEPER)

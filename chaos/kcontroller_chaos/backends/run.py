@@ -79,6 +79,10 @@ class Run(ABC):
         return Tail(self.directory / "history", skip=(Writer.ZOOKEEPER.value,))
 
     @abstractmethod
+    def transactions(self) -> EventSource:
+        """Returns a new reader of ZooKeeper's transactions. Poll it only from the cluster's event loop."""
+
+    @abstractmethod
     def feed(self) -> Feed:
         """Returns a live feed of the history."""
 

@@ -131,8 +131,11 @@ class SimRun(Run):
     def tail(self) -> EventCursor:
         return EventCursor(lambda: self._world.events)
 
+    def transactions(self) -> EventCursor:
+        return EventCursor(self.txn_lines)
+
     def feed(self) -> Feed:
-        return Feed(self.tail(), EventCursor(self.txn_lines))
+        return Feed(self.tail(), self.transactions())
 
     @property
     def events(self) -> list[Event]:
