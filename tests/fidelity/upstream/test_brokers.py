@@ -29,14 +29,14 @@ def test_the_controller_epoch_outlasts_all_brokers_and_then_grows(kcluster):
 
 
 @pytest.mark.kcontroller(nodes=3)
-def test_a_controlled_shutdown_shrinks_the_isr(kcluster):
+def test_a_controlled_shutdown_shrinks_the_isr(kcluster, stop_after_handover):
     """ControllerIntegrationTest.testControlledShutdown, up to the request of the last broker"""
     kcluster.create_topic("orders", assignment={0: [0, 1, 2]})
 
-    kcluster.stop(2)
+    stop_after_handover(2, "orders")
     kcluster.wait_for_partition("orders", leader=0, isr=[0, 1], broker=1)
 
-    kcluster.stop(1)
+    stop_after_handover(1, "orders")
     kcluster.wait_for_partition("orders", leader=0, isr=[0], broker=0)
 
 

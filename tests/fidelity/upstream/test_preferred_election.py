@@ -7,7 +7,7 @@ REBALANCE = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.inter
 pytestmark = pytest.mark.kcontroller(nodes=2, config={"auto.leader.rebalance.enable": False})
 
 
-def test_each_election_returns_the_lead_to_the_preferred_replica(kcluster, controller_first):
+def test_each_election_returns_the_lead_to_the_preferred_replica(kcluster, controller_first, stop_after_handover):
     """ControllerIntegrationTest.testPreferredReplicaLeaderElection
     ControllerIntegrationTest.testBackToBackPreferredReplicaLeaderElections
     """
@@ -15,7 +15,7 @@ def test_each_election_returns_the_lead_to_the_preferred_replica(kcluster, contr
     kcluster.create_topic("orders", assignment={0: [preferred, controller]})
 
     for epoch in (0, 2):
-        kcluster.stop(preferred)
+        stop_after_handover(preferred, "orders")
         kcluster.wait_for_partition("orders", leader=controller, leader_epoch=epoch + 1, controller_epoch=1)
         kcluster.restart(preferred)
         kcluster.wait_for_partition("orders", isr={preferred, controller})

@@ -6,15 +6,17 @@ pytestmark = pytest.mark.kcontroller(nodes=2, config={"auto.leader.rebalance.ena
 keeps_records = pytest.mark.parametrize("record_checks", [{"nothing_lost": True}], ids=["nothing-lost"])
 
 
-def test_a_partition_moves_to_another_broker(kcluster, controller_first):
+def test_a_partition_moves_to_another_broker(kcluster, controller_first, wait_for_metric):
     """ControllerIntegrationTest.testPartitionReassignment"""
     controller, target = controller_first
     kcluster.create_topic("orders", assignment={0: [controller]})
+    wait_for_metric("PartitionReassignmentRateAndTimeMs", lambda timer: timer["count"] == 0)
 
     kcluster.reassign("orders", 0, [target])
     kcluster.wait_for_partition("orders", leader=target, replicas=[target], leader_epoch=3, controller_epoch=1)
     kcluster.wait_until_converged()
     assert kcluster.describe()["requested"] == {}
+    wait_for_metric("PartitionReassignmentRateAndTimeMs", lambda timer: timer["count"] > 0)
 
 
 def test_a_reassignment_waits_for_a_stopped_target(kcluster, controller_first):
