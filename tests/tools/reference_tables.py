@@ -65,7 +65,7 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ],
     ("2-other-uses/kafka-records", "records"): [(KCluster, "", "produce consume wait_for_group track")],
     ("3-reference/fixtures", "break"): [
-        (KCluster, "", "kill stop restart pause resume add_node expire_session"),
+        (KCluster, "", "kill stop restart pause resume add_node expire_session hold_replication"),
         (Net, "net.", "cut slow reset heal"),
         (KCluster, "", "restore"),
     ],
