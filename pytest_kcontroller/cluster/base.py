@@ -249,8 +249,7 @@ class BaseCluster(Cluster):
         self.directory = directory
         self._controller_ids = settings.controller_ids
         self.replication_holds = ReplicationHolds(self, self._notify_held)
-        self.on_toxic: Callable[[Link, Toxic, bool], None] = lambda link, toxic, present: None
-        """Called after a toxic is added to a link, and before it is removed."""
+        self.toxic_listeners: list[Callable[[Link, Toxic, bool], None]] = []
         self._randrange = NamedRng(settings.seed).stream("cluster/topics").randrange
         self._plugins = plugins or load_plugins(settings.plugins)
         limit_s = scale_timeout(settings.plugin_limit_s)
@@ -376,6 +375,11 @@ class BaseCluster(Cluster):
         return max(self.nodes) + 1
 
     # --- links
+
+    def on_toxic(self, link: Link, toxic: Toxic, present: bool) -> None:
+        """Notifies the listeners. Called after a toxic is added to a link, and before it is removed."""
+        for listener in self.toxic_listeners:
+            listener(link, toxic, present)
 
     async def cut(
         self, source: str, target: str, plane: str, *, direction: Direction = "both", reset: bool = True
@@ -597,7 +601,14 @@ class BaseCluster(Cluster):
         return found[-1]
 
     async def wait_until_online(self, topic: str | None, *, timeout_s: float) -> None:
+        await self.wait_for_online_topics(topic, timeout_s=timeout_s)
+
+    async def wait_for_online_topics(self, topic: str | None, *, timeout_s: float) -> list[str]:
+        """Like `wait_until_online`, but returns the topics that it waited for."""
+        topics: list[str] = []
+
         async def check() -> str | None:
+            nonlocal topics
             tree = await self.tree()
             topics = sorted({tp.topic for tp in tree.partitions}) if topic is None else [topic]
             if reason := next(filter(None, map(tree.leaderless, topics)), None):
@@ -609,6 +620,7 @@ class BaseCluster(Cluster):
             return await self.unannounced(tree, topic)
 
         await self.wait_until(f"the partitions{f' of {topic}' if topic else ''} are online", check, timeout_s=timeout_s)
+        return topics
 
     async def _why_not_serving(self, broker: int) -> str | None:
         if not (owner := await self.broker_owner(broker)):

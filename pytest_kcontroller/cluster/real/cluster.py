@@ -32,7 +32,7 @@ from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import find_serving, four_letter_word
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.toxics import Toxic, cut_toxics
+from pytest_kcontroller.model.toxics import Toxic, cut_toxics, slow_toxics
 from pytest_kcontroller.runtime.platforms import raise_macos_descriptor_limit, require_linux
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
@@ -300,7 +300,7 @@ class RealCluster(BaseCluster):
         if self.replication_holds.covers(link):
             await super().heal(*link)
             return
-        for toxic in (*cut_toxics(), *cut_toxics(reset=False)):
+        for toxic in (*cut_toxics(), *cut_toxics(reset=False), *slow_toxics(0)):
             self.on_toxic(link, toxic, False)
         await self.links.heal(source, target, plane)
         await self._link_changed(source, target, plane)
