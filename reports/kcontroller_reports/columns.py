@@ -98,12 +98,5 @@ def outcome_of(verdict_sql: str) -> str:
     return f"if({UNFINISHED} AND {verdict_sql} = 'unknown', 'unfinished', {verdict_sql})"
 
 
-OUTCOME = outcome_of(VERDICT)
-
-
-def setup() -> Column:
-    return F.expr(SETUP)
-
-
 def verdict() -> Column:
     return F.expr(VERDICT)

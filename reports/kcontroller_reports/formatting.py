@@ -15,6 +15,9 @@ from pytest_kcontroller.model.text import printable
 #: A command that is cut does not work, and the options of a plugin can be long.
 MAX_COMMAND = 20_000
 _SELECTOR = f"({'|'.join(ElectionReason)})=((?:(?! · ).)+?)"
+#: Matches the part of a setup's label that names a selector for every election reason, such as
+#: `controlled_shutdown=mine, offline=mine, preferred=mine, reassigned=mine`.
+#: It only shortens labels. To find a run's selectors, read the column `selectors`.
 _EVERY_REASON = re.compile(", ".join([_SELECTOR] * len(ElectionReason)) + "(?= · |$)")
 
 

@@ -6,7 +6,7 @@ import json
 from collections.abc import Sequence
 from concurrent.futures import Executor
 from dataclasses import fields, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyspark.sql import DataFrame, Row
 
@@ -228,6 +228,21 @@ def _example_faults(row: Row) -> tuple[Fault, ...]:
     return tuple(sorted(faults, key=lambda fault: (fault.asked_us or 0, fault.fault)))
 
 
+class _Rank(NamedTuple):
+    """A failure's sort key. Earlier fields weigh more, and False comes before True."""
+
+    is_repeat: bool
+    is_older: bool
+    verdict: int
+    is_known: bool
+    is_altered: bool
+    is_liveness: bool
+    negated_runs: int
+    cause: str
+    setup: str
+    bug: str
+
+
 def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> list[tuple[Failure, Row]]:
     """Orders the failures of each setup's newest commit first, then older causes, and last their older repeats."""
     age = {setup.name: number for number, setup in enumerate(setups)}
@@ -237,24 +252,18 @@ def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> li
     for failure, _ in sorted(failures, key=lambda pair: age[pair[0].setup]):
         latest.setdefault((settings[failure.setup], failure.verdict, failure.cause_key), failure.setup)
 
-    def rank(failure: Failure) -> tuple[bool, bool, int, bool, bool, bool, int, str, str, str]:
-        """Then by verdict, unexpected before known, unmodified code before mutants, and safety before liveness."""
-        older = newest[settings[failure.setup]] != failure.setup
-        repeat = latest[settings[failure.setup], failure.verdict, failure.cause_key] != failure.setup
-        known = failure.known == failure.runs
-        altered = bool(failure.mutant or failure.noop_fault)
-        liveness = failure.kind == "liveness"
-        return (
-            repeat,
-            older,
-            VERDICTS.index(failure.verdict),
-            known,
-            altered,
-            liveness,
-            -failure.runs,
-            failure.cause,
-            failure.setup,
-            failure.bug,
+    def rank(failure: Failure) -> _Rank:
+        return _Rank(
+            is_repeat=latest[settings[failure.setup], failure.verdict, failure.cause_key] != failure.setup,
+            is_older=newest[settings[failure.setup]] != failure.setup,
+            verdict=VERDICTS.index(failure.verdict),
+            is_known=failure.known == failure.runs,
+            is_altered=bool(failure.mutant or failure.noop_fault),
+            is_liveness=failure.kind == "liveness",
+            negated_runs=-failure.runs,
+            cause=failure.cause,
+            setup=failure.setup,
+            bug=failure.bug,
         )
 
     return sorted(failures, key=lambda pair: rank(pair[0]))

@@ -76,7 +76,9 @@ class Examples:
             self._noted.append(run)
         if run.verdict == Outcome.HELD:
             kept = self._held.get(run.campaign)
-            if len(self._held) < SHOWN_HELD_RUNS if kept is None else example_rank(run) > example_rank(kept):
+            has_room = kept is None and len(self._held) < SHOWN_HELD_RUNS
+            is_better = kept is not None and example_rank(run) > example_rank(kept)
+            if has_room or is_better:
                 self._held[run.campaign] = run
 
     def added_to(self, summary: Summary, of_failures: Sequence[Run]) -> Summary:

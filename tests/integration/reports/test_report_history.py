@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import functions as F
 
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage, coverage_matrix
@@ -18,7 +19,7 @@ from kcontroller_reports.aggregates.history_types import Absence, History, Occur
 from kcontroller_reports.aggregates.records import Records, sum_records
 from kcontroller_reports.aggregates.sites import exception_text, line_sql, own_line_sql, parse_site, site_sql, trace_sql
 from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
-from kcontroller_reports.columns import setup
+from kcontroller_reports.columns import SETUP
 from kcontroller_reports.tables import with_run_columns
 from tests.tools.team_nights import Team
 from tests.tools.team_reports import Audit, history_of, row_of
@@ -124,7 +125,7 @@ def rows(spark: SparkSession, tmp_path_factory: pytest.TempPathFactory) -> Rows:
     def read(runs: Iterable[Run]) -> DataFrame:
         file = tmp_path_factory.mktemp("rows") / "rows.jsonl"
         file.write_text("".join(f"{json.dumps(one)}\n" for one in runs))
-        return spark.read.schema(schemas.RUN_ROWS).json(str(file)).withColumn("setup", setup())
+        return spark.read.schema(schemas.RUN_ROWS).json(str(file)).withColumn("setup", F.expr(SETUP))
 
     return read
 
