@@ -71,7 +71,9 @@ def detail_lines(result: Result) -> list[str]:
             lines.append("one controller sent no valid response; an older release may lack this request")
         if others:
             lines.append(f"this step also differs in {abridge([difference.what for difference in others], limit=1)}")
-    return lines + [f"logs: {result.directory}"] * (result.directory is not None)
+    if result.directory is not None:
+        lines.append(f"logs: {result.directory}")
+    return lines
 
 
 def _deliberate_lines(result: Result) -> Iterator[str]:

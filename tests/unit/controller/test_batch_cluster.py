@@ -70,6 +70,14 @@ def choose(view):
     return LeaderChoice(1 + view.partition % 2, (1, 2))
 
 
+def choose_after(read):
+    def select(view):
+        read(view)
+        return choose(view)
+
+    return select
+
+
 def everything(view):
     cluster = view.cluster
     counts = [cluster.out_of_sync(broker) for broker in range(5)]
@@ -97,13 +105,19 @@ def test_the_context_is_scanned_once_per_input_that_is_read(read, scans, monkeyp
     calls = []
     copy = BatchCluster._copy_context
     monkeypatch.setattr(BatchCluster, "_copy_context", lambda self: calls.append(1) or copy(self))
-    Cluster(lambda view: (read(view), choose(view))[1], partitions=10).elect(CONFIG)
+    Cluster(choose_after(read), partitions=10).elect(CONFIG)
     assert len(calls) == scans
 
 
 def test_a_view_that_outlives_its_batch_never_shows_later_state():
     views = []
-    cluster = Cluster(lambda view: (views.append(view), view.cluster.out_of_sync(0), choose(view))[-1])
+
+    def select(view):
+        views.append(view)
+        view.cluster.out_of_sync(0)
+        return choose(view)
+
+    cluster = Cluster(select)
     cluster.elect()
     assert views[0].cluster.out_of_sync(0) == 0
     with pytest.raises(UnavailableInputError, match="after its election had ended"):
@@ -112,7 +126,14 @@ def test_a_view_that_outlives_its_batch_never_shows_later_state():
 
 def test_a_recorded_input_repeats_the_call():
     seen = []
-    cluster = Cluster(lambda view: choose(view) if view.partition < 2 else seen.append(everything(view)) or "invalid")
+
+    def select(view):
+        if view.partition < 2:
+            return choose(view)
+        seen.append(everything(view))
+        return "invalid"
+
+    cluster = Cluster(select)
     cluster.elect(CONFIG)
     assert [everything(parse_view(cluster.recorded(), Path("view"), cluster.reason))] == seen
 
@@ -203,6 +224,6 @@ def test_a_preference_that_follows_a_changing_input_does_not_swing(name, changes
     ],
 )
 def test_reading_undeclared_log_ends_is_recorded_once(read, declared, noted):
-    cluster = Cluster(lambda view: (read(view), choose(view))[1], needs_log_ends=declared)
+    cluster = Cluster(choose_after(read), needs_log_ends=declared)
     cluster.elect()
     assert len(cluster.of("selector.read-undeclared")) == noted
