@@ -33,7 +33,7 @@ class ProxyOperations:
 
     def __init__(self, client: ToxiproxyClient) -> None:
         self._client = client
-        self._changes = asyncio.Lock()  # requests.Session is not thread-safe
+        self._changes = asyncio.Lock()  # requests run in threads, and must reach the server in order
         self.imitates_cuts = False
         """True once the server has rejected a `cut` toxic."""
 
