@@ -14,6 +14,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import are_broker_ids
 from pytest_kcontroller.model.cluster_view import LazyTopics, PlacedPartition, Row
 from pytest_kcontroller.model.request_copies import copy_topics_lazily
+from pytest_kcontroller.model.succession import Succession
 
 __all__ = [
     "MAX_LISTED",
@@ -91,6 +92,7 @@ class Load:
         self._replicas: Counter[int] = Counter()
         self._leaders: Counter[int] = Counter()
         self._rows: list[Row] = []
+        self._counted = (0, Succession())  # one value, because a timeout can interrupt the counting
 
     def add(self, partitions: Iterable[tuple[Sequence[int], int | None]]) -> None:
         """Counts partitions, given as (replicas, leader). The leader is None for a partition without a state."""
@@ -115,7 +117,19 @@ class Load:
     def topics(self) -> LazyTopics:
         """Returns the partitions that have been kept so far, in constant time."""
         count = len(self._rows)
-        return LazyTopics(lambda: self._rows[:count])
+        return LazyTopics(lambda: self._rows[:count], lambda: self._count_succession(count))
+
+    def _count_succession(self, count: int) -> Succession:
+        """Counts the first `count` rows. It continues from the previous call, unless that counted more."""
+        start, earlier = self._counted
+        if start > count:
+            start = 0
+            earlier = Succession()
+        succession = earlier.copy()
+        for _, _, replicas, leader in self._rows[start:count]:
+            succession.add(replicas, leader)
+        self._counted = (count, succession)
+        return succession.copy()
 
     def broker(self, broker: int, rack: str | None) -> AssignableBroker:
         """Returns a broker with its counts."""

@@ -11,6 +11,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from pytest_kcontroller.model.cluster import NO_LEADER
+from pytest_kcontroller.model.succession import Succession
 
 __all__ = ["ClusterView", "PlacedPartition"]
 
@@ -69,22 +70,26 @@ def _register_with_yaml() -> None:
 
 
 class LazyTopics(Topics):
-    """Calls `rows` at the first read, which can follow the plugin's call. A pickle or a deep copy is a dictionary."""
+    """Calls `rows` at the first read, which can follow the plugin's call. A pickle or a deep copy is a dictionary.
 
-    __slots__ = ("_rows", "_topics")
+    `succession` is a shortcut for a caller with many requests: it returns new counts of the same rows.
+    """
 
-    def __init__(self, rows: Callable[[], Iterable[Row]] = tuple) -> None:
+    __slots__ = ("_rows", "_succession", "_topics", "was_read")
+
+    def __init__(
+        self, rows: Callable[[], Iterable[Row]] = tuple, succession: Callable[[], Succession] | None = None
+    ) -> None:
         self._rows = rows
         self._topics: Topics | None = None
-
-    @property
-    def was_read(self) -> bool:
-        return self._topics is not None
+        self._succession = succession
+        self.was_read = False
 
     def _read(self) -> Topics:
         if self._topics is None:
             _register_with_yaml()
             self._topics = group_rows(self._rows())
+            self.was_read = True
         return self._topics
 
     def __getitem__(self, topic: str) -> Mapping[int, PlacedPartition]:
@@ -108,6 +113,18 @@ class LazyTopics(Topics):
 
 def were_topics_read(topics: Topics) -> bool:
     return isinstance(topics, LazyTopics) and topics.was_read
+
+
+def count_succession(topics: Topics) -> Succession:
+    """Returns counts that the caller may modify. This is a read of the topics, because the result depends on them."""
+    if isinstance(topics, LazyTopics) and topics._succession is not None:
+        topics.was_read = True
+        return topics._succession()
+    succession = Succession()
+    for partitions in topics.values():
+        for placed in partitions.values():
+            succession.add(placed.replicas, placed.leader)
+    return succession
 
 
 class ClusterSource:

@@ -15,6 +15,7 @@ from pytest_kcontroller.model.cluster_view import LazyTopics, Row
 from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input, needs_config
 from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers, exclusions_of
 from pytest_kcontroller.model.results import plain_placement
+from pytest_kcontroller.model.succession import Succession
 from pytest_kcontroller.model.text import printable, safe_repr
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
@@ -46,6 +47,7 @@ class BrokerLoads:
         self.replicas: Counter[int] = Counter()
         self.leaders: Counter[int] = Counter()
         self.bytes: Counter[int] = Counter(fixed_bytes)
+        self.succession = Succession()
         for topic, partitions in topics.items():
             self.add(dict(enumerate(partitions)), sizes.get(topic, {}))
 
@@ -53,6 +55,7 @@ class BrokerLoads:
         """Counts partitions of one topic. With a `sign` of -1, subtracts them."""
         for number, replicas in partitions.items():
             self.leaders[replicas[0]] += sign
+            self.succession.add(replicas, sign=sign)
             for broker in replicas:
                 self.replicas[broker] += sign
                 self.bytes[broker] += sign * sizes.get(number, 0)
@@ -102,10 +105,11 @@ def rebalance(
         for request in requests:
             numbers = range(request.first_partition, request.first_partition + request.partitions)
             loads.add({number: request.existing[number] for number in numbers}, request.sizes, sign=-1)
+            succession = loads.succession.copy()  # a strategy may keep the request
             loaded = replace(
                 request,
                 brokers=tuple(loads.broker(broker.id, broker.rack) for broker in brokers),
-                topics=LazyTopics(partial(_other_rows, topics, placed, request.topic, numbers)),
+                topics=LazyTopics(partial(_other_rows, topics, placed, request.topic, numbers), succession.copy),
             )
             assign = partial(_assign, strategy, loaded, draw)
             result, excluded = _call(f"topic {request.topic!r}: ", limit_s, assign, loaded)
