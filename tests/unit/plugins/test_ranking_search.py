@@ -79,3 +79,34 @@ def test_a_rack_that_is_too_small_does_not_break_spread(seed, avoided):
 def test_an_unused_rack_that_is_large_enough_breaks_spread():
     with pytest.raises(AssertionError, match=r"brokers \[0, 1\] get no replica"):
         check_strategy_call(InOneRack("a"), **TWO_RACKS, replication_factor=2)
+
+
+class CountsCalls(InOneRack):
+    def __init__(self, exempt=()):
+        super().__init__("a")
+        self.exempt = exempt
+        self.calls = 0
+
+    def allows(self, slot, broker):
+        self.calls += 1
+        if slot.partition in self.exempt and slot.chosen and slot.chosen[0].rack == "a":
+            return True
+        return super().allows(slot, broker)
+
+    def rank(self, slot, broker):
+        return broker.rack != "b"
+
+
+def test_the_search_for_unusable_brokers_costs_about_as_much_as_the_placement():
+    strategy = CountsCalls()
+    racks = dict(enumerate("aabbbccddeeffgg"))
+    placement = place(strategy, 15, racks=racks, partitions=300, replication_factor=3)
+    assert strategy.calls < 2.1 * 15 * 300 * 3
+    assert placement.excluded[299][0] == set(racks) - {2, 3, 4}
+
+
+@pytest.mark.parametrize(("partitions", "exempt"), [(100, [55]), (1000, range(990, 1000))], ids=["all", "sample"])
+def test_a_rack_that_only_some_partitions_can_use_breaks_spread(partitions, exempt):
+    request = TWO_RACKS | {"partitions": partitions}
+    with pytest.raises(AssertionError, match=r"brokers \[0, 1\] get no replica"):
+        check_strategy_call(CountsCalls(exempt), **request, replication_factor=3)
