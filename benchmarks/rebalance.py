@@ -1,4 +1,4 @@
-"""Measures `kcontroller rebalance` with `fewest-moves` on a production-sized layout.
+"""Measures `kcontroller rebalance` on production-sized layouts, with `fewest-moves` and with `take_turns`.
 
     python benchmarks/rebalance.py [--brokers 30] [--partitions 5000]
 
@@ -19,6 +19,18 @@ from pathlib import Path
 from layout import FIRST_ID, RACKS, describe
 
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
+PLUGIN = """
+from kcontroller_plugins import RankingStrategy
+from pytest_kcontroller.hookspecs import hookimpl
+
+class Turns(RankingStrategy):
+    name = "turns"
+    take_turns = True
+
+@hookimpl
+def kcontroller_assignment_strategies():
+    return [Turns]
+"""
 
 
 def main() -> None:
@@ -33,17 +45,30 @@ def main() -> None:
         for topics in (1, max(1, args.partitions // 20), args.partitions):
             file.write_text("".join(describe(args.brokers, args.partitions, topics)))
             for change, brokers in changes.items():
-                moved, cpu_s, wall_s = measure(file, brokers)
+                moved, cpu_s, wall_s = measure(file, brokers, "--assignment", "fewest-moves")
                 print(f"{topics:>8}{change:>9}{moved:>7}{cpu_s:>9.1f}{wall_s:>10.1f}")
+        measure_growth(file, args.brokers)
 
 
-def measure(file: Path, brokers: range) -> tuple[int, float, float]:
+def measure_growth(file: Path, brokers: int) -> None:
+    """Drains a broker with `take_turns`. Ten times the topics should take at most 12 times as long."""
+    file.with_name("turns_plugin.py").write_text(PLUGIN)
+    times = []
+    for topics in (500, 5000):
+        file.write_text("".join(describe(brokers, 6 * topics, topics)))
+        _, cpu_s, _ = measure(file, range(1, brokers), "--plugin", "turns_plugin", "--assignment", "turns")
+        times.append(cpu_s)
+        print(f"take_turns, {topics} topics of 6 partitions: {cpu_s:.1f} CPU s")
+    print(f"ratio: {times[1] / times[0]:.1f}")
+
+
+def measure(file: Path, brokers: range, *options: str) -> tuple[int, float, float]:
     """Returns the replicas moved, and the CPU and wall-clock seconds."""
-    command = [sys.executable, "-c", PROGRAM, "rebalance", str(file), "--assignment", "fewest-moves", "--json"]
+    command = [sys.executable, "-c", PROGRAM, "rebalance", str(file), *options, "--json"]
     command += ["--brokers", ",".join(str(FIRST_ID + n) for n in brokers)]
     command += ["--racks", ",".join(f"{FIRST_ID + n}={RACKS[n % len(RACKS)]}" for n in brokers)]
     cpu_s, started = children_cpu_s(), timeit.default_timer()
-    output = subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout
+    output = subprocess.run(command, stdout=subprocess.PIPE, check=True, cwd=file.parent).stdout
     return json.loads(output)["replicas_moved"], children_cpu_s() - cpu_s, timeit.default_timer() - started
 
 

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
+from pytest_kcontroller.model.cluster_view import count_succession
 
 Brokers = Collection[AssignableBroker]
 
@@ -57,9 +58,7 @@ class InTurn(ByLoad):
         self._may_lead: set[int] = set()
         self._topic_pairs = Counter[tuple[int, ...]]()
         """(leader, successor) -> its partitions in the topic so far."""
-        self._cluster_pairs = Counter[tuple[int, ...]]()
-        for topic in request.topics.values():
-            self._cluster_pairs.update(tuple(placed.replicas[:2]) for placed in topic.values())
+        self._cluster = count_succession(request.topics)
 
     def add(self, replicas: Sequence[int]) -> None:
         super().add(replicas)
@@ -80,7 +79,8 @@ class InTurn(ByLoad):
             rack_has_its_share = rack_load >= even_load
             led = self.led.get(broker.id, 0)
             held = self.held.get(broker.id, 0)
-            return led, rack_has_its_share, broker.leaders, rack_load, held, broker.replicas
+            preferred = broker.leaders + self._cluster.owed.get(broker.id, 0)  # a restarted broker leads nothing yet
+            return led, rack_has_its_share, preferred, rack_load, held, broker.replicas
 
         return min(tied, key=key)
 
@@ -106,4 +106,4 @@ class InTurn(ByLoad):
         if len(chosen) > 1:
             return ()
         pair = (chosen[0].id, broker.id)
-        return self._topic_pairs.get(pair, 0), self._cluster_pairs.get(pair, 0)
+        return self._topic_pairs.get(pair, 0), self._cluster.pairs.get(pair, 0)

@@ -18,9 +18,10 @@ CONFIG = "needs_config"
 LOG_ENDS = "needs_log_ends"
 PREFERRED = "defines_preferred_leader"
 REASONS = "reasons"
+TURNS = "take_turns"
 _METHODS = ("select", "assign", "assign_all")
 _OF_SELECTOR = ("select", CONFIG, LOG_ENDS, PREFERRED, REASONS, OWN_RULE, WAIVE)
-_OF_STRATEGY = ("assign", "assign_all", CONFIG, OWN_RULE, WAIVE)
+_OF_STRATEGY = ("assign", "assign_all", CONFIG, TURNS, OWN_RULE, WAIVE)
 _VALID = {LOG_ENDS: (True, False, "unclean"), PREFERRED: (True, False)}
 
 
@@ -62,7 +63,7 @@ def _suits(name: str, value: object) -> bool:
     """Whether a known name takes such a value. Ordinary words, such as `reason`, also have other uses."""
     if name in _METHODS:
         return isinstance(value, FunctionType)
-    if name == CONFIG:
+    if name in (CONFIG, TURNS):
         return value is True
     if name == REASONS:
         items = value if isinstance(value, tuple | list | set | frozenset) else [value]

@@ -14,6 +14,8 @@ class FewestMovesStrategy:
     """Moves only the replicas of drained brokers, and those that empty brokers need to reach their share.
     `fill` lists brokers to fill although they are not empty, as in `[4, 5]`.
 
+    It is for the plans of `kcontroller rebalance`, not for new topics: it does not spread a leader's second replicas.
+
     A new or drained replica goes to the rack that its partition uses least, and there to the least loaded broker, by
     bytes if the partition's size is known. A broker's share is the mean number of replicas, rounded down. It gets fewer
     if more would bring a partition's replicas into fewer racks. Brokers without a rack count as one rack.

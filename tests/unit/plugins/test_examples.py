@@ -36,6 +36,11 @@ class TestCapacityWeighted(AssignmentStrategyContract):
     strategy = CapacityWeightedStrategy
 
 
+@pytest.mark.exhaustive
+class TestCapacityWeightedInTurn(AssignmentStrategyContract):
+    strategy = CapacityWeightedStrategy(take_turns=True)
+
+
 def leaders_after_failure(name: str, racks: dict[int, str | None]) -> list[int]:
     """Kills broker 1, which leads four partitions on the brokers 1, 2 and 3. Returns their new leaders."""
     with ControllerBox(brokers=(), selectors=PLUGINS.selectors_for({"offline": name})) as box:
@@ -93,6 +98,11 @@ def test_rack_spread_comes_before_capacity() -> None:
 def test_invalid_capacities_are_rejected(capacities: object) -> None:
     with pytest.raises(UsageError, match="capacities must map broker ids to"):
         PLUGINS.assignments.make({"name": "capacity-weighted", "capacities": capacities})
+
+
+def test_take_turns_must_be_a_boolean() -> None:
+    with pytest.raises(UsageError, match="take_turns must be true or false, not 'no'"):
+        PLUGINS.assignments.make({"name": "capacity-weighted", "take_turns": "no"})
 
 
 def test_least_loaded_breaks_a_tie_by_the_order_of_the_replicas() -> None:
