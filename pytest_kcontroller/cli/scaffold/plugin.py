@@ -11,7 +11,7 @@ from kcontroller_chaos import backends
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.new_files import creating
-from pytest_kcontroller.cli.scaffold.campaign import MAX_NAME
+from pytest_kcontroller.cli.scaffold.campaign import FOR_ELECTIONS, FOR_PLACEMENTS, MAX_NAME
 from pytest_kcontroller.cli.scaffold.rendering import render
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.runtime.platforms import file_name
@@ -24,12 +24,14 @@ KINDS = {
         "contract": "LeaderSelectorContract",
         "setting": 'selectors = {{ all = "{name}" }}',
         "variants": "--a selectors.all=offline --b selectors.all={name}",
+        **FOR_ELECTIONS,
     },
     "strategy": {
         "noun": "assignment strategy",
         "contract": "AssignmentStrategyContract",
         "setting": 'assignment = "{name}"',
         "variants": "--a assignment=rack-aware --b assignment={name}",
+        **FOR_PLACEMENTS,
     },
 }
 """Each kind's values for the templates. `setting` chooses the plugin in `[cluster]`."""

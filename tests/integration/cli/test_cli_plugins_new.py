@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 from pathlib import Path
 
@@ -35,3 +36,21 @@ def test_it_passes_as_generated(kind: str, tmp_path: Path) -> None:
     listed = json.loads(run_kcontroller("plugins", "list", "--json", cwd=tmp_path, env=env).stdout)["plugins"]
     (plugin,) = (one for one in listed if one["name"] == f"my_rule_{kind}")
     assert [offer["name"] for offer in plugin["offers"]] == ["my-rule"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("kind", "rank"), [exhaustive("selector", "broker"), ("strategy", "broker.id")])
+def test_the_readmes_comparison_prefers_kafka_to_the_lowest_id(kind: str, rank: str, tmp_path: Path) -> None:
+    assert run_kcontroller("plugins", "new", "lowest", "--kind", kind, cwd=tmp_path).returncode == 0
+    project = tmp_path / "lowest"
+    module = project / f"lowest_{kind}.py"
+    source = re.sub("return .* # your rule goes here", f"return {rank}", module.read_text())
+    source = (
+        source.replace("    name =", '    kcontroller_waive = ["spread"]\n    name =') if kind == "strategy" else source
+    )
+    module.write_text(re.sub("assert .*", "pass", source))
+    (command,) = re.findall("kcontroller (compare .*)", (project / "README.md").read_text())
+
+    ran = run_kcontroller(*command.split(), "--plugin", module.stem, "--seeds", "1..10", "--jobs", "1", cwd=project)
+    assert re.search("(?m)^leader imbalance .*A is better", ran.stdout), ran.stdout + ran.stderr
+    assert not re.search("imbalance.*(B is better|A ends worse)", ran.stdout)
