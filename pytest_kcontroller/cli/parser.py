@@ -39,6 +39,8 @@ NEWER = {
     "--scenarios": (0, 8),
     "--image": (0, 9),  # of `runner`
     "--allow-missing": (0, 9),
+    "--broker-racks": (1, 1),
+    "--strict": (1, 1),  # of `rebalance`
 }
 """The release that added an option. A shared abbreviation means the oldest one, so `up --node 3` is `--nodes`."""
 

@@ -19,12 +19,14 @@ from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
 from pytest_kcontroller.runtime.plugin_guard import TIMED_OUT
 from pytest_kcontroller.runtime.process_tree import ProcessTree
 from pytest_kcontroller.runtime.scale import scale_timeout
+from pytest_kcontroller.testing.layout_series import STOPPED_IN_LAYOUT, ExistingCluster
 from pytest_kcontroller.testing.names import NO_NAMES, Names
 from pytest_kcontroller.testing.progress import Progress
 from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.report import Report
 from pytest_kcontroller.testing.rules import EXCEPTIONS, SAME_CALLS, SAME_INSTANCES, TIME, Rules, Violation
 from pytest_kcontroller.testing.series_effect import STOPPED
+from pytest_kcontroller.testing.strategy_rules import StrategyRules
 from pytest_kcontroller.testing.watching import CLOCK_ERROR_S, watch
 from pytest_kcontroller.testing.worker import FINDINGS, JOB, PROGRESS, Findings, Job
 
@@ -71,20 +73,32 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
     return Report(rules, violations, len(first.results), unchecked, evaluated, used, unused, waived, noted, first.notes)
 
 
-def check_with_series(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES) -> Report:
-    """Checks a strategy, and adds its effect. The series has its own process, so that it cannot change a verdict."""
+def check_with_series(
+    recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES, cluster: ExistingCluster | None = None
+) -> Report:
+    """Checks a strategy, and adds its effect. Each series has its own process, so that it cannot change a verdict."""
     report = check(recipe, rules, limit_s, names)
     if TIME in (*report.violations, *report.unchecked):  # the strategy hung, or ended its process
         return report
+    job = Job(recipe, rules, 1, names=names, series=True)
+    findings = _run_series(job, limit_s, STOPPED)
+    report = replace(report, series=findings.series, notes=(*report.notes, *findings.notes))
+    if cluster is None:
+        return report
+    unbatched = StrategyRules(batch=1)  # as in a cluster, each request has the whole time limit
+    findings = _run_series(replace(job, rules=unbatched, cluster=cluster), limit_s, STOPPED_IN_LAYOUT)
+    return replace(report, layout_series=findings.series, notes=(*report.notes, *findings.notes))
+
+
+def _run_series(job: Job, limit_s: float, if_stopped: str) -> Findings:
     try:
-        findings = _run(Job(recipe, rules, 1, names=names, series=True), scale_timeout(limit_s))
+        return _run(job, scale_timeout(limit_s))
     except _StoppedError as stopped:
         timed_out = stopped.violation.rule == TIME
         problem = "the strategy exceeded its time limit" if timed_out else stopped.violation.problem
-        findings = Findings(notes=(f"{STOPPED}: {problem}",))
+        return Findings(notes=(f"{if_stopped}: {problem}",))
     except (UsageError, EnvironmentFailure) as error:
-        findings = Findings(notes=(f"{STOPPED}: {error}",))
-    return replace(report, series=findings.series, notes=(*report.notes, *findings.notes))
+        return Findings(notes=(f"{if_stopped}: {error}",))
 
 
 def _run(job: Job, limit_s: float) -> Findings:

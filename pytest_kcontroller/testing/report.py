@@ -43,6 +43,7 @@ class Report:
     notes: Sequence[str] = ()
     """Signs that the policy has no effect in the user's cluster, and the requests that its exclusions rejected."""
     series: SeriesEffect | None = None
+    layout_series: SeriesEffect | None = None
 
     @property
     def checked_nothing(self) -> bool:

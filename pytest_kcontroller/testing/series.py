@@ -10,6 +10,7 @@ from pytest_kcontroller.model.assignment import AssignmentError, AssignmentReque
 from pytest_kcontroller.model.config_input import UNDECLARED
 from pytest_kcontroller.model.exclusions import Exclusions
 from pytest_kcontroller.model.new_partitions import add_partitions_request
+from pytest_kcontroller.plugin.rebalancing import Topics
 from pytest_kcontroller.plugin.requests import copy_request
 from pytest_kcontroller.testing.names import Names
 from pytest_kcontroller.testing.rules import Case, Outcome
@@ -42,35 +43,46 @@ class Placed:
     topic: str
     replicas: Mapping[int, tuple[int, ...]]
     excluded: Exclusions
+    request: AssignmentRequest
 
 
 @dataclass(slots=True)
 class Series:
-    racks: Mapping[int, str]
+    racks: Mapping[int, str | None]
     call: Call
     needs_config: bool = False
     placed: list[Placed] = field(default_factory=list)
     rejected: int = 0
     topics: dict[str, dict[int, tuple[int, ...]]] = field(default_factory=dict)
+    initial: Topics = field(default_factory=dict)
+    """The topics that the cluster has before the series."""
     _load: Load = field(default_factory=Load)
 
     def run(self, names: Names) -> Series:
         """Places all parts. Raises SeriesError."""
+        for topic, replicas in self.initial.items():
+            self._load.add_new(topic, dict(enumerate(replicas)))
         generic = [f"topic-{number}" for number in range(len(_SMALL_TOPICS) + 1)]
-        large, *small = dict.fromkeys([*names.topics.all, *generic])
+        large, *small = dict.fromkeys(map(self._unused_name, [*names.topics.all, *generic]))
         for topic, (partitions, factor) in zip(small, _SMALL_TOPICS, strict=False):
             self._place(SMALL, self._request(topic, partitions, factor))
-        partitions = _PARTITIONS_PER_BROKER * len(self.racks)
+        partitions = _PARTITIONS_PER_BROKER * min(len(self.racks), MAX_BROKERS)
         self._place(LARGE, self._request(large, partitions, _FACTOR))
         if large in self.topics:
             self._place(ADDED, self._request(large, partitions, _FACTOR))
         return self
+
+    def _unused_name(self, topic: str) -> str:
+        while topic in self.initial:
+            topic += "-new"
+        return topic
 
     def _request(self, topic: str, partitions: int, factor: int) -> AssignmentRequest:
         brokers = tuple(self._load.broker(broker, rack) for broker, rack in self.racks.items())
         if existing := self.topics.get(topic):
             request = add_partitions_request(existing, len(existing) + partitions, brokers, topic)
         else:
+            factor = min(factor, len(brokers))
             request = AssignmentRequest(brokers=brokers, partitions=partitions, replication_factor=factor, topic=topic)
         return replace(request, config={} if self.needs_config else UNDECLARED, topics=self._load.topics())
 
@@ -84,7 +96,7 @@ class Series:
         if problem := rejection_reason(outcome.value, request):
             raise SeriesError(f"for {part} ({request.topic}), {problem}")
         replicas = {number: tuple(brokers) for number, brokers in outcome.value.items()}
-        self.placed.append(Placed(part, request.topic, replicas, outcome.excluded))
+        self.placed.append(Placed(part, request.topic, replicas, outcome.excluded, request))
         self.topics.setdefault(request.topic, {}).update(replicas)
         self._load.add_new(request.topic, replicas)
 

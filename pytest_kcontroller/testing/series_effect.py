@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from kcontroller_plugins import RankingStrategy, builtin_strategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.config_input import needs_config
+from pytest_kcontroller.model.takeover import most_leaders_after_failure
 from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS
 from pytest_kcontroller.plugin.rebalancing import BrokerLoads
 from pytest_kcontroller.testing.names import Names
@@ -34,19 +35,20 @@ class Figures:
 
     @classmethod
     def of(cls, series: Series) -> Figures:
-        topics = {name: list(partitions.values()) for name, partitions in series.topics.items()}
+        added = {name: list(partitions.values()) for name, partitions in series.topics.items()}
+        topics = {**series.initial, **added}
         loads = BrokerLoads(topics, {}, {})
         replicas = [loads.replicas[broker] for broker in series.racks]
         leaders = [loads.leaders[broker] for broker in series.racks]
-        takeovers = Counter(brokers[:2] for partitions in topics.values() for brokers in partitions)
-        after_failure = [loads.leaders[successor] + count for (_, successor), count in takeovers.items()]
+        has_racks = any(series.racks.values())
+        in_one_rack = sum(leads_in_one_rack(topic, series.racks) for topic in series.topics.values())
         return cls(
             fewest_replicas=min(replicas),
             most_replicas=max(replicas),
             fewest_leaders=min(leaders),
             most_leaders=max(leaders),
-            most_leaders_after_failure=max(leaders + after_failure),
-            topics_led_in_one_rack=sum(leads_in_one_rack(topic, series.racks) for topic in series.topics.values()),
+            most_leaders_after_failure=most_leaders_after_failure(topics),
+            topics_led_in_one_rack=in_one_rack if has_racks else 0,
             rejected_requests=series.rejected,
             requests=series.rejected + len(series.placed),
         )
@@ -54,7 +56,7 @@ class Figures:
 
 @dataclass(frozen=True, slots=True)
 class SeriesEffect:
-    racks: dict[int, str]
+    racks: Mapping[int, str | None]
     strategy: Figures
     kafka: Figures
 
@@ -69,11 +71,11 @@ def measure_series(
         series = Series(racks, call, needs_config(plugin)).run(names)
     except SeriesError as error:
         return None, (f"{STOPPED}: {error}",)
-    kafka = Series(racks, _call_kafka).run(names)
+    kafka = Series(racks, call_kafka).run(names)
     effect = SeriesEffect(racks, Figures.of(series), Figures.of(kafka))
     usable = _usable_brokers(series)
     if usable != racks:
-        kafka = Series(usable, _call_kafka).run(names)
+        kafka = Series(usable, call_kafka).run(names)
     skews = find_skews(series, kafka)
     if not skews:
         return effect, ()
@@ -83,7 +85,7 @@ def measure_series(
     return effect, (note,)
 
 
-def _usable_brokers(series: Series) -> dict[int, str]:
+def _usable_brokers(series: Series) -> dict[int, str | None]:
     """Returns the brokers that got a replica or were ranked for one. Only a RankingStrategy reports the latter."""
     usable: set[int] = set()
     for placed in series.placed:
@@ -94,7 +96,7 @@ def _usable_brokers(series: Series) -> dict[int, str]:
     return {broker: rack for broker, rack in series.racks.items() if broker in usable}
 
 
-def _call_kafka(case: Case, request: AssignmentRequest) -> Outcome:
+def call_kafka(case: Case, request: AssignmentRequest) -> Outcome:
     try:
         return StrategyRules().call(builtin_strategy(DEFAULT_WITH_RACKS), case, request)
     except AssignmentError as error:  # the strategy left too few usable brokers

@@ -16,7 +16,7 @@ _MOST = 0.75
 class _Part:
     """The counts of one part. A *share* is what a broker gets if each slot is divided among its allowed brokers."""
 
-    def __init__(self, series: Series, part: str, racks: Mapping[int, str]) -> None:
+    def __init__(self, series: Series, part: str, racks: Mapping[int, str | None]) -> None:
         self._racks = racks
         self.leaders: Counter[int] = Counter()
         self.replicas: Counter[int] = Counter()
@@ -49,7 +49,7 @@ class _Part:
             self.in_one_rack.append(leads_in_one_rack(placed.replicas, self._racks))
 
 
-def leads_in_one_rack(partitions: Mapping[int, tuple[int, ...]], racks: Mapping[int, str]) -> bool:
+def leads_in_one_rack(partitions: Mapping[int, tuple[int, ...]], racks: Mapping[int, str | None]) -> bool:
     """Returns whether a topic has several partitions, and all their preferred leaders are in one rack."""
     return len(partitions) > 1 and len({racks[replicas[0]] for replicas in partitions.values()}) == 1
 

@@ -10,7 +10,7 @@ import random  # noqa: TID251 - seeded below
 import signal
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -24,8 +24,9 @@ from pytest_kcontroller.model.policies import declared_waivers
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import format_exception
 from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
-from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
+from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, Ruling, has_own_rule
 from pytest_kcontroller.runtime.tracebacks import at_failed_line
+from pytest_kcontroller.testing.layout_series import ExistingCluster, measure_in_layout
 from pytest_kcontroller.testing.name_discovery import discover_names
 from pytest_kcontroller.testing.names import BROKERS, RACKS, TOPICS, Names
 from pytest_kcontroller.testing.policy_effect import PolicyEffect
@@ -68,6 +69,8 @@ class Job:
     """The names that the user listed. The worker adds those that it finds in the plugin."""
     series: bool = False
     """Whether to place the series of topics instead of checking the rules."""
+    cluster: ExistingCluster | None = None
+    """Where to place the series, if not in an empty cluster."""
 
 
 @dataclass(slots=True)
@@ -140,6 +143,15 @@ class _Checker:
 
     def place_series(self, configured: Names, given: Names) -> None:
         self.findings.series, self.findings.notes = measure_series(self._plugin, self._call, configured, given)
+
+    def place_series_in(self, cluster: ExistingCluster, names: Names) -> None:
+        measured = measure_in_layout(self._plugin, self._call, self._judge, cluster, names)
+        self.findings.series, self.findings.notes = measured
+
+    def _judge(self, arguments: Sequence[object]) -> Ruling:
+        if self._own_rule is None:
+            return Ruling()
+        return self._progress.own_rule.timed({}, 1, partial(self._own_rule.apply_unguarded, arguments))
 
     def notes(self) -> Iterator[str]:
         """Counts the requests that no rule judges, because the rules trust a strategy's exclusions."""
@@ -231,7 +243,9 @@ def _run(job: Job, progress: Progress) -> Findings:
         checker = _Checker(job.rules, plugins, progress, effect)
     except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
         return Findings(error=str(error) if isinstance(error, UsageError) else format_exception(error))
-    if job.series:
+    if job.cluster is not None:
+        checker.place_series_in(job.cluster, configured + job.names)
+    elif job.series:
         checker.place_series(configured, job.names)
     elif job.results is None:
         checker.check(job.names + configured)

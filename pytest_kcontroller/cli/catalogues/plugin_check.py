@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from dataclasses import asdict, replace
 from functools import partial
+from itertools import cycle
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
@@ -14,6 +15,7 @@ from pytest_kcontroller.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
     from pytest_kcontroller.plugin.manager import Plugins
+    from pytest_kcontroller.testing.layout_series import ExistingCluster
     from pytest_kcontroller.testing.names import Names
     from pytest_kcontroller.testing.report import Report
     from pytest_kcontroller.testing.rules import Violation
@@ -52,8 +54,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         ("--waive", "RULE,...", "do not check these policy rules"),
     ):
         parser.add_argument(flag, action="append", default=[], metavar=metavar, help=text)
-    text = "also use the broker ids and topics of this layout file; with --scenarios, time a broker's failure in it"
+    text = (
+        "also use the broker ids and topics of this layout file, and place a strategy's series of topics in it; "
+        "with --scenarios, time a broker's failure in it"
+    )
     parser.add_argument("--layout", type=arguments.nonempty_path, metavar="FILE", help=text)
+    text = "for a strategy, the racks of the layout's brokers, such as 1=a,2=b, or a file as for rebalance --racks"
+    parser.add_argument("--broker-racks", action="append", default=[], metavar="RACKS", help=text)
     parser.add_argument(
         "--racks",
         choices=("auto", "spread", "any"),
@@ -113,12 +120,15 @@ def run(args: argparse.Namespace) -> int:
         print_note(note)
     waived = checked_waivers(_split(args.waive), rules, where="--waive")
     rules = replace(rules, waived=waived, strict_policies=args.strict_policies or args.scenarios)
-    names = _names(args)
+    names, cluster = _read_cluster(args, kind)
     if args.scenarios:
         names += matching_topics(choice)
     recipe = Recipe.registered(args.plugin, kind == _SELECTOR, choice)
-    check_plugin = check if kind == _SELECTOR else check_with_series
-    contract = partial(check_plugin, recipe, rules, args.limit_s or LIMIT_S, names)
+    limit_s = args.limit_s or LIMIT_S
+    if kind == _SELECTOR:
+        contract = partial(check, recipe, rules, limit_s, names)
+    else:
+        contract = partial(check_with_series, recipe, rules, limit_s, names, cluster)
     heading = {"name": args.name, "kind": kind}
     if args.scenarios:
         from kcontroller_chaos.evaluation.outcome import exit_code
@@ -142,7 +152,27 @@ def _split(texts: list[str]) -> list[str]:
     return [item.strip() for text in texts for item in text.removesuffix(",").split(",")]
 
 
-def _names(args: argparse.Namespace) -> Names:
+def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingCluster | None]:
+    """Returns the user's names, and the cluster for a strategy's series. Reads each file once, as it can be a pipe."""
+    from kcontroller_chaos.campaign.layout import read_layout
+    from pytest_kcontroller.cli.placement.brokers import parse_racks
+    from pytest_kcontroller.testing.layout_series import ExistingCluster
+    from pytest_kcontroller.testing.names import Names, Pool
+
+    racks = parse_racks(args.broker_racks, "--broker-racks")
+    names = _listed_names(args) + Names(racks=Pool.of(racks.values()))
+    if args.layout is None:
+        if racks:
+            raise UsageError("needs --layout", where="--broker-racks", hint="add it, or use --rack-names")
+        return names, None
+    layout = read_layout(args.layout)
+    names += Names(Pool.of(layout.brokers), topics=Pool.of(layout.topics))
+    if kind == _SELECTOR:
+        return names, None
+    return names, ExistingCluster(_layout_racks(names, racks), layout.topics)
+
+
+def _listed_names(args: argparse.Namespace) -> Names:
     from pytest_kcontroller.cli.placement.brokers import parse_brokers
     from pytest_kcontroller.testing.names import Names
 
@@ -150,8 +180,20 @@ def _names(args: argparse.Namespace) -> Names:
     for text in _split(args.brokers):
         is_id = text.isdecimal() and len(text) < 20
         ids += parse_brokers(text) if "-" in text[1:] else [int(text) if is_id else text]
-    flags = {"broker_ids": "--brokers", "rack_names": "--rack-names", "layout_file": "--layout"}
-    return Names.given(ids, _split(args.rack_names), args.layout, flags.__getitem__)
+    flags = {"broker_ids": "--brokers", "rack_names": "--rack-names"}
+    return Names.given(ids, _split(args.rack_names), None, flags.__getitem__)
+
+
+def _layout_racks(names: Names, racks: dict[int, str]) -> dict[int, str | None]:
+    """Returns the rack of each broker of --layout and --brokers. Raises UsageError."""
+    brokers = names.brokers.all
+    if not racks:
+        racks = dict(zip(brokers, cycle(names.racks.all), strict=False))
+        assumed = "take those of --rack-names in turn" if racks else "have none"
+        print_note(f"a layout file has no racks, so its brokers {assumed}; give the real ones with --broker-racks")
+    elif missing := [broker for broker in brokers if broker not in racks]:
+        raise UsageError(f"brokers without a rack: {missing}", where="--broker-racks", hint="give each broker a rack")
+    return {broker: racks.get(broker) for broker in brokers}
 
 
 def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
@@ -166,7 +208,12 @@ def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
         raise UsageError(f"unknown {' or '.join(names)} {args.name!r}", hint=f"{hint}; --plugin MODULE loads a plugin")
     if len(kinds) > 1:
         raise UsageError(f"{args.name!r} is both a selector and a strategy", hint="choose one with --kind")
-    strategy_options = {"--racks": args.racks != "auto", "--balanced": args.balanced, "--may-reject": args.may_reject}
+    strategy_options = {
+        "--racks": args.racks != "auto",
+        "--balanced": args.balanced,
+        "--may-reject": args.may_reject,
+        "--broker-racks": args.broker_racks,
+    }
     for option, given in (strategy_options if kinds == [_SELECTOR] else {"--reason": args.reason}).items():
         if given:
             raise UsageError(f"{option} does not apply to the {kinds[0]} {args.name!r}", hint="omit the option")
@@ -182,8 +229,8 @@ def _lines(subject: str, report: Report) -> list[str]:
     broken = report.rules_with(Verdict.FAILED)
     for rule in (*broken, *report.noted):
         lines += ["", *report.explain(rule, "--strict-policies").splitlines()]
-    if report.series:
-        lines += ["", *series_lines(report.series)]
+    if tables := series_lines(report):
+        lines += ["", *tables]
     lines += [f"note: {note}" for note in report.notes]
     if report.checked_nothing:
         return [*lines, "", *report.explain_nothing("--brokers, --rack-names or --layout").splitlines()]
@@ -216,5 +263,6 @@ def _document(report: Report) -> dict[str, Any]:
         "names": report.used,
         "unused_names": report.unused,
         "series": asdict(report.series) if report.series else None,
+        "layout_series": asdict(report.layout_series) if report.layout_series else None,
         "notes": list(report.notes),
     }

@@ -141,7 +141,7 @@ class PluginVerdict:
                 f"layout     {failure.reason} for broker {failure.broker}: {failure.calls:,} of {failure.partitions:,} "
                 f"partitions; slowest batch {failure.slowest_batch_s:.2f} s, plugin_limit_s {self.limit_s:g} s"
             )
-        yield from series_lines(self.report.series)
+        yield from series_lines(self.report)
         yield from (f"note: {note}" for note in self.notes)
         caveat = "; the scenarios placed nothing" if self.scenarios.rejections.placed_nothing else ""
         yield f"{self.outcome}: {subject}{caveat}"

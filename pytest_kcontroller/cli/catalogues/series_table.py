@@ -3,16 +3,29 @@
 from __future__ import annotations
 
 from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.testing.report import Report
 from pytest_kcontroller.testing.series_effect import Figures, SeriesEffect
 
+_IN_ONE_RACK = "topics with all leaders in one rack"
 
-def series_lines(effect: SeriesEffect | None) -> list[str]:
+
+def series_lines(report: Report) -> list[str]:
+    return [*_table("a series of topics", report.series), *_table("the layout plus the series", report.layout_series)]
+
+
+def _table(title: str, effect: SeriesEffect | None) -> list[str]:
     if effect is None:
         return []
-    cluster = f"{len(effect.racks)} brokers in {len(set(effect.racks.values()))} racks"
+    racks = set(effect.racks.values()) - {None}
+    brokers = pluralize(len(effect.racks), "broker")
+    cluster = f"{brokers} in {pluralize(len(racks), 'rack')}" if racks else f"{brokers} without racks"
+    own = _cells(effect.strategy)
+    if not racks:
+        del own[_IN_ONE_RACK]
     kafka = _cells(effect.kafka)
-    rows = [[f"  {label}", cell, kafka[label]] for label, cell in _cells(effect.strategy).items()]
-    return columns([[f"a series of topics on {cluster}", "this strategy", "Kafka"], *rows])
+    rows = [[f"  {label}", cell, kafka[label]] for label, cell in own.items()]
+    return columns([[f"{title} on {cluster}", "this strategy", "Kafka"], *rows])
 
 
 def _cells(figures: Figures) -> dict[str, str]:
@@ -20,6 +33,6 @@ def _cells(figures: Figures) -> dict[str, str]:
         "replicas per broker": f"{figures.fewest_replicas} to {figures.most_replicas}",
         "leaders per broker": f"{figures.fewest_leaders} to {figures.most_leaders}",
         "most leaders after one broker fails": str(figures.most_leaders_after_failure),
-        "topics with all leaders in one rack": str(figures.topics_led_in_one_rack),
+        _IN_ONE_RACK: str(figures.topics_led_in_one_rack),
         "rejected requests": f"{figures.rejected_requests} of {figures.requests}",
     }

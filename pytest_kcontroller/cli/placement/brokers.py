@@ -47,7 +47,7 @@ def combine_brokers(texts: Sequence[str]) -> list[int]:
     return brokers
 
 
-def parse_racks(options: Iterable[str]) -> dict[int, str]:
+def parse_racks(options: Iterable[str], flag: str = "--racks") -> dict[int, str]:
     """Returns each broker's rack from texts, or from the files that they name. Raises UsageError.
 
     Accepts pairs such as `1=a`, `1:a` or `1 a`, a JSON object or TOML inline table of them, and the output of
@@ -56,7 +56,7 @@ def parse_racks(options: Iterable[str]) -> dict[int, str]:
     racks: dict[int, str] = {}
     for option in options:
         is_file = os.path.exists(option)  # noqa: PTH110 - Path.exists raises if the text is too long for a file name
-        text, where = (read_text(Path(option), max_bytes=16 * MIB), option) if is_file else (option, "--racks")
+        text, where = (read_text(Path(option), max_bytes=16 * MIB), option) if is_file else (option, flag)
         pairs = [pair for pair in _API_VERSIONS.findall(text) or _pairs(text, where) if pair[1] != "null"]
         if not pairs:
             raise UsageError("no broker has a rack", where=where, hint=RACKS_HINT)

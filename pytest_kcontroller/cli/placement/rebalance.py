@@ -8,6 +8,8 @@ import sys
 import traceback
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, redirect_stdout
+from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,6 +20,7 @@ from pytest_kcontroller.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.layout import Layout
+    from pytest_kcontroller.cli.placement.own_rule import PlanVerdict
     from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 
 HELP = "write a reassignment plan that drains or adds brokers, without a cluster"
@@ -44,6 +47,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--seed", type=int, default=0, metavar="N", help="seed of a random strategy (default: 0)")
     text = "timeout of each call of the strategy (default: %(default)g)"
     parser.add_argument("--limit-s", type=arguments.seconds, default=LIMIT_S, metavar="S", help=text)
+    text = "write no plan if the strategy's own rule, kcontroller_check, is broken or gives no verdict"
+    parser.add_argument("--strict", action="store_true", help=text)
     arguments.add_json(parser)
     arguments.add_epilog(
         parser,
@@ -51,7 +56,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             """echo '{"partitions": [{"topic": "t", "partition": 0, "replicas": [1, 3]}]}' > layout.json""",
             "kcontroller rebalance layout.json --assignment fewest-moves --brokers 1,2 --racks 1=a,2=b -o plan.json",
         ],
-        statuses="0 a plan was written, 1 the strategy failed or rejected a topic, 2 invalid option or file",
+        statuses="0 a plan was written, 1 the strategy failed or rejected a topic, 2 invalid option or file;\n"
+        "with --strict also: 1 the plan breaks the strategy's own rule, 4 that rule gave no verdict",
     )
 
 
@@ -79,14 +85,18 @@ def run(args: argparse.Namespace) -> int:
     notes += size_notes
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
-            name, placed, allowed, config_notes = _place(
+            name, placed, allowed, verdict, strategy_notes = _place(
                 args, layout, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
             )
     except StrategyFailedError as error:
         with tolerant_stdout():
             _report_failure(args, error, error.details)
         return ExitCode.VIOLATED
-    notes += config_notes
+    notes += strategy_notes
+    if args.strict and verdict is not None and verdict.strict_status != ExitCode.OK:
+        with tolerant_stdout():
+            _report_refusal(args, verdict, notes)
+        return verdict.strict_status
     plan = plan_of(layout.topics, placed)
     figures = figures_of(layout.topics, placed, allowed, racks, sizes, fixed_bytes)
     if not plan["partitions"]:
@@ -96,14 +106,17 @@ def run(args: argparse.Namespace) -> int:
     if args.out is not None:
         write_new(args.out, plan_text(plan), OUT_HINT)
     lines = [*summary_lines(name, figures), *(f"note: {note}" for note in notes)]
+    findings = [] if verdict is None else verdict.lines()
     with nullcontext() if args.out is None else tolerant_stdout():  # without --out, stdout has the only copy
         if args.json:
-            print_json({**_header(ExitCode.OK), "assignment": name, **figures, "notes": notes, "plan": plan})
+            own_rule = None if verdict is None else asdict(verdict)
+            results = {"notes": notes, "plan": plan, "own_rule": own_rule}
+            print_json({**_header(ExitCode.OK), "assignment": name, **figures, **results})
         elif args.out is None:
             print(plan_text(plan), end="", flush=True)
-            print("\n".join(lines), file=sys.stderr)
+            print("\n".join([*lines, *findings]), file=sys.stderr)
         else:
-            print("\n".join([*lines, f"wrote {args.out}"]))
+            print("\n".join([*lines, f"wrote {args.out}", *findings]))
     return ExitCode.OK
 
 
@@ -113,31 +126,36 @@ def _place(
     racks: Mapping[int, str | None],
     sizes: Sizes,
     fixed_bytes: Mapping[int, int],
-) -> tuple[str, Topics, list[int], list[str]]:
-    """Returns the strategy's name, its placement, the brokers that it allowed, and notes."""
+) -> tuple[str, Topics, list[int], PlanVerdict | None, list[str]]:
+    """Returns the strategy's name, its placement, the brokers that it allowed, its own rule's verdict, and notes."""
+    from pytest_kcontroller.cli.placement.own_rule import judge_plan
     from pytest_kcontroller.model.config_input import needs_config
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.plugin.rebalancing import rebalance
+    from pytest_kcontroller.runtime.own_rule import METHOD, has_own_rule
     from pytest_kcontroller.runtime.rng import NamedRng
     from pytest_kcontroller.runtime.scale import scale_timeout
 
     choice = arguments.plugin_choice(args.assignment, "--assignment")
-    strategy = load_plugins(args.plugin).assignments.make(choice, where="--assignment")
+    create = partial(load_plugins(args.plugin).assignments.make, choice, where="--assignment")
+    strategy = create()
     draw = NamedRng(args.seed).stream("assignment").randrange
     limit_s = scale_timeout(args.limit_s)
     allowed: set[int] = set()
-    placed = rebalance(
-        strategy,
-        layout.topics,
-        racks,
-        sizes,
-        draw,
-        limit_s=limit_s,
+    place = partial(
+        rebalance,
+        topics=layout.topics,
+        racks=racks,
+        sizes=sizes,
+        draw=draw,
         fixed_bytes=fixed_bytes,
         configs=layout.configs,
-        on_allowed=allowed.update,
     )
+    placed = place(strategy, limit_s=limit_s, on_allowed=allowed.update)
+    verdict = judge_plan(strategy, create, placed, place, strict=args.strict) if has_own_rule(strategy) else None
     notes = []
+    if args.strict and verdict is None:
+        notes.append(f"--strict checked nothing, because the strategy has no method {METHOD}")
     missing = [topic for topic in layout.topics if topic not in layout.configs]
     if missing and needs_config(strategy):
         notes.append(
@@ -145,7 +163,7 @@ def _place(
             f"{missing[0]!r}; only the output of kafka-topics --describe has configs"
         )
     brokers = [broker for broker in racks if broker in allowed] or list(racks)  # `assign_all` excludes none
-    return strategy.name, placed, brokers, notes
+    return strategy.name, placed, brokers, verdict, notes
 
 
 def _header(status: int) -> dict[str, object]:
@@ -165,6 +183,16 @@ def _report_failure(args: argparse.Namespace, error: Exception, details: Sequenc
         print(f"  {line}", file=sys.stderr)
     if args.json:
         print_json({**_header(ExitCode.VIOLATED), "error": str(error), "plan": None})
+
+
+def _report_refusal(args: argparse.Namespace, verdict: PlanVerdict, notes: Sequence[str]) -> None:
+    error = "\n".join(verdict.lines())
+    for note in notes:
+        print(f"note: {note}", file=sys.stderr)
+    print(f"no plan was written: {error}", file=sys.stderr)
+    if args.json:
+        results = {"error": error, "notes": notes, "plan": None, "own_rule": asdict(verdict)}
+        print_json({**_header(verdict.strict_status), **results})
 
 
 def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.model.takeover import most_leaders_after_failure
 from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.plugin.rebalancing import BrokerLoads, Sizes, Topics
 
@@ -80,7 +81,11 @@ def _balance(
         }
         for broker in brokers
     ]
-    return {"brokers": rows, "partitions_sharing_a_rack": sharing if racks else None}
+    return {
+        "brokers": rows,
+        "partitions_sharing_a_rack": sharing if racks else None,
+        "most_leaders_after_failure": most_leaders_after_failure(topics),
+    }
 
 
 def summary_lines(strategy: str, figures: Mapping[str, Any]) -> list[str]:
@@ -105,11 +110,14 @@ def summary_lines(strategy: str, figures: Mapping[str, Any]) -> list[str]:
     rows.append(
         ["max - min", "", *(f"{_spread(measure, before)} -> {_spread(measure, after)}" for measure in measures), ""]
     )
+    most = [figures[side]["most_leaders_after_failure"] for side in ("before", "after")]
+    failure = f"most leaders on one broker after any one broker fails: {most[0]} -> {most[1]}"
     if sharing[0] is None:
-        return [*lines, *columns([[row[0], *row[2:]] for row in rows], indent="  ")]
+        return [*lines, *columns([[row[0], *row[2:]] for row in rows], indent="  "), failure]
     return [
         *lines,
         *columns(rows, indent="  "),
+        failure,
         f"partitions in fewer racks than possible: {sharing[0]} -> {sharing[1]}",
     ]
 

@@ -101,6 +101,7 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
         "  3          b     2 -> 3    0 -> 1",
         "  4          b     1 -> 0    1 -> 0             drained",
         "  max - min        1 -> 2    1 -> 0",
+        "most leaders on one broker after any one broker fails: 2 -> 2",
         "partitions in fewer racks than possible: 0 -> 0",
     ]
 

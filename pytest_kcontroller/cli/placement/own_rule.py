@@ -1,0 +1,118 @@
+"""Applies a strategy's own rule to a finished plan, which the rule therefore cannot change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.errors import ExitCode, UsageError
+from pytest_kcontroller.model.assignment import AssignmentRequest
+from pytest_kcontroller.model.config_input import needs_config
+from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.plugin.rebalancing import Topics
+from pytest_kcontroller.runtime.own_rule import OwnRule, Ruling
+from pytest_kcontroller.runtime.scale import scale_timeout
+
+BUDGET_S = 10.0
+BUDGET_PER_REQUEST_S = 0.002
+"""Without --strict, these limit the whole check, because a rule that reads `request.topics` takes quadratic time."""
+_OUT_OF_TIME = Ruling("the check ran out of time; --strict checks every request", decided=False)
+_MAX_LISTED = 5
+_REPLAY_LIMIT_S = 86_400.0
+"""In effect no limit, because `OwnRule` limits each call of the rule."""
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    topic: str
+    problem: str
+    traceback: str
+
+
+@dataclass(slots=True)
+class PlanVerdict:
+    requests: int = 0
+    breaches: list[Finding] = field(default_factory=list)
+    undecided: list[Finding] = field(default_factory=list)
+
+    def add(self, topic: str, ruling: Ruling) -> None:
+        self.requests += 1
+        if ruling.problem:
+            findings = self.breaches if ruling.decided else self.undecided
+            findings.append(Finding(topic, ruling.problem, ruling.traceback))
+
+    @property
+    def strict_status(self) -> ExitCode:
+        if self.breaches:
+            return ExitCode.VIOLATED
+        return ExitCode.UNKNOWN if self.undecided else ExitCode.OK
+
+    def lines(self) -> list[str]:
+        """Describes the findings, with the breaches last."""
+        return [
+            *self._describe("the strategy's own rule gave no verdict", self.undecided, limit=1),
+            *self._describe("the plan breaks the strategy's own rule", self.breaches, limit=_MAX_LISTED),
+        ]
+
+    def _describe(self, what: str, findings: Sequence[Finding], limit: int) -> list[str]:
+        if not findings:
+            return []
+        heading = f"{what} in {len(findings)} of {pluralize(self.requests, 'request')}"
+        ending = ", such as:" if len(findings) > limit else ":"
+        listed = [printable(f"  topic {finding.topic!r}: {finding.problem}") for finding in findings[:limit]]
+        return [heading + ending, *listed]
+
+
+def judge_plan(
+    strategy: object, create: Callable[[], object], placed: Topics, rebalance: Callable[..., Topics], *, strict: bool
+) -> PlanVerdict:
+    """`create` makes a second instance for the rule. `rebalance` takes a strategy and `limit_s`, and produced `placed`.
+
+    The requests are built again, because keeping each one's view of the cluster could take quadratic memory.
+    """
+    replay = _Replay(strategy, _load_rule(create), placed, strict=strict)
+    rebalance(replay, limit_s=_REPLAY_LIMIT_S)
+    return replay.verdict
+
+
+def _load_rule(create: Callable[[], object]) -> OwnRule | Ruling:
+    """Returns the rule, or the ruling for all requests if there is no second instance."""
+    try:
+        return OwnRule(create())
+    except UsageError as error:
+        return Ruling(f"its second instance could not be created: {error.what}", decided=False)
+
+
+class _Replay:
+    """A strategy that gets the same requests as `strategy`, repeats its results, and judges them."""
+
+    def __init__(self, strategy: object, rule: OwnRule | Ruling, placed: Topics, *, strict: bool) -> None:
+        self._strict = strict
+        self._elapsed_s = stopwatch()
+        self._rule = rule
+        self._placed = placed
+        self.needs_config = needs_config(strategy)
+        self.assign_all = None if getattr(strategy, "assign_all", None) is None else self._assign_all
+        self.verdict = PlanVerdict()
+
+    def assign(self, request: AssignmentRequest, draw: object) -> dict[int, tuple[int, ...]]:
+        topic = request.topic
+        numbers = range(request.first_partition, request.first_partition + request.partitions)
+        placement = {number: self._placed[topic][number] for number in numbers}
+        self.verdict.add(topic, self._judge(request, dict(placement)))
+        return placement
+
+    def _judge(self, request: AssignmentRequest, placement: dict[int, tuple[int, ...]]) -> Ruling:
+        budget_s = scale_timeout(BUDGET_S + BUDGET_PER_REQUEST_S * self.verdict.requests)
+        if not self._strict and self._elapsed_s() > budget_s:
+            self._rule = _OUT_OF_TIME
+        if isinstance(self._rule, Ruling):
+            return self._rule
+        (ruling,) = self._rule.apply([(request, placement)])
+        return ruling
+
+    def _assign_all(self, requests: Sequence[AssignmentRequest], draw: object) -> list[Any]:
+        return [self.assign(request, draw) for request in requests]

@@ -1,0 +1,147 @@
+"""`rebalance` and `plugins check --layout` apply a strategy's own rule in the user's cluster."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from kcontroller_plugins import builtin_strategy
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.hookspecs import hookimpl
+from pytest_kcontroller.model.takeover import most_leaders_after_failure
+from tests.tools.schemas import validate
+
+SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
+TOPICS = {"clicks": [[1, 2], [1, 2], [3]], "payments": [[2, 1], [4, 1]]}
+CALLS = []
+
+
+class Ruled:
+    name = "ruled"
+    needs_config = True
+
+    def __init__(self, does=""):
+        self.does = does
+
+    def assign(self, request, draw):
+        placement = builtin_strategy("striped").assign(request, draw)
+        self._record("assign", request, placement)
+        return placement
+
+    def _record(self, method, request, placement):
+        if self.does == "record":
+            CALLS.append((method, repr(request), repr(request.topics), dict(placement)))
+
+    def kcontroller_check(self, request, placement):
+        self._record("check", request, placement)
+        placement.clear()
+        while self.does == "hang":
+            pass
+        if self.does == "exit":
+            raise SystemExit(3)
+        if request.topic == self.does:
+            raise AssertionError("misplaced")
+
+
+class Together(Ruled):
+    name = "together"
+
+    def assign_all(self, requests, draw):
+        return [self.assign(request, draw) for request in requests]
+
+
+class Crowded(Ruled):
+    name = "crowded"
+
+    def kcontroller_check(self, request, placement):
+        return request.topic != "payments-new" or "payments" not in request.topics
+
+
+@hookimpl
+def kcontroller_assignment_strategies():
+    return [Ruled, Together, Crowded]
+
+
+@pytest.fixture(autouse=True)
+def _layout(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    partitions = [
+        {"topic": topic, "partition": number, "replicas": replicas}
+        for topic in TOPICS
+        for number, replicas in enumerate(TOPICS[topic])
+    ]
+    Path("layout.json").write_text(json.dumps({"partitions": partitions}))
+
+
+def rebalance(strategy, *flags):
+    return main(["rebalance", "layout.json", "--plugin", __name__, "--assignment", strategy, *flags])
+
+
+@pytest.mark.parametrize(
+    ("does", "status", "last_line"),
+    [
+        ("nothing", 0, "note: racks were not considered"),
+        ("payments", 1, "topic 'payments': misplaced"),
+        ("exit", 4, "raised SystemExit(3)"),
+        ("hang", 4, "did not return"),
+    ],
+)
+def test_only_strict_lets_the_rule_withhold_the_plan(does, status, last_line, capsys, monkeypatch):
+    if does == "hang":
+        monkeypatch.setattr("pytest_kcontroller.runtime.own_rule.LIMIT_S", 0.02)
+    assert rebalance("striped") == 0
+    plan = capsys.readouterr().out
+    assert rebalance(f"ruled:does={does}") == 0
+    out, err = capsys.readouterr()
+    assert out == plan
+    assert last_line in err.splitlines()[-1]
+
+    assert rebalance(f"ruled:does={does}", "--strict", "--json", "-o", "plan.json") == status
+    document = json.loads(capsys.readouterr().out)
+    validate(document, SCHEMA)
+    assert Path("plan.json").exists() == bool(document["plan"]) == (status == 0)
+    assert [breach["topic"] for breach in document["own_rule"]["breaches"]] == (["payments"] if status == 1 else [])
+
+
+@pytest.mark.parametrize("strategy", ["ruled", "together"])
+def test_the_rule_sees_the_strategys_inputs_once_the_plan_is_complete(strategy):
+    CALLS.clear()
+    assert rebalance(f"{strategy}:does=record") == 0
+    assert [call[0] for call in CALLS] == ["assign"] * 3 + ["check"] * 3
+    assert [call[1:] for call in CALLS[:3]] == [call[1:] for call in CALLS[3:]]
+
+
+def test_only_strict_waits_for_a_slow_check(capsys, monkeypatch):
+    monkeypatch.setattr("pytest_kcontroller.cli.placement.own_rule.BUDGET_S", 0)
+    assert rebalance("ruled:does=payments") == 0
+    assert "gave no verdict in 3 of 3 requests" in capsys.readouterr().err
+    assert rebalance("ruled:does=payments", "--strict") == 1
+
+
+def test_strict_notes_a_strategy_without_a_rule(capsys):
+    assert rebalance("striped", "--strict", "--s", "1") == 0
+    assert "--strict checked nothing" in capsys.readouterr().err
+
+
+def test_second_replicas_take_over_from_one_broker():
+    assert most_leaders_after_failure(TOPICS) == 3
+    assert most_leaders_after_failure({"single": [[1], [1], [2]]}) == 2
+
+
+@pytest.mark.slow
+def test_a_breach_in_the_layouts_series_is_a_note(capsys):
+    flags = ["--layout", "layout.json", "--broker-racks", "1=a,2=a,3=a,4=b", "--json"]
+    assert main(["plugins", "check", "crowded", "--plugin", __name__, *flags]) == 0
+    document = json.loads(capsys.readouterr().out)
+    validate(document, SCHEMA)
+    assert document["layout_series"]["racks"] == {"1": "a", "2": "a", "3": "a", "4": "b"}
+    assert document["layout_series"]["kafka"]["most_replicas"] == 172 + 1  # all new partitions, and an old one
+    assert "own rule in 1 of 33 placements, first for topic 'payments-new'" in document["notes"][-1]
+
+
+@pytest.mark.parametrize(("flags", "error"), [([], "needs --layout"), (["--layout", "layout.json"], "rack: [2, 3, 4]")])
+def test_broker_racks_must_cover_a_layout(flags, error, capsys):
+    assert main(["plugins", "check", "striped", "--broker-racks", "1=a", *flags]) == 2
+    assert error in capsys.readouterr().err
