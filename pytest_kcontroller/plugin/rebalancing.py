@@ -71,7 +71,7 @@ def rebalance(
     sizes: Sizes,
     draw: Callable[[int], int],
     *,
-    limit_s: float,
+    limit_s: float | None,
     fixed_bytes: Mapping[int, int] | None = None,
     configs: Mapping[str, Config] | None = None,
     on_allowed: Callable[[Sequence[int]], None] = lambda brokers: None,
@@ -169,9 +169,9 @@ def _validated(result: object, request: AssignmentRequest) -> dict[int, tuple[in
     return result
 
 
-def _call(prefix: str, limit_s: float, call: Callable[[], T], request: AssignmentRequest | None = None) -> T:
+def _call(prefix: str, limit_s: float | None, call: Callable[[], T], request: AssignmentRequest | None = None) -> T:
     try:
-        return call_with_timeout(limit_s, call)
+        return call() if limit_s is None else call_with_timeout(limit_s, call)
     except CallTimeoutError as timeout:
         raise StrategyFailedError(f"{prefix}{timeout}", timeout.stack, request) from timeout
     except AssignmentError as rejection:

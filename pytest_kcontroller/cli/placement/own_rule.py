@@ -21,8 +21,6 @@ BUDGET_PER_REQUEST_S = 0.002
 """Without --strict, these limit the whole check, because a rule that reads `request.topics` takes quadratic time."""
 _OUT_OF_TIME = Ruling("the check ran out of time; --strict checks every request", decided=False)
 _MAX_LISTED = 5
-_REPLAY_LIMIT_S = 86_400.0
-"""In effect no limit, because `OwnRule` limits each call of the rule."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +72,7 @@ def judge_plan(
     The requests are built again, because keeping each one's view of the cluster could take quadratic memory.
     """
     replay = _Replay(strategy, _load_rule(create), placed, strict=strict)
-    rebalance(replay, limit_s=_REPLAY_LIMIT_S)
+    rebalance(replay, limit_s=None)  # `OwnRule` limits each call of the rule
     return replay.verdict
 
 
