@@ -114,7 +114,7 @@ def test_the_guides_strategy_passes_its_test(docs_project: Callable[..., Any]) -
 @pytest.mark.jvm
 def test_the_report_shows_the_bug_in_the_guides_strategy(docs_project: Callable[..., Any]) -> None:
     project = docs_project([block for block in blocks(GUIDE) if block.title])
-    (check,) = (command for command in commands("kcontroller", GUIDE) if {"check", "cordon"} <= set(command.words))
+    check = next(command for command in commands("kcontroller", GUIDE) if {"check", "cordon"} <= set(command.words))
     ran = project.kcontroller(*check.words[1:])
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
