@@ -72,15 +72,19 @@ def _register_with_yaml() -> None:
 class LazyTopics(Topics):
     """Calls `rows` at the first read, which can follow the plugin's call. A pickle or a deep copy is a dictionary.
 
-    `succession` is a shortcut for a caller with many requests: it returns new counts of the same rows.
+    A caller with many requests has two shortcuts: `grouped` replaces the rows, and `succession` returns new counts.
     """
 
-    __slots__ = ("_rows", "_succession", "_topics", "was_read")
+    __slots__ = ("_grouped", "_rows", "_succession", "_topics", "was_read")
 
     def __init__(
-        self, rows: Callable[[], Iterable[Row]] = tuple, succession: Callable[[], Succession] | None = None
+        self,
+        rows: Callable[[], Iterable[Row]] = tuple,
+        succession: Callable[[], Succession] | None = None,
+        grouped: Topics | None = None,
     ) -> None:
         self._rows = rows
+        self._grouped = grouped
         self._topics: Topics | None = None
         self._succession = succession
         self.was_read = False
@@ -88,7 +92,7 @@ class LazyTopics(Topics):
     def _read(self) -> Topics:
         if self._topics is None:
             _register_with_yaml()
-            self._topics = group_rows(self._rows())
+            self._topics = group_rows(self._rows()) if self._grouped is None else self._grouped
             self.was_read = True
         return self._topics
 

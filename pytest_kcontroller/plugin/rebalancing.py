@@ -11,12 +11,12 @@ from typing import TypeVar
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
-from pytest_kcontroller.model.cluster_view import LazyTopics, Row
 from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input, needs_config
 from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers, exclusions_of
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.succession import Succession
 from pytest_kcontroller.model.text import printable, safe_repr
+from pytest_kcontroller.plugin.plan_views import PlanViews
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
 from pytest_kcontroller.runtime.tracebacks import at_failed_line, format_traceback
@@ -102,34 +102,20 @@ def rebalance(
             placed[request.topic].update(_validated(result, request))
     else:
         loads = BrokerLoads(topics, sizes, fixed_bytes)
+        views = PlanViews(topics, placed, loads.succession)
         for request in requests:
             numbers = range(request.first_partition, request.first_partition + request.partitions)
             loads.add({number: request.existing[number] for number in numbers}, request.sizes, sign=-1)
-            succession = loads.succession.copy()  # a strategy may keep the request
-            loaded = replace(
-                request,
-                brokers=tuple(loads.broker(broker.id, broker.rack) for broker in brokers),
-                topics=LazyTopics(partial(_other_rows, topics, placed, request.topic, numbers), succession.copy),
-            )
-            assign = partial(_assign, strategy, loaded, draw)
-            result, excluded = _call(f"topic {request.topic!r}: ", limit_s, assign, loaded)
+            loaded_brokers = tuple(loads.broker(broker.id, broker.rack) for broker in brokers)
+            with views.without(request.topic, numbers) as others:
+                loaded = replace(request, brokers=loaded_brokers, topics=others)
+                assign = partial(_assign, strategy, loaded, draw)
+                result, excluded = _call(f"topic {request.topic!r}: ", limit_s, assign, loaded)
             on_allowed(allowed_brokers(request, excluded))
             replicas = _validated(result, loaded)
             loads.add(replicas, request.sizes)
             placed[request.topic].update(replicas)
     return {topic: tuple(partitions.values()) for topic, partitions in placed.items()}
-
-
-def _other_rows(
-    initial: Topics, placed: Mapping[str, Mapping[int, tuple[int, ...]]], own: str, numbers: range
-) -> Iterator[Row]:
-    """Yields the layout as it was at one request, even after later ones. Requests are in ascending order."""
-    for topic, partitions in placed.items():
-        for number, replicas in partitions.items():
-            if (topic, number) < (own, numbers.start):
-                yield topic, number, replicas, None
-            elif topic != own or number not in numbers:
-                yield topic, number, initial[topic][number], None
 
 
 def _requests(
