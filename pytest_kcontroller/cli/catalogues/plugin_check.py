@@ -193,6 +193,8 @@ def _layout_racks(names: Names, racks: dict[int, str]) -> dict[int, str | None]:
         print_note(f"a layout file has no racks, so its brokers {assumed}; give the real ones with --broker-racks")
     elif missing := [broker for broker in brokers if broker not in racks]:
         raise UsageError(f"brokers without a rack: {missing}", where="--broker-racks", hint="give each broker a rack")
+    elif empty := sorted(racks.keys() - brokers):
+        print_note(f"the series omits brokers {empty}, which have no replica in the layout; add them with --brokers")
     return {broker: racks.get(broker) for broker in brokers}
 
 

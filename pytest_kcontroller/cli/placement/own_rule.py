@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -13,14 +14,15 @@ from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.plugin.rebalancing import Topics
-from pytest_kcontroller.runtime.own_rule import OwnRule, Ruling
+from pytest_kcontroller.runtime.own_rule import METHOD, OwnRule, Ruling
 from pytest_kcontroller.runtime.scale import scale_timeout
 
 BUDGET_S = 10.0
 BUDGET_PER_REQUEST_S = 0.002
-"""Without --strict, these limit the whole check, because a rule that reads `request.topics` takes quadratic time."""
+"""Without --strict, these limit the whole check, because a rule that reads all topics takes quadratic time."""
 _OUT_OF_TIME = Ruling("the check ran out of time; --strict checks every request", decided=False)
 _MAX_LISTED = 5
+_FRAME = re.compile(r'^  File "(.+)", line (\d+), in .+\n    (.+)', re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +30,15 @@ class Finding:
     topic: str
     problem: str
     traceback: str
+
+    def describe(self) -> str:
+        """Adds the failed line to a generic problem, such as a crash or an assertion without a message."""
+        text = f"topic {self.topic!r}: {self.problem}"
+        frames = _FRAME.findall(self.traceback)
+        if METHOD not in self.problem or not frames:
+            return text
+        file, number, source = frames[-1]
+        return f"{text} at {file}:{number}: {source}"
 
 
 @dataclass(slots=True)
@@ -60,7 +71,7 @@ class PlanVerdict:
             return []
         heading = f"{what} in {len(findings)} of {pluralize(self.requests, 'request')}"
         ending = ", such as:" if len(findings) > limit else ":"
-        listed = [printable(f"  topic {finding.topic!r}: {finding.problem}") for finding in findings[:limit]]
+        listed = [printable(f"  {finding.describe()}") for finding in findings[:limit]]
         return [heading + ending, *listed]
 
 

@@ -41,6 +41,8 @@ class Ruled:
             pass
         if self.does == "exit":
             raise SystemExit(3)
+        if self.does == "bare":
+            raise AssertionError
         if request.topic == self.does:
             raise AssertionError("misplaced")
 
@@ -120,6 +122,14 @@ def test_only_strict_waits_for_a_slow_check(capsys, monkeypatch):
     assert rebalance("ruled:does=payments", "--strict") == 1
 
 
+@pytest.mark.parametrize(("does", "source"), [("bare", "raise AssertionError"), ("exit", "raise SystemExit(3)")])
+def test_a_finding_without_a_message_shows_the_failed_line(does, source, capsys):
+    assert rebalance(f"ruled:does={does}") == 0
+    last_line = capsys.readouterr().err.splitlines()[-1]
+    assert f"{Path(__file__).name}:" in last_line
+    assert last_line.endswith(source)
+
+
 def test_strict_notes_a_strategy_without_a_rule(capsys):
     assert rebalance("striped", "--strict", "--s", "1") == 0
     assert "--strict checked nothing" in capsys.readouterr().err
@@ -132,9 +142,11 @@ def test_second_replicas_take_over_from_one_broker():
 
 @pytest.mark.slow
 def test_a_breach_in_the_layouts_series_is_a_note(capsys):
-    flags = ["--layout", "layout.json", "--broker-racks", "1=a,2=a,3=a,4=b", "--json"]
+    flags = ["--layout", "layout.json", "--broker-racks", "1=a,2=a,3=a,4=b,5=b", "--json"]
     assert main(["plugins", "check", "crowded", "--plugin", __name__, *flags]) == 0
-    document = json.loads(capsys.readouterr().out)
+    out, err = capsys.readouterr()
+    assert "the series omits brokers [5]" in err
+    document = json.loads(out)
     validate(document, SCHEMA)
     assert document["layout_series"]["racks"] == {"1": "a", "2": "a", "3": "a", "4": "b"}
     assert document["layout_series"]["kafka"]["most_replicas"] == 172 + 1  # all new partitions, and an old one
