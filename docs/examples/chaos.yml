@@ -55,7 +55,7 @@ jobs:
           kcontroller campaign run $SIM_CAMPAIGNS $SIM_PLUGINS --backend sim
           --seeds $SEEDS --shard ${{ matrix.shard }}/4
           --max-seconds $MAX_SECONDS --out runs
-      - run: kcontroller pack runs -o packed # one file for the runs that held
+      - run: kcontroller pack runs -o packed --keep-example # one file for the runs that held, and one timeline
         if: always()
       - uses: actions/upload-artifact@v7
         if: always() # failing runs matter most
@@ -114,6 +114,15 @@ jobs:
       queue: max # by default, a third job cancels the one that waits; now up to 100 wait
     steps:
       - uses: actions/checkout@v7 # for the wheel
+      - name: warn of a failed campaign job # the report cannot know of a campaign that never started
+        if: needs.campaigns.result != 'success'
+        run: |
+          cat >> "$GITHUB_STEP_SUMMARY" <<'END'
+          > [!CAUTION]
+          > **A campaign job failed or was cancelled.** The verdict below covers only the runs that were uploaded.
+          > See the logs of the `campaigns` jobs.
+
+          END
       - uses: actions/setup-python@v7
         with:
           python-version: "3.12"

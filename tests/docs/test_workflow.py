@@ -42,7 +42,7 @@ def check_out(workspace):
             wheel.writestr(f"pytest_kcontroller-{__version__}.dist-info/{name}", "\n".join(lines))
 
 
-def run_job(job, workspace, artifacts):
+def run_job(job, workspace, artifacts, *, campaigns="success"):
     """Runs the steps as GitHub does, for shard 1, which gets one seed. Only the plugin is really installed."""
     workspace.mkdir(exist_ok=True)
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
@@ -52,6 +52,8 @@ def run_job(job, workspace, artifacts):
     env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
     env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
     for step in JOBS[job]["steps"]:
+        if step.get("if") == f"needs.campaigns.result != '{campaigns}'":
+            continue
         action, inputs = step.get("uses", "").partition("@")[0], step.get("with", {})
         if action == "actions/checkout":
             check_out(workspace)
@@ -84,7 +86,7 @@ def test_every_shell_step_runs_as_written(tmp_path):
     (test,) = starter_files("test_demote.py")
     (tmp_path / "tests" / test.title).write_text(test.text)
     for job in JOBS:
-        run_job(job, tmp_path / job, artifacts)
+        run_job(job, tmp_path / job, artifacts, campaigns="failure")  # three shards are lost
     assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testsuite").get("tests") == "1"
     cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
     missing = ["missing runs"] * 2  # only shard 1 of each of the two batches ran
@@ -93,7 +95,9 @@ def test_every_shell_step_runs_as_written(tmp_path):
     assert ['"name": "demote"' in run.read_text() for run in runs] == [True, True]
     assert list(artifacts["runs-1"].glob("*.runs.jsonl.gz"))
     assert list(artifacts["cache"].rglob("*.parquet"))
-    assert "held" in (tmp_path / "report/summary.md").read_text()
+    summary = (tmp_path / "report/summary.md").read_text()
+    assert summary.index("A campaign job failed") < summary.index("held")
+    assert "seconds since the start of the run</text>" in (artifacts["report"] / "report.html").read_text()
 
 
 @pytest.mark.exhaustive
@@ -115,6 +119,7 @@ def test_a_job_that_checks_nothing_fails(tmp_path):
         run_job("tests", tmp_path, {})
     with pytest.raises(AssertionError, match="contains no runs"):
         run_job("report", tmp_path / "report", {})
+    assert not (tmp_path / "report/summary.md").exists()  # no campaign job failed, so there is no warning
 
 
 @pytest.mark.parametrize("job", JOBS)

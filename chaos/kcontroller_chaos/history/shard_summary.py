@@ -12,9 +12,12 @@ from typing import Any, Self
 
 from pytest_kcontroller.errors import UsageError, writing
 from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.model.text_files import MIB
 
 FORMAT = 1
 SUFFIX = ".runs.jsonl.gz"
+MAX_LINE_BYTES = 64 * MIB
+"""A small gzip file can expand to a line that does not fit into memory."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +80,11 @@ def read_summary(path: Path) -> Iterator[PackedRun]:
     number = 0
     try:
         with gzip.open(path) as lines:
-            for number, line in enumerate(lines, start=1):
+            while line := lines.readline(MAX_LINE_BYTES + 1):
+                number += 1
+                if len(line) > MAX_LINE_BYTES:
+                    what = f"this line is larger than the limit of {MAX_LINE_BYTES // MIB} MiB"
+                    raise UsageError(what, where=f"{path}:{number}", hint="restore the file, or remove the line")
                 if line.strip():
                     yield _parse(line, f"{path}:{number}")
     except (OSError, EOFError, zlib.error):

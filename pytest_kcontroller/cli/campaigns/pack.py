@@ -21,6 +21,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("directories", nargs="+", type=Path, metavar="DIR", help=text)
     text = "output directory, which must be new or empty"
     parser.add_argument("-o", "--out", type=arguments.nonempty_path, default=Path("packed"), help=text)
+    text = "keep the directory of one run that held, preferably with the longest outage, for the report's timeline"
+    parser.add_argument("--keep-example", action="store_true", help=text)
     arguments.add_json(parser)
     arguments.add_epilog(
         parser,
@@ -40,7 +42,7 @@ def run(args: argparse.Namespace) -> int:
 def _pack(args: argparse.Namespace, document: dict[str, Any]) -> int:
     from kcontroller_reports.inputs.pack import pack
 
-    result = pack(args.directories, args.out)
+    result = pack(args.directories, args.out, keep_example=args.keep_example)
     summary = str(result.summary) if result.summary else None
     document.update(summary=summary, packed=result.packed, copied=result.copied, remarks=list(result.remarks))
     for remark in result.remarks:

@@ -26,6 +26,7 @@ _DERIVED = {
     "parts": f"struct({', '.join(PARTS)})",
     "coverage": f"struct({', '.join(COUNTS)})",
     "reason": "coalesce(damage, detail)",
+    "longest_outage_us": "array_max(result.outages.longest.outage_us)",
     # An older store lacks `plugins`. An installed plugin's version is a distribution, a space and a number.
     "plugin_modules": """array_compact(coalesce(info.plugins,
         map_keys(map_filter(info.plugin_versions, (name, version) -> NOT contains(version, ' '))), array()))""",
@@ -56,9 +57,10 @@ def all_remarks(rows: DataFrame) -> Iterator[str]:
     return (message for row in noted.toLocalIterator() for message in row["messages"])
 
 
-def example_rank(run: Run) -> tuple[bool, str, int]:
-    """Ranks highest a run with a directory, which has the timeline, then the latest day, then the most faults."""
-    return run.location is not None, (run.started or "")[:10], run.coverage.get("injected_count") or 0
+def example_rank(run: Run) -> tuple[bool, str, int, int]:
+    """Ranks highest a run with a directory, which has the timeline, then the latest day, longest outage and most faults."""
+    day = (run.started or "")[:10]
+    return run.location is not None, day, run.longest_outage_us or 0, run.coverage.get("injected_count") or 0
 
 
 class Examples:
@@ -75,15 +77,21 @@ class Examples:
         if run.notes and len(self._noted) < SHOWN_NOTES:
             self._noted.append(run)
         if run.verdict == Outcome.HELD:
-            kept = self._held.get(run.campaign)
-            has_room = kept is None and len(self._held) < SHOWN_HELD_RUNS
-            is_better = kept is not None and example_rank(run) > example_rank(kept)
-            if has_room or is_better:
-                self._held[run.campaign] = run
+            self._add_held(run)
+
+    def _add_held(self, run: Run) -> None:
+        """Keeps the best run of each campaign, for the campaigns with the best runs. The earlier run wins a tie."""
+        kept = self._held.get(run.campaign, run)
+        self._held[run.campaign] = max(kept, run, key=example_rank)
+        if len(self._held) > SHOWN_HELD_RUNS:
+            lowest = min(reversed(self._held.values()), key=example_rank)
+            del self._held[lowest.campaign]
 
     def added_to(self, summary: Summary, of_failures: Sequence[Run]) -> Summary:
         """Returns `summary` with the selected runs. `of_failures` are the examples of its first failures."""
         worst = [run for runs in self._by_outcome.values() for run in runs][:SHOWN_RUNS]
         others = [run for run in worst if run.outcome in FAILING and run not in of_failures]
-        plotted = (*[*of_failures, *others][:SHOWN_FAILING_RUNS], *self._held.values())
+        with_directory = [run for run in self._held.values() if run.location is not None]
+        held = with_directory or list(self._held.values())  # for a packed run, the page explains why it has no plot
+        plotted = (*[*of_failures, *others][:SHOWN_FAILING_RUNS], *held)
         return replace(summary, runs=tuple(worst), plotted=plotted, noted=tuple(self._noted))

@@ -46,6 +46,7 @@ class Run:
     location: str | None = None  # the directory's absolute path or URL; None for a packed run
     default_assignment: bool = False  # the user did not choose `assignment`
     plugin_modules: Sequence[str] = ()  # the values of `--plugin`
+    longest_outage_us: int | None = None  # None if outages were not measured
 
     @property
     def outcome(self) -> str:

@@ -31,19 +31,23 @@ class Packed:
     remarks: tuple[str, ...]
 
 
-def pack(inputs: Sequence[Path], out: Path) -> Packed:
-    """Writes `out` completely or not at all, and only if there is something to pack. Raises UsageError."""
+def pack(inputs: Sequence[Path], out: Path, *, keep_example: bool = False) -> Packed:
+    """Writes `out` completely or not at all, and only if there is something to pack. Raises UsageError.
+
+    With `keep_example`, one passing run is copied instead of packed.
+    """
     target = Path(os.path.realpath(out))
     try:
         _check_output(inputs, out, target)
         found = find_runs(inputs)
         if not (found.places or found.summaries or found.comparisons):
             return Packed(None, 0, 0, 0, found.remarks)
+        example = _choose_example(found.places) if keep_example else None
         target.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(prefix=".unfinished-pack-", dir=target.parent) as unfinished:
             new = Path(unfinished, "packed")
             new.mkdir()
-            packed = _write(found, new, out)
+            packed = _write(found, example, new, out)
             if target.exists():
                 target.rmdir()  # it is empty, and Windows cannot rename onto it
             new.rename(target)
@@ -62,13 +66,42 @@ def _check_output(inputs: Sequence[Path], out: Path, target: Path) -> None:
         raise UsageError("this exists and is not an empty directory", where=str(out), hint=hint)
 
 
-def _write(found: ScanResult, new: Path, out: Path) -> Packed:
+def _choose_example(places: Sequence[RunLocation]) -> RunLocation | None:
+    """Returns the passing run with the longest outage, and then the most faults, among those that have a timeline."""
+    ranked = []
+    for place in places:
+        documents = _passing_documents(place)
+        if documents and Path(place.path, "timeline.json").is_file():
+            _, verdicts = documents
+            rank = _longest_outage_us(verdicts), _applied_faults(verdicts)
+            ranked.append((rank, place))
+    return max(ranked, key=lambda entry: entry[0])[1] if ranked else None
+
+
+def _longest_outage_us(verdicts: dict[str, Any]) -> int:
+    match verdicts:
+        case {"outages": {"longest": list(outages)}}:
+            lengths = [outage.get("outage_us") for outage in outages if isinstance(outage, dict)]
+            return max((length for length in lengths if isinstance(length, int)), default=0)
+        case _:
+            return 0
+
+
+def _applied_faults(verdicts: dict[str, Any]) -> int:
+    match verdicts:
+        case {"parts": {"injected": {"count": int(count)}}}:
+            return count
+        case _:
+            return 0
+
+
+def _write(found: ScanResult, example: RunLocation | None, new: Path, out: Path) -> Packed:
     names: set[str] = set()
     copied = 0
     with SummaryWriter(new / f"shard{SUFFIX}") as summary:
         for place in found.places:
             name = _unique("/".join(Path(place.path).parts[1:][-2:]), names)
-            if documents := _passing_documents(place):
+            if place is not example and (documents := _passing_documents(place)):
                 summary.add(name, *documents)
             else:
                 _copy(place, new / name)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import json
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from kcontroller_reports.inputs.scan import find_runs
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from tests.tools.run_inputs import FORMAT_1, STORED, stored_run
+from tests.tools.summaries import RUN, summary_of
 
 
 def files(root: Path) -> dict[Path, bytes]:
@@ -52,6 +54,41 @@ def test_packing_packed_runs_changes_nothing(tmp_path: Path) -> None:
     assert pack([first.summary], tmp_path / "file").packed == 2
 
 
+def run_with_outage(folder: Path, outage_us: object, *, faults: int = 1, held: bool = True) -> Path:
+    file = stored_run(folder, held=held) / "verdicts.json"
+    verdicts = json.loads(file.read_text())
+    verdicts["outages"] = {"longest": [{"outage_us": 0}, {"outage_us": outage_us}]}
+    verdicts["parts"]["injected"]["count"] = faults
+    file.write_text(json.dumps(verdicts))
+    return folder
+
+
+def test_the_example_has_the_longest_outage_and_counts_once(tmp_path: Path) -> None:
+    runs, out = tmp_path / "runs", tmp_path / "out"
+    run_with_outage(runs / "c/brief", 1, faults=9)
+    run_with_outage(runs / "c/damaged", "long")
+    run_with_outage(runs / "c/few-faults", 5)
+    example = run_with_outage(runs / "c/long", 5, faults=2)
+    (run_with_outage(runs / "c/no-timeline", 8) / "timeline.json").unlink()
+    run_with_outage(runs / "c/violated", 9, held=False)
+    assert main(["pack", str(runs), "-o", str(out), "--keep-example"]) == 0
+    assert sorted(path.name for path in out.glob("c/*")) == ["long", "violated"]
+    assert files(out / "c/long") == files(example)
+    (summary,) = out.glob(f"*{SUFFIX}")
+    assert [line.run["run"] for line in read_summary(summary)] == ["brief", "damaged", "few-faults", "no-timeline"]
+    assert pack([summary], tmp_path / "again", keep_example=True).copied == 0
+
+
+@pytest.mark.parametrize(("others", "plotted"), [(None, "z"), ("directory", "abcdz")])
+def test_the_report_plots_the_example_of_any_campaign(others: str | None, plotted: str) -> None:
+    runs = [replace(RUN, campaign=name, location=others, longest_outage_us=1) for name in "abcdefz"]
+    example = replace(RUN, campaign="z", location="kept", longest_outage_us=5)
+    packed = replace(RUN, campaign="z", longest_outage_us=9)
+    shown = summary_of([*runs, example, packed]).plotted
+    assert [run.campaign for run in shown] == list(plotted)
+    assert shown[-1] == example
+
+
 def test_upgrades_the_verdicts_of_the_oldest_release(tmp_path: Path) -> None:
     shutil.copytree(STORED / "schema-1-release-0.1.0", tmp_path / "runs/c/old")
     pack([tmp_path / "runs"], tmp_path / "out")
@@ -66,8 +103,9 @@ def test_upgrades_the_verdicts_of_the_oldest_release(tmp_path: Path) -> None:
         (gzip.compress(FORMAT_1.encode(), mtime=0)[:-9], "truncated, corrupt"),
         (gzip.compress(FORMAT_1.encode() + b"[]\n", mtime=0), ":2: this line is not a packed run"),
         (gzip.compress(b'{"format":2}\n', mtime=0), "has format 2"),
+        (gzip.compress(b" " * 2**20, mtime=0) * 65, ":1: this line is larger than the limit of 64 MiB"),
     ],
-    ids=["empty", "truncated", "line", "newer"],
+    ids=["empty", "truncated", "line", "newer", "oversized"],
 )
 def test_damaged_summary_leaves_no_output(tmp_path: Path, content: bytes, what: str) -> None:
     (file := tmp_path / f"a{SUFFIX}").write_bytes(content)
