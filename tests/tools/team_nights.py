@@ -1,7 +1,7 @@
 """A seeded model of a team's commits and nightly runs, in which the truth about each bug is known.
 
 It uses none of the report's rules. A commit has a tree of switches: the bugs, and the settings of each campaign file.
-Other switches give the seeds new schedules, reword the failing lines, or rename their functions.
+Other switches give the seeds new schedules, reword or format the failing lines, or rename their functions.
 """
 
 from __future__ import annotations
@@ -16,12 +16,24 @@ SITES = (
     ("selectors-answer", "", "KeyError", "rank", "return costs[broker]"),
     ("selectors-answer", "", "KeyError", "zone_of", "return zones[broker]"),
     ("selectors-answer", "", "TypeError", "rank", "return costs[broker]"),
-    ("selectors-answer", "own-rule", "AssertionError", "kcontroller_check", "assert leader != spare"),
-    ("selectors-answer", "own-rule", "AssertionError", "kcontroller_check", "assert leader in near | local"),
+    ("selectors-answer", "own-rule", "AssertionError", "kcontroller_check", "assert leader != spare, 'spare'"),
+    ("selectors-answer", "own-rule", "AssertionError", "kcontroller_check", "assert leader in near | local, 'far'"),
     ("selectors-answer", "leader-in-isr", "", "", ""),
     ("no-stale-epoch-write", "", "", "", ""),
 )
 LIBRARY_SITE = ("selectors-answer", "", "ValueError", "rank", "load = library.load(broker)")
+#: What a traceback shows of each line in three other styles: respaced, and wrapped in two ways.
+FORMATTED = {
+    "return costs[broker]": ("return (costs[ broker ])", "costs[broker]", "return costs["),
+    "return zones[broker]": ("return (zones[ broker ])", "zones[broker]", "return zones["),
+    "assert leader != spare, 'spare'": ('assert leader!=spare, "spare"', "assert leader != spare, (", "assert ("),
+    "assert leader in near | local, 'far'": (
+        'assert leader in (near|local), "far"',
+        "assert leader in near | local, (",
+        "leader in near | local",
+    ),
+    "load = library.load(broker)": ("load=library.load(broker,)", "library.load(broker)", "load = library.load("),
+}
 
 
 @dataclass(frozen=True)
@@ -77,6 +89,7 @@ class Run:
 class Team:
     def __init__(self, seed, nights=10):
         self._random = random.Random(seed)
+        self._formatter = random.Random(f"formatter {seed}")
         self.bugs = [self._bug(site) for site in self._random.sample(SITES, 3)]
         self.jobs = [Job("quick"), *self._random.sample([Job("deep"), Job("quick", 1), Job("quick", 9)], seed % 3)]
         self.library_bug = self._bug(LIBRARY_SITE)  # no commit has it
@@ -85,7 +98,7 @@ class Team:
         self.runs = []
         files = {(campaign, key): 0 for campaign in CAMPAIGNS for key in ("weight", "fault", "schedule")}
         latent = {bug: bug.weight is not None for bug in self.bugs}
-        self._tips = {"main": self._commit([], files | latent | {"reworded": False, "renamed": False})}
+        self._tips = {"main": self._commit([], files | latent | {"reworded": False, "renamed": False, "style": 0})}
         for night in range(nights):
             branch = self._random.choice(["main", "main", "feature"]) if night else "main"
             self._tips.setdefault(branch, self._tips["main"])
@@ -118,6 +131,8 @@ class Team:
             tree[self._random.choice(["reworded", "renamed"])] ^= True
         elif kind in ("weight", "fault", "schedule"):
             tree[self._random.choice(self.jobs).campaign, kind] ^= 1
+        if self._formatter.random() < 0.15:
+            tree["style"] = self._formatter.randrange(4)
         return self._commit([tip], tree)
 
     def _test(self, night, branch):

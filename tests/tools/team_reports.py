@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections import Counter
+from collections import Counter, defaultdict
 from datetime import UTC, datetime
 from functools import cache
 
@@ -16,7 +16,7 @@ from kcontroller_chaos.search.spec import RunSpec
 from kcontroller_reports.aggregates.groups import Group
 from kcontroller_reports.aggregates.origins import history_by_site
 from kcontroller_reports.aggregates.revisions import Revisions
-from tests.tools.team_nights import SITES, Team
+from tests.tools.team_nights import FORMATTED, SITES, Team
 
 INVARIANTS = sorted({site[0] for site in SITES})
 
@@ -79,8 +79,22 @@ def _function(bug, run):
 
 
 def _code(bug, run):
+    return _spelling(bug, run.commit.tree.get("style", 0), run.commit.tree.get("reworded"))
+
+
+def _spelling(bug, style, reworded):
     line = bug.site[4]
-    return f"{line}  # reworded" if line and run.commit.tree.get("reworded") else line
+    if line and style:
+        line = FORMATTED[line][style - 1]
+    return line.replace("broker", "node").replace("leader", "chosen") if reworded else line
+
+
+def _message(bug, run):
+    """An assertion has its author's message. That of another exception differs by seed."""
+    _, _, exception, _, line = bug.site
+    if exception == "AssertionError":
+        return line.split("'")[1]
+    return str(run.seed) if exception else ""
 
 
 def _site(bug, run):
@@ -89,20 +103,22 @@ def _site(bug, run):
 
 def _is_about(entry, bug):
     """An entry without a site or line is about every bug that it could be."""
-    invariant, rule, exception, _, line = bug.site
+    invariant, rule, exception, _, _ = bug.site
+    lines = (_spelling(bug, style, reworded) for style in range(4) for reworded in (False, True))
     has_site = not entry.site or entry.site.startswith(f"cost|{rule}|{exception}|")
-    return entry.cause_key == invariant and has_site and (not entry.line or entry.line.startswith(line))
+    return entry.cause_key == invariant and has_site and (not entry.line or entry.line in lines)
 
 
 def _witness(bug, run):
-    """The line moves every night, and the message differs by seed."""
+    """The line moves every night."""
     rule, exception = bug.site[1:3]
     witness = {"plugin": "cost"} if _site(bug, run) else {}
     if rule:
         witness["rule"] = rule
     if exception:
         frame = f'  File "cost.py", line {run.night}, in {_function(bug, run)}\n    {_code(bug, run)}'
-        witness["failed_call"] = {"traceback": f"Traceback (most recent call last):\n{frame}\n{exception}: {run.seed}"}
+        raised = f"{exception}: {_message(bug, run)}"
+        witness["failed_call"] = {"traceback": f"Traceback (most recent call last):\n{frame}\n{raised}"}
     return json.dumps(witness)
 
 
@@ -142,6 +158,7 @@ def group_of(run, *, given):
         violated=list(run.shown),
         sites=[_site(bug, run) for bug in run.shown.values()],
         lines=[_code(bug, run) for bug in run.shown.values()],
+        messages=[(run.seed, run.commit.schedule(run.job), [_message(bug, run) for bug in run.shown.values()])],
         identities=[hash(_identity(run))],
         trials=[(run.seed, run.commit.schedule(run.job), _started_us(run))],
         held=[name for name in INVARIANTS if name not in run.shown],
@@ -172,7 +189,8 @@ class Audit:
         self._history = history
         self._tonight = [run for run in team.runs if run.night == night]
         self._tip = self._tonight[0].commit
-        self._line = [run for run in team.runs if run.night <= night and run.commit in self._tip.line]
+        self._stored = [run for run in team.runs if run.night <= night]
+        self._line = [run for run in self._stored if run.commit in self._tip.line]
         self.counts = Counter()
         self.false = [f"{bug.site}: {text}" for bug in team.bugs for text in self._check(bug)]
         self.false += self._check_library(team.library_bug)
@@ -191,6 +209,8 @@ class Audit:
                 ):
                     yield "fails tonight, but is no failure of its own"
         unfixed = [entry.origin for entry in self._history.open if is_about(entry.origin)]
+        if len({_code(bug, run) for run in failed}) > 1 and unfixed:
+            yield from self._check_formatted(bug, unfixed)
         for origin in unfixed if failed else ():
             yield from self._check_range(bug, origin)
         waiting = [run for run in failed if not self._has_held(run, bug)]
@@ -207,6 +227,18 @@ class Audit:
         for gone in filter(is_about, self._history.gone if failed else ()):
             if gone.state == "fixed":
                 yield from self._check_fix(bug, gone, failed)
+
+    def _check_formatted(self, bug, unfixed):
+        """A traceback has only a part of a wrapped statement, so the evidence is a run that failed in every style."""
+        failed = [run for run in self._stored if bug in run.shown.values()]
+        wordings = {(run.commit.tree["reworded"], run.commit.tree["renamed"]) for run in failed}
+        trials = defaultdict(set)
+        for run in failed:
+            trials[_code(bug, run)].add((run.job.campaign, run.seed, run.commit.schedule(run.job)))
+        if len(wordings) == 1 and set.intersection(*trials.values()):
+            self.counts["formatted failures"] += 1
+            if len(unfixed) > len({origin.configuration for origin in unfixed}):
+                yield "is two failures after formatting"
 
     def _check_library(self, bug):
         """Only identical runs before and after the upgrade can show that no commit is to blame."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import Executor
 from dataclasses import fields, replace
 from typing import Any, NamedTuple
@@ -17,7 +17,7 @@ from kcontroller_reports.aggregates.coverage import coverage_matrix
 from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
 from kcontroller_reports.aggregates.history import build_history
-from kcontroller_reports.aggregates.history_types import History
+from kcontroller_reports.aggregates.history_types import History, Origin
 from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
 from kcontroller_reports.aggregates.outages import summarize_outages
@@ -67,7 +67,8 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
     found = failure_rows(runs, _EXAMPLE, by_site=True).collect() if summary.failing else []
     summary = replace(summary, setups=_newest_first(summary.setups, history.result()))
-    failures = _ordered([(_failure(row), row) for row in found], summary.setups)
+    origins = {origin.key: origin for origin in history.result().grouped.origins}
+    failures = _ordered([(_failure(row, origins), row) for row in found], summary.setups)
     shown = failures[:SHOWN_FAILURES]
     recovery, fault_kinds, fault_failures = faults.result()
     summary = replace(
@@ -109,7 +110,7 @@ def _failures_by_cause(runs: DataFrame, by_site: Sequence[Row], setups: Sequence
     causes = {(row["example"]["setup"], row["example"]["verdict"], row["cause_key"]) for row in by_site}
     if len(causes) == len(by_site):
         return ()
-    failures = [(_failure(row), row) for row in failure_rows(runs, _EXAMPLE).collect()]
+    failures = [(_failure(row, {}), row) for row in failure_rows(runs, _EXAMPLE).collect()]
     return tuple(failure for failure, _ in _ordered(failures, setups))
 
 
@@ -125,7 +126,8 @@ def _stored_failures(stored: DataFrame, history: History, reported: Sequence[Fai
         return ()
     origins = {entry.origin.key: entry.origin for entry in lacking}
     failures = []
-    for failure in map(_failure, failure_rows(example_runs(stored, lacking), _EXAMPLE, by_site=True).collect()):
+    for row in failure_rows(example_runs(stored, lacking), _EXAMPLE, by_site=True).collect():
+        failure = _failure(row, origins)
         if origin := origins.get(failure.key):
             runs = sum(occurrence.runs for occurrence in origin.occurrences)
             failures.append(replace(failure, runs=runs, known=runs if failure.outcome == "known" else 0))
@@ -175,7 +177,7 @@ def _values(kind: Any, row: Row, /, **given: Any) -> dict[str, Any]:
     return {field.name: given[field.name] if field.name in given else row[field.name] for field in fields(kind)}
 
 
-def _failure(row: Row) -> Failure:
+def _failure(row: Row, origins: Mapping[tuple[str, str, str, str], Origin]) -> Failure:
     first, *rest = [entry.asDict() for entry in row["violations"] or ()] or [{}]
     until = first.get("began_us")
     applied = sorted(
@@ -201,7 +203,9 @@ def _failure(row: Row) -> Failure:
         "consequences": tuple(consequences),
         "plugin_bugs": tuple(PluginBug(*bug) for bug in row["plugin_bugs"]),
     }
-    return Failure(**_values(Failure, row["example"], **given))
+    failure = Failure(**_values(Failure, row["example"], canonical_line="", **given))
+    origin = origins.get(failure.key)
+    return replace(failure, canonical_line=origin.canonical_line) if origin else failure
 
 
 _CONSEQUENCE = ("kind", "seen", "where", "began_us", "witness")

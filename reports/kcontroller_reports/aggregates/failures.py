@@ -80,15 +80,16 @@ class Failure:
     site: str = ""  # see `sites.py`
     invocation: str | None = None  # see `flags.py`
     line: str = ""  # see `sites.py`
+    canonical_line: str = ""  # as in its origin
 
     @property
     def bug(self) -> str:
-        return bug_key(self.site, self.line)
+        return bug_key(self.site, self.canonical_line or self.line)
 
     @property
     def key(self) -> tuple[str, str, str, str]:
         """Equals the `key` of its origin."""
-        return self.setup, self.verdict, self.cause_key, self.bug
+        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line)
 
     @property
     def outcome(self) -> str:

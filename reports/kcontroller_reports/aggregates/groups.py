@@ -31,6 +31,7 @@ class Source(NamedTuple):
     site: str = ""
     line: str = ""
     trace: str = ""
+    canonical_line: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +75,8 @@ class Group:
     sites: Sequence[str] = ()  # of each of `violated`; see `sites.py`
     lines: Sequence[str] = ()  # like `sites`
     traces: Sequence[str] = ()  # like `sites`
+    canonical_lines: Sequence[str] = ()  # like `sites`; see `spellings.py`
+    messages: Sequence[tuple[int, int, Sequence[str]]] = ()  # a seed, its schedule's hash, and a message for each site
     trials: Sequence[Sequence[int]] = ()  # each run's seed, the hash of its schedule, and its start
     invocation: str | None = None  # see `flags.py`; None if the campaign never failed
 
@@ -89,17 +92,18 @@ class Group:
     @property
     def failure(self) -> FailureKey:
         cause = self.cause_key or ""
-        return FailureKey(self.verdict, cause, self._bug_of(cause))
+        return FailureKey(self.verdict, cause, self.bug_of(cause))
 
     def source_of(self, cause: str) -> Source:
         if not self.sites or cause not in self.violated:
             return Source()
         index = self.violated.index(cause)
-        return Source(*(texts[index] for texts in (self.sites, self.lines, self.traces) if texts))
+        columns = self.sites, self.lines, self.traces, self.canonical_lines
+        return Source(*(texts[index] if texts else "" for texts in columns))
 
-    def _bug_of(self, cause: str) -> str:
+    def bug_of(self, cause: str) -> str:
         source = self.source_of(cause)
-        return bug_key(source.site, source.line)
+        return bug_key(source.site, source.canonical_line or source.line)
 
     def starts(self) -> list[tuple[Seed, int]]:
         """Returns the seed and the start of each run."""
@@ -108,7 +112,7 @@ class Group:
 
     def fails(self, failure: FailureKey) -> bool:
         has_cause = self.cause_key == failure.cause or failure.cause in self.violated
-        return has_cause and self.verdict == failure.verdict and self._bug_of(failure.cause) == failure.bug
+        return has_cause and self.verdict == failure.verdict and self.bug_of(failure.cause) == failure.bug
 
     def hides(self, failure: FailureKey) -> bool:
         """Whether another failure may have taken its place.
@@ -116,7 +120,7 @@ class Group:
         A run records only one site of an invariant. And a plugin that fails in one way may never reach its other bug.
         """
         if failure.cause in self.violated:
-            return self._bug_of(failure.cause) != failure.bug
+            return self.bug_of(failure.cause) != failure.bug
         if self.known or not failure.bug:
             return False
         return any(parse_site(site).plugin == parse_site(failure.bug).plugin for site in self.sites)

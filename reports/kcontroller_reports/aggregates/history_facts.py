@@ -8,7 +8,7 @@ from pyspark.sql import functions as F
 from kcontroller_chaos import backends
 from kcontroller_reports.aggregates.failures import CAUSE_KEY
 from kcontroller_reports.aggregates.flags import INVOCATION
-from kcontroller_reports.aggregates.sites import own_line_sql, site_sql, trace_sql
+from kcontroller_reports.aggregates.sites import message_sql, own_line_sql, site_sql, trace_sql
 from kcontroller_reports.columns import LINEAGE, PLATFORM, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
 from kcontroller_reports.schemas import PARTS
 
@@ -54,6 +54,8 @@ def group_rows(facts: DataFrame) -> DataFrame:
     recorded = "seed IS NOT NULL AND campaign_sha256 IS NOT NULL AND schedule_sha256 IS NOT NULL"
     identity = f"if({recorded}, xxhash64(setup, campaign, version, seed, campaign_sha256, schedule_sha256), NULL)"
     trial = "if(troubled AND seed IS NOT NULL, array(seed, xxhash64(schedule_sha256), started_us), NULL)"
+    has_line = "seed IS NOT NULL AND array_max(lines) != ''"
+    messages = f"if({has_line}, struct(seed, xxhash64(schedule_sha256), messages), NULL)"
     campaign = "OVER (PARTITION BY platform, campaign)"
     return (
         facts.selectExpr(
@@ -67,6 +69,7 @@ def group_rows(facts: DataFrame) -> DataFrame:
             F.expr(
                 f"""struct(count(*) AS runs, min(started_us) AS first_us, collect_set(if(troubled, seed, NULL)) AS seeds,
                 max(coalesce(planned_us, started_us)) AS last_job_us, collect_list({trial}) AS trials,
+                collect_set({messages}) AS messages,
                 collect_set(if(troubled, {identity}, NULL)) AS identities, max(committed) AS committed,
                 max(commit_url) AS commit_url, max(struct(job_url IS NOT NULL, started_us, job_url)).job_url AS job_url
                 ) AS of"""
@@ -113,6 +116,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"if({verdict} = 'violated', {_of_witnesses(site_sql('w'))}, array()) AS sites",
         f"if({verdict} = 'violated', {_of_witnesses(own_line_sql('w'))}, array()) AS lines",
         f"if({verdict} = 'violated', {_of_witnesses(trace_sql('w'))}, array()) AS traces",
+        f"if({verdict} = 'violated', {_of_witnesses(message_sql('w'))}, array()) AS messages",
         f"{_invariants('held')} AS held",
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",

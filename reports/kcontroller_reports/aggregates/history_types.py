@@ -101,10 +101,11 @@ class Origin:
     hidden: Revision | None = None  # from here on, a failing seed fails at another site, which may hide this one
     line: str = ""  # the text of the failing line in the user's code
     similar: str = ""  # where an earlier failure occurred that may be the same bug; then no range is certain
+    canonical_line: str = ""  # another spelling of `line` that identifies the failure, if there is one
 
     @property
     def bug(self) -> str:
-        return bug_key(self.site, self.line)
+        return bug_key(self.site, self.canonical_line or self.line)
 
     @property
     def has_ended(self) -> bool:
@@ -113,7 +114,7 @@ class Origin:
     @property
     def key(self) -> tuple[str, str, str, str]:
         """Equals the `key` of its failure."""
-        return self.setup, self.verdict, self.cause_key, self.bug
+        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line)
 
     @property
     def identity(self) -> tuple[str, str, str, str]:
@@ -137,10 +138,11 @@ class Gone:
     site: str = ""  # only in `by_site`, where `setup` is a configuration
     line: str = ""  # as in `Origin`
     failed_day: str = ""  # as in `Origin`
+    canonical_line: str = ""  # as in `Origin`
 
     @property
     def bug(self) -> str:
-        return bug_key(self.site, self.line)
+        return bug_key(self.site, self.canonical_line or self.line)
 
 
 @dataclass(frozen=True, slots=True)

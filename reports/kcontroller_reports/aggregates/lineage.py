@@ -19,6 +19,7 @@ from kcontroller_reports.aggregates.history_types import (
 )
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.aggregates.sites import parse_site
+from kcontroller_reports.aggregates.spellings import is_same_source
 
 MAX_SEEDS = 20
 
@@ -49,7 +50,8 @@ class Lineage:
 
     def origins(self) -> Iterator[Origin]:
         failed = (group for group in self._given if group.cause_key is not None)
-        return map(self._origin, grouped(failed, lambda group: (group.setup, group.failure)).values())
+        by_line = grouped(failed, lambda group: (group.setup, group.failure, group.source_of(group.failure.cause).line))
+        return map(self._origin, by_line.values())
 
     def open(self) -> Iterator[OpenFailure]:
         """Yields the failures in the history of the last tested revision that have not ended, except those of mutants."""
@@ -126,6 +128,7 @@ class Lineage:
             outside_git=episode.outside_git,
             site=source.site,
             line=source.line,
+            canonical_line=source.canonical_line,
             similar=self._similar(failure, episode),
             configuration=self._name if self._by_site else "",
             hidden=None if ended else self._hidden_at(failure, episode.bad[-1]),
@@ -143,8 +146,9 @@ class Lineage:
         source = min(first.sources)
         if not source.site:
             return ""
-        if episode.bad[-1].sources - first.sources:
-            return parse_site(source.site).function
+        for latest in episode.bad[-1].sources - first.sources:
+            if not any(is_same_source(latest, earliest) for earliest in first.sources):
+                return parse_site(source.site).function
 
         # Another line of this site, which failed since the last pass and then no longer, may only have been edited.
         follows = self._ancestry.follows
@@ -152,8 +156,10 @@ class Lineage:
         good = episode.last_good
         at_site = (group for group in self._counted if group.source_of(failure.cause).site == source.site)
         until_first = (group for group in at_site if follows(name, group.revision))
-        last_failed = {group.source_of(failure.cause).line: group.revision for group in until_first}
-        for line, revision in last_failed.items():
+        last_failed = {group.bug_of(failure.cause): group for group in until_first}
+        for group in last_failed.values():
+            line = group.source_of(failure.cause).line
+            revision = group.revision
             has_passed_since = (
                 good and good.conclusive and good.same_seeds and follows(good.commit or good.day, revision)
             )
@@ -211,7 +217,7 @@ class Lineage:
                 by_commit = gone.conclusive and not episode.outside_git
                 fixed_in = self._tested.between(final, fixed_by) if fixed_by and by_commit else None
                 verdict, cause, _ = failure
-                site, line, _ = min(episode.bad[-1].sources)
+                site, line, _, canonical_line = min(episode.bad[-1].sources)
                 yield Gone(
                     self._name,
                     verdict,
@@ -225,6 +231,7 @@ class Lineage:
                     site,
                     line,
                     episode.failed_day,
+                    canonical_line,
                 )
 
     def _awaits_proof(self, episode: Episode) -> bool:

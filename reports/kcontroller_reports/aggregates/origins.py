@@ -17,13 +17,14 @@ from kcontroller_reports.aggregates.history_types import (
 )
 from kcontroller_reports.aggregates.lineage import Lineage
 from kcontroller_reports.aggregates.revisions import Revisions
+from kcontroller_reports.aggregates.spellings import with_canonical_lines
 
 MAX_GONE = 50
 
 
 def history_by_site(groups: Sequence[Group], revisions: Revisions) -> GroupedHistory:
     """A failure is a verdict, a cause and a `bug_key` in one configuration."""
-    return _with_open(_lineages(by_configuration(groups), revisions, by_site=True))
+    return _with_open(_lineages(by_configuration(with_canonical_lines(groups)), revisions, by_site=True))
 
 
 def released_history_by_setup(

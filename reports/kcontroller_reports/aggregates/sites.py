@@ -18,6 +18,16 @@ _LAST_FRAME = r"(?s)^.*\n  File ([^\n]*)(?:\n +([^\n]*))?(?:\n [^\n]*)*\n?(([^:\
 _LAST_FUNCTION = r"(?s)^Traceback.*\n  File [^\n]*, in ([^<\n][^\n]*)"
 _PRODUCT_FRAME = r'\n  File "kcontroller_(?:plugins|chaos|reports)/[^\n]*(?:\n    [^\n]*)?'
 #: The user's code is the package of the outermost frame or, if that has none, every module without a package.
+#: Group 1 is that package, and group 2 is the code of its last frame. Here they are `team/` and `return load(file)`:
+#:
+#:     Traceback (most recent call last):
+#:       File "team/policy.py", line 9, in rank
+#:         return costs()[broker]
+#:       File "team/costs.py", line 4, in costs
+#:         return load(file)
+#:       File "yaml/loader.py", line 7, in load
+#:         raise ValueError(text)
+#:     ValueError: no table
 _OWN_LINE = (
     r'(?s)^(?=Traceback).*call last\):(?=\n  File "([^/"]*/|))'
     r'.*\n  File "\1(?:(?<=/)|[^/"]*")[^\n]*(?:\n    ([^\n]*))?'
@@ -25,6 +35,9 @@ _OWN_LINE = (
 _FRAME_CODE = r"\n  File [^\n]*\n    ([^\n]*)"
 #: The exception, if the last frame's statement continues on a line that was not recorded, as `assert all(` does.
 _AFTER_PARTIAL_LINE = r"\n    [^\n]*[(\[{,\\]\n(\w[^\n]*)"
+#: An exception's type, and the explanation that pytest adds to an assertion.
+_AROUND_MESSAGE = r"(?s)^AssertionError: assert .*|^[^:]*(?:: )?|\nassert .*"
+_MESSAGE_LENGTH = 500
 
 
 class Site(NamedTuple):
@@ -69,11 +82,16 @@ def trace_sql(witness: str) -> str:
     """Returns SQL for what else can differ between two bugs that have one site and line.
 
     That is the code of all frames, such as the callers of a helper. If the line is only the start of its statement, it
-    is also the message, without its numbers.
+    is also the message, without its numbers. Each frame has a line, and the last line is for the message.
     """
     code = f"regexp_extract_all({_outside_product(witness)}, r'{_FRAME_CODE}', 1)"
     message = f"regexp_replace({_extract_outside_product(witness, _AFTER_PARTIAL_LINE, 1)}, '[0-9, ]', '')"
-    return f"if({_traceback(witness)} LIKE 'Traceback%', concat_ws(' ', {code}, {message}), '')"
+    return f"if({_traceback(witness)} LIKE 'Traceback%', concat_ws('\\n', {code}, {message}), '')"
+
+
+def message_sql(witness: str) -> str:
+    """Returns SQL for the exception's message."""
+    return f"left(regexp_replace({_extract(witness, _LAST_FRAME, 3)}, r'{_AROUND_MESSAGE}', ''), {_MESSAGE_LENGTH})"
 
 
 def _traceback(witness: str) -> str:

@@ -17,7 +17,15 @@ from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, failure_r
 from kcontroller_reports.aggregates.history import MAX_FLAKY, build_history
 from kcontroller_reports.aggregates.history_types import Absence, History, Occurrence, Origin
 from kcontroller_reports.aggregates.records import Records, sum_records
-from kcontroller_reports.aggregates.sites import exception_text, line_sql, own_line_sql, parse_site, site_sql, trace_sql
+from kcontroller_reports.aggregates.sites import (
+    exception_text,
+    line_sql,
+    message_sql,
+    own_line_sql,
+    parse_site,
+    site_sql,
+    trace_sql,
+)
 from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
 from kcontroller_reports.columns import SETUP
 from kcontroller_reports.tables import with_run_columns
@@ -343,6 +351,15 @@ def test_the_trace_differs_by_caller_and_by_the_message_of_a_partial_line(spark:
     traces = frame.selectExpr(trace_sql("w")).collect()
 
     assert [first != second for first, second in zip(traces[::2], traces[1::2], strict=True)] == list(differ.values())
+
+
+def test_a_message_lacks_the_exceptions_type_and_pytests_explanation(spark: SparkSession) -> None:
+    start = 'Traceback (most recent call last):\n  File "p.py", line 3, in check\n    assert (\nAssertionError'
+    messages = {"": "", ": rack: full": "rack: full", ": assert 1 == 2": "", ": full\nassert 1 == 2": "full"}
+    witnesses = [json.dumps({"failed_call": {"traceback": start + end}}) for end in messages]
+    frame = spark.sql("SELECT explode(:witnesses) AS w", {"witnesses": witnesses})
+
+    assert [message for (message,) in frame.selectExpr(message_sql("w")).collect()] == list(messages.values())
 
 
 def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> None:

@@ -24,10 +24,13 @@ BUG = Bug(SITES[0], frozenset(SEEDS), None, needs_fault=False)
 
 @pytest.mark.slow
 def test_no_statement_is_false_and_most_ranges_are_certain():
+    """One limit is exempt: without identical runs, a certain range blames commits for a library's upgrade."""
     # While a shard is lost, the last two seeds reword a line and change the schedules.
     false, counts = audit_teams([*range(100), 700807, 701708])
     assert false == []
     assert counts["certain ranges"] > 0.75 * counts["ranges"]
+    assert counts["ranges"] > 0.75 * counts["open failures"]
+    assert counts["formatted failures"] > 20
     assert counts["fixes"] > 70
     assert counts["upgrades noticed"] > 20
 
@@ -139,6 +142,69 @@ def test_a_line_that_replaces_another_may_be_the_same_bug():
 def test_a_line_that_fails_after_the_fix_of_another_has_a_certain_range():
     (text,) = open_texts(night(0, "a()"), night(1), night(2, "b()"))
     assert text.startswith("new: broke in c1..c2")
+
+
+def assertion(number, line, message, *, schedule=0, commit=None):
+    """Returns the runs of a night in which an assertion failed."""
+    raised = f"AssertionError:{message}".removesuffix(":") if line.endswith("(") else ""
+    return replace(
+        night(number, line, schedule=schedule, commit=commit),
+        sites=["cost|own-rule|AssertionError|kcontroller_check"],
+        traces=[f"{line}\n{raised}"],
+        messages=[(1, schedule, [message])],
+    )
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "message", "schedule"),
+    [
+        ("assert(a!='x')", 'assert a != "x"  # why', "", 1),
+        ("assert a != 0", "a != 0", "", 1),
+        ("assert a, 'full'", "assert a, (", "full", 1),
+        ("assert a, 'full'", "assert (", "full", 1),
+        ("assert (", "assert a, (", "full", 0),
+        ("assert a, 'full'", "assert b, 'full'", "full", 0),
+    ],
+)
+def test_two_spellings_of_an_assertion_are_one_failure_with_one_fix(before, after, message, schedule):
+    nights = night(0), assertion(1, before, message), assertion(2, after, message, schedule=schedule)
+    (entry,) = history_by_time(*nights).open
+    origin = entry.origin
+    assert (origin.state, origin.line, origin.similar) == ("still failing", after, "")
+    assert (origin.broke_in.start, origin.broke_in.end) == ("c0", "c1")
+    assert [gone.state for gone in history_by_time(*nights, night(3, schedule=schedule)).gone] == ["fixed"]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "options"),
+    [
+        (("assert a, 'full'", "full"), ("assert (", "far"), {}),
+        (("assert a, 'rule 1'", "rule 1"), ("assert (", "rule 2"), {}),
+        (("assert a", ""), ("assert a and b", ""), {}),
+        (("assert a", ""), ("assert (", ""), {}),
+        (("assert all(a)", ""), ("assert all(", ""), {}),
+        (("assert a == 'x y'", ""), ("assert a == 'xy'", ""), {}),
+        (("assert (a or b) and c", ""), ("assert a or b and c", ""), {}),
+        (("assert a, rack", "east"), ("assert b, rack", "east"), {}),
+        (("assert a, 'full'", "full"), ("assert b, 'full'", "full"), {"schedule": 1}),
+        (("assert a, 'full'", "full"), ("assert b, 'full'", "full"), {"commit": "c1"}),
+    ],
+)
+def test_different_assertions_stay_two_failures(first, second, options):
+    assert len(history_by_time(assertion(1, *first), assertion(2, *second, **options)).open) == 2
+
+
+def test_a_start_that_two_assertions_share_does_not_join_them():
+    whole = assertion(1, "assert a, 'full'", "full"), assertion(2, "assert b, 'far'", "far")
+    history = history_by_time(*whole, assertion(3, "assert (", "full"), assertion(4, "assert (", "far"))
+    assert {entry.origin.line for entry in history.open} >= {"assert a, 'full'", "assert b, 'far'"}
+
+
+def test_a_long_assertion_without_a_message_has_no_certain_range_after_wrapping():
+    line = "assert all(broker in partition.candidates for broker in choice.replicas)"
+    (entry,) = history_by_time(night(0), assertion(1, line, ""), assertion(2, "assert all(", "")).open
+    assert entry.origin.similar
+    assert not entry.origin.last_held.conclusive
 
 
 def test_a_renamed_function_keeps_its_failure():
