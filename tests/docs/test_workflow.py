@@ -31,7 +31,8 @@ def step_using(job, action):
 def check_out(workspace):
     """The plugin and campaign of Getting started, and a wheel with this project's extras."""
     for block in starter_files("demote.py", "demote.toml", "pyproject.toml"):
-        (workspace / block.title).write_text(block.text)
+        if not (workspace / block.title).exists():  # a test can bring its own version
+            (workspace / block.title).write_text(block.text)
     (workspace / "_vendor").mkdir()
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
     metadata = ["Metadata-Version: 2.1", "Name: pytest-kcontroller", f"Version: {__version__}"]
@@ -49,6 +50,7 @@ def run_job(job, workspace, artifacts, *, campaigns="success"):
     env |= ENV | {"PYTHONPATH": str(workspace / "site")}
     env |= {"SEEDS": "1..2", "PIP_DRY_RUN": "1", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     env |= {"PLUGIN": "demote:brokers=[0] --reason controlled_shutdown"}  # the smallest contract
+    env |= {"GITHUB_RUN_NUMBER": "1", "HUNT_SECONDS": "600 --max-runs 1"}
     env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
     env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
     for step in JOBS[job]["steps"]:
@@ -120,6 +122,35 @@ def test_a_job_that_checks_nothing_fails(tmp_path):
     with pytest.raises(AssertionError, match="contains no runs"):
         run_job("report", tmp_path / "report", {})
     assert not (tmp_path / "report/summary.md").exists()  # no campaign job failed, so there is no warning
+
+
+@pytest.mark.exhaustive
+def test_a_hunt_that_finds_a_bug_fails_and_leaves_a_regression_test(tmp_path):
+    pytest.importorskip("pip", reason="the workflow needs pip")
+    (plugin,) = starter_files("demote.py")
+    (tmp_path / plugin.title).write_text(plugin.text.replace("return broker in", "return broker not in"))
+    with pytest.raises(AssertionError, match="a demoted broker leads"):
+        run_job("hunt", tmp_path, {})
+    uploaded = tmp_path / step_using("hunt", "upload-artifact")["with"]["path"]
+    (run,) = uploaded.glob("explore/*/run.json")
+    assert run.with_name("test_explore_seed_100000.py").exists()
+
+
+@pytest.mark.parametrize("status", range(7))
+def test_only_an_inconclusive_hunt_warns_instead_of_failing(status):
+    (step,) = [step for step in JOBS["hunt"]["steps"] if step.get("name") == "hunt"]
+    script = f'GITHUB_RUN_NUMBER=7; kcontroller() {{ echo "$@"; return {status}; }}\n{step["run"]}'
+    done = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False)
+    warns = status in (4, 6)
+    assert done.returncode == (0 if warns else status)
+    assert ("::warning::" in done.stdout) == warns
+    assert "--from-seed 700000 " in done.stdout
+
+
+def test_finds_are_uploaded_but_stay_out_of_the_store():
+    upload = step_using("hunt", "upload-artifact")
+    assert upload["if"] == "always()"
+    assert not fnmatch.fnmatch(upload["with"]["name"], step_using("report", "download-artifact")["with"]["pattern"])
 
 
 @pytest.mark.parametrize("job", JOBS)
