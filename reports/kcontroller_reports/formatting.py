@@ -30,6 +30,22 @@ def shorten(text: str, max_length: int) -> str:
     return f"{line[:head]}…{line[len(line) - (max_length - 1 - head) :]}"
 
 
+def shorten_words(text: str, max_length: int) -> str:
+    """Like `shorten`, but for a sentence: cuts its end, between two words if possible."""
+    line = printable(text)
+    if len(line) <= max_length:
+        return line
+    end = line.rfind(" ", max_length // 2, max_length - 1)
+    return f"{line[:end]} …" if end > 0 else f"{line[: max_length - 1]}…"
+
+
+def rounded_beside(value: float, bound: float) -> float:
+    """Rounds a fraction to four significant digits, unless that would change how it compares with the bound."""
+    rounded = round(value) if abs(value) >= 1000 else float(f"{value:.4g}")
+    on_same_side = (rounded - bound) * (value - bound) > 0
+    return rounded if on_same_side else value
+
+
 def seconds(us: float | None) -> str:
     """Formats microseconds as `0.41 s`, `36.0 s` or `41 min`."""
     if us is None:

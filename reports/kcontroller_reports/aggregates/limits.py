@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Literal
 
 from pyspark.sql import DataFrame
 
+from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.evaluation.measuring import MAX_VALUE
+from kcontroller_chaos.znode_invariants import KINDS
 from kcontroller_reports.aggregates.figures import aggregate
 
 Result = Literal["missed", "unknown", "not measured", "known", "met"]
@@ -43,22 +45,36 @@ class LimitResult:
         return "unknown" if self.unknown else "known" if self.known else "met"
 
 
-# run.json has every minimum, so only one above the default of 1 shows that the campaign set it.
-_IS_SET = (
-    f"bound <= {MAX_VALUE} AND (startswith(name, 'max_') OR name IN ('faults_applied', 'operations_ok') AND bound > 1)"
+# run.json has every minimum, so only one above its default shows that the campaign set it.
+_IS_RAISED = " OR ".join(
+    f"name = '{name}' AND bound > {default}" for name, default in asdict(Thresholds()).items() if default is not None
 )
-_PART = (
-    "CASE name WHEN 'faults_applied' THEN result.parts.injected WHEN 'operations_ok' THEN result.parts.operations END"
-)
+_IS_SET = f"bound <= {MAX_VALUE} AND (startswith(name, 'max_') OR {_IS_RAISED})"
+_SELECTORS = "filter(result.plugin_calls, plugin -> plugin.reason IS NOT NULL)"
+# What a run achieved of a minimum. It records the number of exercised `[[invariants]]` only if they were too few.
+_COUNT = f"""CASE name
+    WHEN 'faults_applied' THEN result.parts.injected.count
+    WHEN 'operations_ok' THEN result.parts.operations.count
+    WHEN 'choices_differed' THEN aggregate({_SELECTORS}, 0L, (total, plugin) -> try_add(total, plugin.differed))
+    WHEN 'invariants_exercised'
+        THEN try_cast(regexp_extract(result.parts.invariants.detail, '^([0-9]+) of the campaign') AS long) END"""
+_RULES = ", ".join(f"'{invariant.rule}'" for invariants in KINDS.values() for invariant in invariants)
+# Whether a minimum applies to a run. The name of one of the `[[invariants]]` is its rule, and any paths in parentheses.
+_APPLIES = f"""CASE name
+    WHEN 'faults_applied' THEN result.parts.injected.`of` != 0
+    WHEN 'operations_ok' THEN result.parts.operations.`of` != 0
+    WHEN 'choices_differed' THEN size({_SELECTORS}) != 0
+    WHEN 'invariants_exercised' THEN exists(result.invariants, i -> substring_index(i.name, '(', 1) IN ({_RULES})) END"""
 # A violation counts only in a violated run: after a failure of the environment it is no evidence.
 _STATE = """CASE WHEN damage IS NOT NULL OR unfinished THEN 'unknown'
-    WHEN part.`of` = 0 OR entry.verdict = 'never exercised' THEN 'never_exercised'
-    WHEN part.count >= bound OR entry.verdict = 'held' THEN 'met'
-    WHEN part.count < bound THEN 'missed'
+    WHEN NOT applies OR entry.verdict = 'never exercised' THEN 'never_exercised'
+    WHEN achieved >= bound OR entry.verdict = 'held' THEN 'met'
+    WHEN achieved < bound THEN 'missed'
+    WHEN name = 'invariants_exercised' AND result.parts.invariants.verdict = 'held' THEN 'met'
     WHEN entry.verdict = 'violated' AND verdict = 'violated' THEN if(entry.known != '', 'known', 'missed')
     ELSE 'unknown' END"""
 # The witness has the value even if the figure is null, as for a recovery without an end. A plugin may replace a figure.
-_VALUE = """coalesce(part.count, double(get_json_object(entry.witness, '$.value')),
+_VALUE = """coalesce(achieved, double(get_json_object(entry.witness, '$.value')),
     if(array_contains(result.plugin_figures.name, substr(name, 5)), NULL, result.figures[substr(name, 5)]))"""
 
 
@@ -67,7 +83,8 @@ def limit_results(runs: DataFrame) -> tuple[LimitResult, ...]:
     per_run = (
         runs.selectExpr("*", "explode(info.thresholds) AS (name, bound)")
         .where(_IS_SET)
-        .selectExpr("*", f"{_PART} AS part", "get(filter(result.invariants, i -> i.name = name), 0) AS entry")
+        .selectExpr("*", f"{_COUNT} AS achieved", f"{_APPLIES} AS applies")
+        .selectExpr("*", "get(filter(result.invariants, i -> i.name = name), 0) AS entry")
         .selectExpr("setup", "campaign", "name AS limit", "bound", f"{_STATE} AS state", f"{_VALUE} AS value")
     )
     measured = f"if(state IN ('met', 'missed', 'known') AND abs(value) <= {MAX_VALUE}, value, NULL)"

@@ -65,6 +65,10 @@ def message_of(failure: Failure) -> str:
     return "; also ".join(filter(None, texts))
 
 
+def message_label(failure: Failure) -> str:
+    return "Error" if _exception(failure.witness) else "Found"
+
+
 def _exception(witness: str | None) -> str:
     call = _witness(witness).get(WITNESS_KEY)
     traceback = str(call.get("traceback", "")) if isinstance(call, dict) else ""

@@ -53,7 +53,7 @@ def repeat(failure: Failure) -> Reproduction:
     flags = passed_flags(failure.invocation)
     if run is None or (command := _from_seed(replace(run, campaign_file=failure.campaign_file), flags)) is None:
         return replay(failure.directory, failure.location, failure.seed)
-    return Reproduction(command, f"to repeat it at commit {run.commit[:10]}" if run.commit else "to repeat it")
+    return Reproduction(command, f"at commit {run.commit[:10]}" if run.commit else "")
 
 
 def replay(directory: str, location: str | None, seed: int | None) -> Reproduction:

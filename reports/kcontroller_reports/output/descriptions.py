@@ -75,6 +75,12 @@ def describe(category: str, name: str | None) -> Description | None:
     return _builtin()[category].get((name or "").partition(end)[0] if end else name or "")
 
 
+def hint(category: str, name: str | None) -> str:
+    """Returns the description as plain text for a tooltip. It is empty for a plugin's name."""
+    description = describe(category, name)
+    return description.text.replace("`", "") if description else ""
+
+
 def descriptions(summary: Summary) -> tuple[tuple[str, tuple[Description, ...]], ...]:
     """Returns the descriptions of the names in this report, by category."""
     names: dict[str, list[str | None]] = {

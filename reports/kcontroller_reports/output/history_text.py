@@ -167,17 +167,22 @@ def missing_label(runs: int) -> str:
 
 
 def missing_text(missing: Missing) -> str:
-    """Returns `2 of 4 planned runs are missing at commit ...: nothing arrived from shard 2/2; nightly, seeds 2, 4`."""
-    counted = f"{missing.runs} of {missing.planned} planned runs {inflect(missing.runs, 'is', 'are')} missing"
-    return f"{counted} {revision_text(missing.commit, missing.day)}: {_gap(missing)}"
+    """Returns `2 planned runs are missing on DAY, from a command that planned 4: ...`. A night can have several."""
+    counted = f"{pluralize(missing.runs, 'planned run')} {inflect(missing.runs, 'is', 'are')} missing"
+    when = revision_text(missing.commit, missing.day)
+    return f"{counted} {when}, from a command that planned {missing.planned}: {_gap(missing)}"
+
+
+def _skipped_text(skipped: Missing) -> str:
+    return f"A command skipped {skipped.runs} of its {skipped.planned} planned runs: {_gap(skipped)}"
 
 
 def missing_lines(history: History) -> list[str]:
     """Returns at most four lines that name the missing runs, and those that a job was meant to skip."""
     lines = [missing_text(gap) for gap in history.missing]
-    lines += [f"{gap.runs} of {gap.planned} planned runs were skipped: {_gap(gap)}" for gap in history.skipped]
+    lines += [_skipped_text(gap) for gap in history.skipped]
     if len(lines) > _SHOWN_CHANGES + 1:
-        lines[_SHOWN_CHANGES:] = [f"{len(lines) - _SHOWN_CHANGES} more batches are incomplete; see summary.json"]
+        lines[_SHOWN_CHANGES:] = [f"{len(lines) - _SHOWN_CHANGES} more commands lack runs; see summary.json"]
     return lines
 
 

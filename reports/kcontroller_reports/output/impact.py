@@ -11,6 +11,7 @@ from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options, with_setup
 from kcontroller_reports.output.loss_lines import loss_lines
+from kcontroller_reports.output.setup_labels import with_chosen_labels
 from kcontroller_reports.output.status import current_setups
 from kcontroller_reports.output.summary_tables import NO_END_NOTE
 from kcontroller_reports.output.table import Cell, Table, nonzero, shown
@@ -45,8 +46,8 @@ class _Row:
 
 
 def build_impact(summary: Summary) -> Impact:
-    setups = current_setups(summary)
-    labels = {setup.name: with_plain_options(setup.label) if len(setups) > 1 else "" for setup in setups}
+    setups = with_chosen_labels(current_setups(summary))
+    labels = {setup.name: with_plain_options(setup.label) for setup in setups}
     coverage = [entry for entry in summary.outages.coverage if entry.setup in labels]
     rows = sorted(_rows(summary, labels), key=_rank)
     table = _table(rows, labels, has_outages=any(entry.measured for entry in coverage))
@@ -92,8 +93,8 @@ def _rank(row: _Row) -> tuple[int, bool, float]:
 
 def _table(rows: Sequence[_Row], labels: Mapping[str, str], *, has_outages: bool) -> Table:
     columns = [
-        shown("fault", lambda row: _OUTSIDE if row.outage.fault is None else fault_name(row.outage.fault), "first"),
-        shown("count", lambda row: nonzero(row.outage.applied), "number"),
+        shown("fault", lambda row: _fault_cell(row.outage.fault), "first"),
+        shown("applied", lambda row: nonzero(row.outage.applied), "number"),
     ]
     if has_outages:
         columns.append(shown("longest outage", lambda row: _outage_cell(row.outage), "number"))
@@ -103,6 +104,10 @@ def _table(rows: Sequence[_Row], labels: Mapping[str, str], *, has_outages: bool
         shown("setup", lambda row: labels[row.outage.setup], "soft wide"),
     ]
     return Table("", columns, rows)
+
+
+def _fault_cell(fault: str | None) -> Cell:
+    return Cell(_OUTSIDE) if fault is None else Cell(fault_name(fault), subject=("fault", fault))
 
 
 def _outage_cell(outage: FaultOutage) -> Cell:

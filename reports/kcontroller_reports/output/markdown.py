@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import MAX_COMMAND, capitalize_first
+from kcontroller_reports.output.failure_fields import Field
 from kcontroller_reports.output.history_text import night_text
 from kcontroller_reports.output.impact import Impact
 from kcontroller_reports.output.overview import FailureLines, Overview
@@ -125,9 +126,10 @@ def _runs(summary: Summary, overview: Overview) -> str:
     status = overview.status
     nights = summary.history.nights
     squares = "".join(_SQUARES[night_outcome(night)] for night in nights)
-    news = [
-        f"- **{capitalize_first(news.state)}:** {escape(news.title)}, {escape(news.detail)}" for news in status.news
-    ]
+    news = []
+    for gone in status.news:
+        news.append(f"- **{capitalize_first(gone.state)}:** {escape(gone.title)}")
+        news += [f"  - {_field(field)}" for field in gone.fields]
     return _paragraphs(
         f"Over all commits: {verdicts}." if status.latest else "",
         f"{escape(nights[0].day)} {squares} {escape(night_text(nights[-1]))}" if nights else "",
@@ -169,16 +171,19 @@ def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[st
     return [*folds, *(_fold(table.title, table.headline, table_md(table)) for table in shown)]
 
 
+def _field(field: Field) -> str:
+    return f"**{field.label}:** {escape(field.text)}"
+
+
 def _failure(failure: FailureLines) -> str:
-    title = f"{failure.number}. **{escape(failure.title)}** ({OUTCOME_WORDS[failure.outcome]})\n"
+    state = f", {failure.state}" if failure.state else ""
+    title = f"{failure.number}. **{escape(failure.title)}** ({OUTCOME_WORDS[failure.outcome]}){state}\n"
     links = " · ".join(f"[{label}]({quote(url, safe=':/?=&#%+@')})" for label, url in failure.links)
-    brief = [escape(detail) for detail in failure.details[: failure.brief]]
-    if links:
-        brief.append(links)
+    fields = _bullets(map(_field, failure.fields))
     command = code_block(failure.command) if failure.command else ""
     call = _fenced("\n".join(failure.failed_call), "text") if failure.failed_call else ""
-    details = _bullets(map(escape, failure.details[failure.brief :]))
-    body = f"{_bullets(brief)}{command}\n{_fold('Details', '', details + call)}"
+    details = _bullets(map(escape, failure.details))
+    body = f"{fields}{command}\n{_paragraphs(links)}{_fold('Details', '', details + call)}"
     return title + indent(body, " " * len(f"{failure.number}. "))
 
 

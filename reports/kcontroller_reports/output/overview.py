@@ -16,13 +16,14 @@ from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options
-from kcontroller_reports.output.causes import by_cause, message_of, other_bugs, title_of
+from kcontroller_reports.output.causes import by_cause, message_label, message_of, other_bugs, title_of
 from kcontroller_reports.output.commands import Reproduction, repeat
+from kcontroller_reports.output.failure_fields import Field
 from kcontroller_reports.output.history_text import occurrence_text, origin_links
 from kcontroller_reports.output.impact import Impact, build_impact
 from kcontroller_reports.output.plugin_lines import plugin_lines
 from kcontroller_reports.output.screen import Block, fit, table, wrap
-from kcontroller_reports.output.setup_labels import shared_settings
+from kcontroller_reports.output.setup_labels import shared_settings, with_chosen_labels
 from kcontroller_reports.output.status import (
     OUTCOME_WORDS,
     Finding,
@@ -47,6 +48,8 @@ SHOWN_LIMITS = 12
 _MAX_FAILURES = 500
 _MAX_FAULTS = 4
 _MAX_OTHER_SETUPS = 3
+#: The terminal counts the rows that warn under a topic of their own.
+_WARNINGS = {"met limits": "warnings on limits", "plugin calls": "warnings on plugin calls"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,21 +57,25 @@ class FailureLines:
     number: int
     failure: Failure
     title: str
-    message: str  # a plugin's exception, or what the invariant saw
-    other_bugs: tuple[str, ...]
+    messages: tuple[Field, ...]  # a plugin's exceptions, or what the invariant saw
     frequency: str  # in how many runs of which setups
     past: bool
     state: str  # such as `new`; empty without a history
-    since: str
+    history: tuple[Field, ...]
     occurrences: str  # its campaigns and seeds
     links: tuple[tuple[str, str], ...]  # (label, URL)
     details: tuple[str, ...]
-    brief: int  # the number of details that say what broke, since when and how often
     reproduction: Reproduction
 
     @property
     def outcome(self) -> str:
         return self.failure.outcome
+
+    @property
+    def fields(self) -> list[Field]:
+        """What broke, since when and how often. The command follows the last field."""
+        fields = [*self.messages, *self.history, Field("Seen", self.frequency), Field("Repeat", self.reproduction.note)]
+        return [field for field in fields if field.text]
 
     @property
     def unexpected(self) -> bool:
@@ -105,10 +112,11 @@ class Overview:
 
 
 def build_overview(summary: Summary) -> Overview:
-    current = current_setups(summary)[:SHOWN_SETUPS]
+    chosen = replace(summary, setups=with_chosen_labels(current_setups(summary)))
+    current = chosen.setups[:SHOWN_SETUPS]
     found = by_cause(findings(summary))
     tables = Tables(summary)
-    merged = _without_defaults(summary)
+    merged = _without_defaults(chosen)
     plugins = Tables(merged)
     recovery = tables.recovery()
     by_setup = {setup.label: [row for row in recovery.rows if row.setup == setup.name] for setup in current}
@@ -117,7 +125,7 @@ def build_overview(summary: Summary) -> Overview:
         header=_header(summary),
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found),
-        limits=_of_current_setups(summary, tables.limits()),
+        limits=_of_current_setups(summary, Tables(chosen).limits()),
         impact=build_impact(summary),
         plugin_lines=plugin_lines(merged).cut(SHOWN_LIMITS),
         plugin_calls=plugins.plugin_calls(),
@@ -163,9 +171,9 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
     if overview.impact.others.rows:
         omitted.append("faults")
     totals = {"failures": overview.failure_count}
-    for topic, content in (("limits", overview.limits), ("plugin calls", overview.plugin_lines)):
+    for topic, content in (("met limits", overview.limits), ("plugin calls", overview.plugin_lines)):
         warnings = sum(bool(content.warns(row)) for row in content.rows)
-        totals[f"warnings on {topic}"] = warnings
+        totals[_WARNINGS[topic]] = warnings
         totals[topic] = len(content.rows) - warnings + content.omitted
         if content.omitted:
             omitted.append(topic)
@@ -188,16 +196,16 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield from _failure_blocks(failure, width)
     for line in status.gaps:
         yield Block(1, "missing runs", wrap(line, width))
-    for line in (
-        *(f"{news.state}: {news.title}, {news.detail}" for news in status.news),
-        *status.changes,
-    ):
+    for news in status.news:
+        fields = _indented((field for field in news.fields if not field.minor), width, most=2)
+        yield Block(3, "changes", [*wrap(f"{news.state}: {news.title}", width), *fields])
+    for line in status.changes:
         yield Block(3, "changes", wrap(line, width))
-    yield from _table_blocks("limits", overview.limits)
+    yield from _table_blocks("met limits", overview.limits)
     yield from _impact_blocks(overview.impact, width)
     for plugin in overview.plugin_lines.rows:
         lines = wrap(plugin.text, width)
-        yield Block(3, "warnings on plugin calls", lines) if plugin.style else Block(6, "plugin calls", lines)
+        yield Block(3, _WARNINGS["plugin calls"], lines) if plugin.style else Block(6, "plugin calls", lines)
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
     for number, (setup, coverage) in enumerate(overview.coverage):
@@ -224,23 +232,27 @@ def _table_blocks(topic: str, content: Table) -> Iterator[Block]:
     for number, (row, line) in enumerate(zip(content.rows, lines, strict=True)):
         text = [line] if number else [titles, line]
         if content.warns(row):
-            yield Block(3, f"warnings on {topic}", text)
+            yield Block(3, _WARNINGS[topic], text)
         else:
             yield Block(6, topic, text, continues=number > 0)
 
 
-def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
-    def lines(details: Sequence[str], most: int) -> list[str]:
-        return [line for detail in details for line in wrap(f"     {detail}", width, indent=7, most=most)]
+def _indented(details: Iterable[Field | str], width: int, *, most: int) -> list[str]:
+    return [line for detail in details for line in wrap(f"     {detail}", width, indent=7, most=most)]
 
+
+def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
     first = failure.number == 1 and not failure.past
     rank = 1 if first else 2 if failure.number <= 3 and not failure.past else 5
     known = f" ({OUTCOME_WORDS['known']})" if failure.outcome == "known" else ""
-    title = wrap(f"  {failure.number}. {failure.title}{known}", width, indent=5, most=1 + first)
+    state = f" ({failure.state})" if failure.state else ""
+    title = wrap(f"  {failure.number}. {failure.title}{known}{state}", width, indent=5, most=1 + first)
     command = [f"     -> {failure.command}"] if failure.command and len(failure.command) < 5 * width else []
-    yield Block(rank, "failures", [*title, *lines(failure.details[: failure.brief], 2), *command])
+    fields = _indented((field for field in failure.fields if not field.minor), width, most=2)
+    yield Block(rank, "failures", [*title, *fields, *command])
     if not failure.past:
-        yield Block(4 if first else 10, "details", lines(failure.details[failure.brief :], 1), continues=True)
+        details = [*(str(field) for field in failure.fields if field.minor), *failure.details]
+        yield Block(4 if first else 10, "details", _indented(details, width, most=1), continues=True)
 
 
 def _header(summary: Summary) -> tuple[str, ...]:
@@ -311,13 +323,16 @@ def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
     faults = [fault_name(fault) for fault in failure.faults[-_MAX_FAULTS:]]
     if len(failure.faults) > _MAX_FAULTS:
         faults.insert(0, f"{len(failure.faults) - _MAX_FAULTS} earlier")
-    after = [f"{plain_name(consequence.invariant)} (in {consequence.runs})" for consequence in failure.consequences]
+    after = [
+        f"{plain_name(consequence.invariant)} (in {pluralize(consequence.runs, 'run')})"
+        for consequence in failure.consequences
+    ]
     reproduction = repeat(failure)
     message = message_of(failure)
     seen = plain_text(failure.seen or "")
     frequency = _frequency(finding, others)
-    bugs = other_bugs(same)
-    brief = [message, *bugs, finding.since, "; ".join(filter(None, (frequency, reproduction.note)))]
+    messages = [Field(message_label(failure), message)] if message else []
+    messages += [Field("Error", bug) for bug in other_bugs(same)]
     details = [
         f"example: {failure.directory}",
         f"runs: {occurrences}" if occurrences else "",
@@ -332,16 +347,14 @@ def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
         number=number,
         failure=failure,
         title=title_of(failure),
-        message=message,
-        other_bugs=tuple(bugs),
+        messages=tuple(messages),
         frequency=frequency,
         past=finding.past,
         state=finding.state,
-        since=finding.since,
+        history=finding.history,
         occurrences=occurrences,
         links=tuple(origin_links(origin)) if origin else (),
-        details=tuple(filter(None, (*brief, *details))),
-        brief=sum(map(bool, brief)),
+        details=tuple(filter(None, details)),
         reproduction=reproduction,
     )
 

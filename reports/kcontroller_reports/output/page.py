@@ -21,7 +21,7 @@ from kcontroller_reports.columns import VERDICTS
 from kcontroller_reports.formatting import fault_name, milliseconds, with_selector_once
 from kcontroller_reports.output import history, history_text, run_tables
 from kcontroller_reports.output.comparisons import comparisons_html
-from kcontroller_reports.output.descriptions import describe, descriptions
+from kcontroller_reports.output.descriptions import describe, descriptions, hint
 from kcontroller_reports.output.drawing import NODE_HUES, FaultStyles
 from kcontroller_reports.output.overview import Overview
 from kcontroller_reports.output.plots import WIDE, nearest_rank, recovery_svg
@@ -111,7 +111,10 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
         "history": history,
         "words": history_text,
         "run_tables": run_tables,
-        **{function.__name__: function for function in (describe, night_outcome, plain_name, plain_text, pluralize)},
+        **{
+            function.__name__: function
+            for function in (describe, hint, night_outcome, plain_name, plain_text, pluralize)
+        },
     }
 
 

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from kcontroller_reports.formatting import shorten
+from kcontroller_reports.formatting import shorten, shorten_words
 from kcontroller_reports.output.table import Table
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
@@ -69,7 +69,7 @@ def wrap(text: str, width: int, indent: int = 2, most: int = 2) -> list[str]:
     )
     if len(lines) > most:
         lines[most - 1 :] = [f"{lines[most - 1]} {lines[most].lstrip()}"]
-    return [line if len(line) <= width else f"{line[: width - 1]}…" for line in lines]
+    return [shorten_words(line, width) for line in lines]
 
 
 def table(content: Table, without: str = "") -> list[str]:

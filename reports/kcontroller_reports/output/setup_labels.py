@@ -2,9 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from kcontroller_reports.aggregates.groups import grouped
+from kcontroller_reports.aggregates.summary import Setup
 
 _BETWEEN = " · "
+#: The choice that leads to each default placement.
+_DEFAULTS = {"assignment rack-aware": "racks", "assignment striped": ""}
+
+
+def chosen_settings(setup: Setup) -> str:
+    """Returns the label without what nobody chose: the commit, the plugins' versions and the default placement."""
+    unchosen = ["commit ", "plugins "]
+    if setup.key and f"{_BETWEEN}assignment " not in setup.key:
+        unchosen.append("assignment ")
+    return _BETWEEN.join(setting for setting in setup.label.split(_BETWEEN) if not setting.startswith(tuple(unchosen)))
+
+
+def with_chosen_labels(setups: Sequence[Setup]) -> tuple[Setup, ...]:
+    """Labels each setup by its chosen settings. Setups that share those also keep what distinguishes them."""
+    by_choice = grouped(setups, chosen_settings)
+
+    def label(setup: Setup) -> str:
+        chosen = chosen_settings(setup)
+        shared = shared_settings(other.label for other in by_choice[chosen]).split(_BETWEEN)
+        own = [_DEFAULTS.get(setting, setting) for setting in setup.label.split(_BETWEEN) if setting not in shared]
+        return _BETWEEN.join(filter(None, (chosen, *own)))
+
+    return tuple(replace(setup, label=label(setup) if len(setups) > 1 else "") for setup in setups)
 
 
 def shared_settings(names: Iterable[str]) -> str:

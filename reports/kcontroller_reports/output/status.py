@@ -17,9 +17,10 @@ from kcontroller_reports.aggregates.history_types import Night, Occurrence, Orig
 from kcontroller_reports.aggregates.lineage import MAX_SEEDS
 from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Setup, Summary
-from kcontroller_reports.formatting import shorten, with_plain_options
+from kcontroller_reports.formatting import shorten, shorten_words, with_plain_options
 from kcontroller_reports.output import history_text as words
-from kcontroller_reports.output.setup_labels import own_settings, shared_settings
+from kcontroller_reports.output.failure_fields import Field, gone_fields, origin_fields
+from kcontroller_reports.output.setup_labels import chosen_settings, own_settings, shared_settings
 from pytest_kcontroller.model.wording import pluralize
 
 _PLUGINS = re.compile(r" · plugins .*")  # a failure stays the same when a plugin is edited
@@ -42,7 +43,7 @@ class Finding:
     setup_key: str
     past: bool
     origin: Origin | None
-    since: str
+    history: tuple[Field, ...]
     state: str = ""  # such as `new`; empty without a history, or if it appeared before the last tested night
     earlier: bool = False  # the runs that the verdict counts do not have it
     frequency: str = ""  # such as `in 2 of 4 runs`
@@ -57,7 +58,7 @@ class News:
 
     state: str
     title: str
-    detail: str
+    fields: tuple[Field, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,11 +169,15 @@ def _merged(same: Sequence[Finding], setups: Mapping[str, Setup]) -> Finding:
     bugs = tuple(bug for part in parts for bug in part.failure.plugin_bugs)
     occurrences = (occurrence for part in parts if part.origin for occurrence in part.origin.occurrences)
     by_campaign = grouped(occurrences, lambda occurrence: occurrence.campaign)
+    total = pluralize(sum(setup.total for setup in alike), "run")
+    if commit and any(setup.commit != commit for setup in setups.values()):
+        total += f" of commit {commit[:10]}"
+    has_others = bool(set(map(setup_key, setups.values())) - set(map(setup_key, alike)))
     return replace(
         newest,
         failure=replace(newest.failure, runs=runs, known=known, plugin_bugs=bugs),
-        frequency=f"in {runs} of {pluralize(sum(setup.total for setup in alike), 'run')}",
-        label=shared_settings(setup.label for setup in alike) if len(alike) < len(setups) else "",
+        frequency=f"in {runs} of {total}",
+        label=shared_settings(map(chosen_settings, alike)) if has_others else "",
         occurrences=tuple(_added(by_campaign[campaign]) for campaign in sorted(by_campaign)),
     )
 
@@ -194,7 +199,7 @@ def _stored(summary: Summary) -> Iterator[Finding]:
             setup_key=origin.setup_key,
             past=False,
             origin=origin,
-            since=words.origin_text(origin, stale=True),
+            history=tuple(origin_fields(origin)),
             state=_HIDDEN if origin.hidden else "still open",
             earlier=True,
             frequency=f"in {pluralize(failure.runs, 'earlier run')}",
@@ -218,8 +223,8 @@ def _finding(
         state = "" if stale else words.origin_label(origin)
         if origin.hidden and superseded and not past:
             state = _HIDDEN
-        return Finding(failure, key, past, origin, words.origin_text(origin, stale=stale), state, superseded)
-    return Finding(failure, key, superseded, None, f"last seen at {_commit(setup)}" if superseded else "")
+        return Finding(failure, key, past, origin, tuple(origin_fields(origin)), state, superseded)
+    return Finding(failure, key, superseded, None, (Field("Last seen", f"at {_commit(setup)}"),) if superseded else ())
 
 
 def failure_title(verdict: str, cause: str, site: str = "") -> str:
@@ -254,7 +259,6 @@ def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
     """Returns the failures that are gone. One names its setup unless its cause is gone alike from all of them."""
     still_open = {_identity(finding) for finding in found if not finding.past}
     still_open |= {entry.origin.identity for entry in summary.history.grouped.open}
-    branch = f"on branch {shorten(summary.history.branch, 40)}, " if summary.history.branch else ""
     gone = (
         old
         for old in summary.history.grouped.gone
@@ -266,12 +270,15 @@ def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
         setups = [*failing, *(old.setup for old in same)]
         alike = not failing and len({(old.state, old.gone.commit) for old in same}) == 1
         for old in same[:1] if alike else same:
-            where = "" if alike else f"with {with_plain_options(own_settings(old.setup, setups))}, "
-            detail = words.gone_text(old).removeprefix(f"{old.state} ")
+            fields = list(gone_fields(old))
             if old.line:
-                detail += f"; it failed at `{shorten(old.line, 80)}`"
+                fields.append(Field("Failed at", f"`{shorten(old.line, 80)}`"))
+            if not alike:
+                fields.append(Field("Setup", with_plain_options(own_settings(old.setup, setups))))
+            if summary.history.branch:
+                fields.append(Field("Branch", shorten(summary.history.branch, 40)))
             title = failure_title(old.verdict, old.cause_key, old.site)
-            news.append(News(old.state, shorten(title, 160), branch + where + detail))
+            news.append(News(old.state, shorten_words(title, 300), tuple(fields)))
     return sorted(news, key=lambda entry: entry.state == "fixed")
 
 

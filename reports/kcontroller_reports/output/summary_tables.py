@@ -21,7 +21,7 @@ from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
-from kcontroller_reports.formatting import fault_name, milliseconds, seconds, with_selector_once
+from kcontroller_reports.formatting import fault_name, milliseconds, rounded_beside, seconds, with_selector_once
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
 from pytest_kcontroller.model.plugin_wording import never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
@@ -76,7 +76,10 @@ class Tables:
         self._labels = {setup.name: with_selector_once(setup.label) for setup in summary.setups}
         self._setup = Column("setup", "setup", self._labels.__getitem__, "soft wide", description="a name in `setups`")
         self._fault = Column(
-            "fault", "fault", lambda name: Cell(fault_name(name), href=link("fault", name)), "first name"
+            "fault",
+            "fault",
+            lambda name: Cell(fault_name(name), href=link("fault", name), subject=("fault", name)),
+            "first name",
         )
 
     def displayed(self) -> list[Table]:
@@ -124,10 +127,16 @@ class Tables:
 
         def limit(row: LimitResult) -> Cell:
             mark, style = _MARKS[row.result]
-            return Cell(f"{mark} {row.limit} {'≥' if row.is_minimum else '≤'} {amount(row, row.bound)}", style)
+            return Cell(
+                f"{mark} {row.limit} {'≥' if row.is_minimum else '≤'} {amount(row, row.bound)}",
+                style,
+                subject=("invariant", row.limit),
+            )
 
         def worst(row: LimitResult) -> str:
-            return "not measured" if row.worst is None else amount(row, row.worst)
+            if row.worst is None:
+                return "not recorded" if row.met else "not measured"
+            return amount(row, rounded_beside(row.worst, row.bound))
 
         def runs(row: LimitResult) -> str:
             counts = {"missed": row.missed, "missed as expected": row.known, "met": row.met, "unknown": row.unknown}
@@ -151,7 +160,9 @@ class Tables:
 
     def invariants(self) -> Table:
         def name(stored_name: str) -> Cell:
-            return Cell(plain_name(stored_name), href=self._link("invariant", stored_name))
+            return Cell(
+                plain_name(stored_name), href=self._link("invariant", stored_name), subject=("invariant", stored_name)
+            )
 
         rows = self._summary.invariants
         columns = [

@@ -19,6 +19,7 @@ class Cell:
     text: str
     style: str = ""
     href: str | None = None
+    subject: tuple[str, str] | None = None  # the category and name whose description the page shows on hover
 
 
 def count(number: int | None) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from typing import Any
 
@@ -16,9 +17,12 @@ from kcontroller_reports.formatting import (
     run_time,
     seconds,
     shorten,
+    shorten_words,
     with_plain_options,
 )
 from pytest_kcontroller.model.text import printable
+
+_CODE = re.compile("`([^`]+)`")
 
 
 def render(template: str, /, **values: Any) -> str:
@@ -44,10 +48,23 @@ def _environment() -> Environment:
         "fault_name": fault_name,
         "svg": Markup,
         "shorten": shorten,
+        "shorten_words": shorten_words,
+        "prose": _prose,
+        "lines": _lines,
         "uncut": lambda command: Markup.escape(printable(command, MAX_COMMAND)),
     }
     environment.filters["sentence"] = capitalize_first
     return environment
+
+
+def _lines(text: object) -> Markup:
+    """Escapes the content of an element, and keeps its line breaks, even if `printable` has already replaced them."""
+    return Markup("<br>").join(printable(str(text)).split(printable("\n")))
+
+
+def _prose(text: object) -> Markup:
+    """Like `_lines`, and shows text between backticks as code."""
+    return Markup(_CODE.sub(r"<code>\1</code>", str(_lines(text))))
 
 
 def _finalize(value: Any) -> Any:

@@ -12,6 +12,7 @@ from math import inf
 
 import pytest
 
+from kcontroller_chaos.evaluation.coverage import Plan, invariant_shortfall
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_reports.aggregates.coverage import KindCoverage
 from kcontroller_reports.aggregates.outages import summarize_outages
@@ -365,7 +366,20 @@ def limited(seed, verdict, value, overall="held", *, applied=(2, 3), campaign="l
     return run(campaign, seed, overall, info=info, invariants=[entry], figures={"wait_ms": value}, parts=parts)
 
 
+def demanding(seed, differed, part, invariant="one-owner(/leader)"):
+    """A run with the minimums that no part of its verdict counts. `differed` has the count of each selector."""
+    info = {"backend": "limited", "thresholds": {"choices_differed": 5, "invariants_exercised": 2}}
+    selectors = [{"name": "mine", "reason": "offline", "calls": 9, "differed": count} for count in differed]
+    entries = [{"name": invariant, "verdict": "held"}]
+    return run("minimums", seed, info=info, plugin_calls=selectors, invariants=entries, parts={"invariants": part})
+
+
+TOO_FEW = invariant_shortfall([], [["a"], ["b"]], Plan(invariants_exercised=2))
 LIMIT_RUNS = [
+    demanding(1, [2, 3], {"verdict": "held"}),
+    demanding(2, [4], {"verdict": "unknown", "detail": TOO_FEW}),
+    demanding(3, [None], {"verdict": "unknown", "detail": "another reason"}),
+    demanding(4, [], {"verdict": "held"}, invariant="built-in"),
     limited(1, "held", 10),
     limited(2, "violated", 60, "violated", applied=(3, 3)),
     limited(3, "violated", 70, "violated", known="KAFKA-1"),
@@ -391,6 +405,13 @@ def test_limits_are_counted_by_campaign_and_bound(summary):
 def test_minimum_is_met_at_its_bound_and_its_worst_value_is_the_lowest(summary):
     assert rows(summary.limits, campaign="limits", is_minimum=True) == [
         ("limited", "limits", "faults_applied", 2, 7, 5, 1, 0, 0, 1, 1)
+    ]
+
+
+def test_every_minimum_has_a_row(summary):
+    assert rows(summary.limits, campaign="minimums") == [
+        ("limited", "minimums", "choices_differed", 5, 4, 1, 1, 0, 1, 1, 4),
+        ("limited", "minimums", "invariants_exercised", 2, 4, 1, 1, 0, 1, 1, 0),
     ]
 
 
@@ -480,7 +501,7 @@ def test_respawns_are_counted_by_node_and_status(summary):
 
 
 def test_plugin_calls_are_summed_by_reason_and_options(summary):
-    assert rows(summary.plugin_calls) == [
+    assert rows(summary.plugin_calls, name="sticky") == [
         ("sim", "sticky", "offline", 0, 1, 1, "", None, None, None),
         ("process", "sticky", "offline", 20, 1, 0, '{"weight":2}', 0, {"clean": 20}, None),
         ("process", "sticky", "preferred", 2, 2, 1, "", None, None, None),
@@ -526,12 +547,12 @@ def test_totals_count_each_run_once(summary):
     assert {setup.name: setup.outcomes for setup in summary.setups} == {
         "process": {"held": 22, "violated": 14, "environment": 3, "unfinished": 1},
         "sim": {"held": 4, "violated": 1},
-        "limited": {"held": 5, "violated": 3, "environment": 1},
+        "limited": {"held": 9, "violated": 3, "environment": 1},
         "nightly": {"held": 5, "violated": 2, "environment": 1},
     }
-    assert summary.verdicts == {"violated": 20, "unknown": 1, "environment": 5, "held": 36}
-    assert summary.facts["backend"] == {"limited": 9, "nightly": 8, "process": 40, "sim": 5}
-    assert summary.duration_us == 62 * 10_000_000
+    assert summary.verdicts == {"violated": 20, "unknown": 1, "environment": 5, "held": 40}
+    assert summary.facts["backend"] == {"limited": 13, "nightly": 8, "process": 40, "sim": 5}
+    assert summary.duration_us == 66 * 10_000_000
     assert summary.started == ("2026-01-01T03:01:00.000Z", "2026-01-02T06:01:00.000Z")
     assert astuple(summary.seeds) == (19, 0, 23, (0, 1, 2, 3, 4, 5))
     assert (summary.known, summary.overloaded, summary.noted_count, summary.remark_count) == (6, 1, 1, 4)

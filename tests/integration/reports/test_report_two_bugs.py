@@ -89,8 +89,9 @@ def test_each_bug_has_its_range_and_command_but_summary_json_keeps_one_failure(s
 
     old, new = sorted(report.overview.failures, key=lambda failure: failure.title)
     assert (old.title, new.title) == (OWN_RULE, KEY_ERROR)
-    assert old.since.startswith(f"still failing: broke in {commits(project, 'good', 'one')}")
-    assert new.since.startswith(f"new: broke in {commits(project, 'one', 'two')}")
+    assert (old.state, new.state) == ("still failing", "new")
+    assert str(old.history[0]).startswith(f"Broke in: {commits(project, 'good', 'one')}")
+    assert str(new.history[0]).startswith(f"Broke in: {commits(project, 'one', 'two')}")
     assert old.command != new.command
     assert "{" not in new.command + new.frequency
     headings = re.findall(r"<(?:h3|summary).*?</(?:h3|summary)>", report.page.read_text(), re.DOTALL)
@@ -106,7 +107,8 @@ def test_a_fixed_bug_keeps_its_title_and_names_its_branch(spark, project):
 
     (news,) = overview.status.news
     assert (news.state, news.title) == ("fixed", KEY_ERROR)
-    assert news.detail.startswith(f"on branch main, in {commits(project, 'two', 'fixed')}")
+    assert str(news.fields[-1]) == "Branch: main"
+    assert str(news.fields[0]).startswith(f"Fixed in: {commits(project, 'two', 'fixed')}")
     assert [failure.title for failure in overview.failures if not failure.past] == [OWN_RULE]
 
 
@@ -115,5 +117,5 @@ def test_a_hidden_bug_is_not_called_fixed(spark, project):
 
     states = [(failure.title, failure.state) for failure in overview.failures]
     assert states == [(KEY_ERROR, "back again"), (OWN_RULE, "fixed or hidden")]
-    assert "the runs cannot tell if it is fixed" in overview.failures[1].since
+    assert "the runs cannot tell if it is fixed" in overview.failures[1].history[-1].text
     assert not overview.status.news

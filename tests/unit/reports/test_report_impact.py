@@ -53,7 +53,7 @@ def test_the_fault_that_stopped_writes_precedes_the_longest_election():
     for text in first_screens(content):
         assert "Longest outage: writes to orders-0 stopped for 7.9 s during pause." in text
         assert (
-            "fault count longest outage longest election "
+            "fault applied longest outage longest election "
             "pause 3 7.9 s no election kill 2 not measured network partition:zookeeper 3 none 9 ms"
         ) in text
         assert "excludes the session timeout" in text
@@ -102,7 +102,7 @@ def test_says_once_that_outages_were_not_measured():
     for text in first_screens(summary((RUN, SIMULATED), outages=Outages((UNMEASURED_KILL,), coverage))):
         assert text.count("not measured") == 1
         assert "Outages were not measured. To measure them, add a produce workload" in text
-        assert "fault count setup kill 2 process" in text
+        assert "fault applied setup kill 2 process" in text
 
 
 def test_mixed_runs_state_what_each_figure_covers():
@@ -120,7 +120,7 @@ def test_a_service_has_failovers_and_no_advice_on_producers():
     outages = Outages((UNMEASURED_KILL,), (OutageCoverage(SETUP, runs=2, is_service=True),))
 
     for text in first_screens(summary(outages=outages, service=service)):
-        assert "Writes: 40 acknowledged, 2 lost. fault count longest failover kill 2 4.00 s" in text
+        assert "Writes: 40 acknowledged, 2 lost. fault applied longest failover kill 2 4.00 s" in text
         assert "produce" not in text
 
 

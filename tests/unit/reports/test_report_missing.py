@@ -17,8 +17,11 @@ from kcontroller_reports.output.junit import write_junit
 
 ONE = Part("batch", [("smoke", "1..6")], 1, 2, 0, planned_us=0, day="2026-03-01", seeds=None, last_us=60 * 10**6)
 TWO, CUT = replace(ONE, shard=2, planned_us=1), replace(ONE, seeds=[1])
-LOST = "3 of 6 planned runs are missing on 2026-03-01: nothing arrived from shard 2/2; smoke, seeds 2, 4, 6"
-ABSENT = "2 of 6 planned runs are missing on 2026-03-01: {}smoke, seeds 3, 5"
+LOST = (
+    "3 planned runs are missing on 2026-03-01, from a command that planned 6: "
+    "nothing arrived from shard 2/2; smoke, seeds 2, 4, 6"
+)
+ABSENT = "2 planned runs are missing on 2026-03-01, from a command that planned 6: {}smoke, seeds 3, 5"
 OLD = [replace(one, given=False, pipeline="1") for one in (ONE, TWO)]
 NEXT_NIGHT = 2 * BATCH_US
 
@@ -43,7 +46,7 @@ NEXT_NIGHT = 2 * BATCH_US
         ([replace(CUT, fail_fast=True), TWO], [ABSENT.format("")]),
         (
             [replace(CUT, fail_fast=True, failed=True)],
-            [LOST, "2 of 6 planned runs were skipped: stopped by --fail-fast; smoke, seeds 3, 5"],
+            [LOST, "A command skipped 2 of its 6 planned runs: stopped by --fail-fast; smoke, seeds 3, 5"],
         ),
         ([replace(ONE, campaigns=[("smoke", "edited")])], []),
     ],

@@ -358,11 +358,11 @@ def test_later_violations_are_listed_under_the_first() -> None:
     after = Consequence("all-led-after-healing", "liveness", 2, "orders-0 has no leader", "orders-0", 8_000_000)
     content = summary((replace(RUN, verdict="violated"),), (replace(FAILURE, consequences=(after,)),))
     block = build_overview(content)
-    assert "also violated later: partitions-online-after-healing (in 2)" in block.failures[0].details
+    assert "also violated later: partitions-online-after-healing (in 2 runs)" in block.failures[0].details
     page = page_html(content, block)
     assert page.count('class="card"') == 1
     assert (
-        "Also violated later in 2 of these runs: <b>partitions-online-after-healing</b>" in page
+        re.search("Also violated later in 2 of these runs: <b[^>]*>partitions-online-after-healing</b>", page)
         and "It began at 8.000 s." in page
     )
 

@@ -66,7 +66,8 @@ def origin_of(failure: Failure, **fields: object) -> Origin:
 def formats(content: Summary) -> list[str]:
     overview = build_overview(content)
     texts = overview_text(overview), report_md(content, overview), page_html(content, overview)
-    return [" ".join(text.split()).lower() for text in texts]
+    with_plain_labels = (text.replace("</dt><dd>", ": ").replace(":**", ":") for text in texts)
+    return [" ".join(text.split()).lower() for text in with_plain_labels]
 
 
 def test_a_fixed_failure_is_in_the_past_and_listed_once() -> None:
@@ -78,7 +79,7 @@ def test_a_fixed_failure_is_in_the_past_and_listed_once() -> None:
     assert overview.status.latest == "1 of 1 run held at the last tested commit 0000000199 (2026-07-19)"
     for text in formats(content):
         assert "no open failure. 1 failure occurred only in earlier runs." in text
-        assert "last seen at commit 0000000040 (2026-02-10)" in text
+        assert "last seen: at commit 0000000040 (2026-02-10)" in text
     page = page_html(content, overview)
     assert '<div class="verdict" style="--worst: var(--held)">' in page
     assert "200 setups" in page and "Earlier failures" in page and ">Open failures</h2>" not in page
@@ -91,14 +92,14 @@ def test_a_current_failure_comes_before_a_worse_one_in_the_past() -> None:
 
     assert [one.title for one in build_overview(content).failures] == ["environment: not healed", "old"]
     for text in formats(content):
-        assert "1 open failure, which is new." in text and "new on 2026-01-02" in text
+        assert "1 open failure, which is new." in text and "first failed: on 2026-01-02" in text
 
 
 def test_without_commits_later_runs_put_a_failure_in_the_past() -> None:
     failure = failure_in(RUN, "old")
     history = History(origins=(origin_of(failure, state="fixed", gone=Absence(None, "2026-01-03", 400)),))
     for text in formats(summary((replace(RUN, commit=None, verdict="violated"),), (failure,), history=history)):
-        assert "no open failure" in text and "fixed on 2026-01-03" in text
+        assert "no open failure" in text and "fixed: on 2026-01-03" in text
 
 
 def test_a_rerun_of_an_old_commit_shows_its_failure_and_the_fix() -> None:
@@ -109,7 +110,7 @@ def test_a_rerun_of_an_old_commit_shows_its_failure_and_the_fix() -> None:
 
     assert [one.past for one in build_overview(content).failures] == [False]
     for text in formats(content):
-        assert "only in earlier runs" not in text and "fixed at commit 0000000002" in text
+        assert "only in earlier runs" not in text and "fixed: at commit 0000000002" in text
 
 
 def test_a_failure_stays_current_until_a_run_could_have_shown_it() -> None:
@@ -169,7 +170,7 @@ def test_the_verdict_of_the_last_commit_counts_only_its_own_missing_runs(number:
 
     assert overview.status.missing == label
     assert f'"--worst: var(--{colour})"' in page_html(content, overview)
-    assert all(f"1 of 2 planned runs is missing at commit {lost.commit}" in text for text in formats(content))
+    assert all(f"1 planned run is missing at commit {lost.commit}" in text for text in formats(content))
 
 
 KNOWN = replace(RUN, verdict="violated", known="no-stale-epoch-write: ISSUE-1, until 2027-03-01")
@@ -241,7 +242,7 @@ def test_lists_only_the_worst_limits_of_the_last_commit() -> None:
     terminal, markdown, page = formats(content)
 
     assert build_overview(content).limits.rows == [missed[1], *met[: SHOWN_LIMITS - 1]]
-    assert "more in report.html: limits (19 of 30 not shown)" in terminal
+    assert "more in report.html: met limits (19 of 30 not shown)" in terminal
     assert all("19 more rows, in summary.json" in text for text in (markdown, page))
 
 

@@ -10,7 +10,6 @@ from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import Absence, Gone, History, Missing, Night, Origin, Revision
 from kcontroller_reports.aggregates.summary import Setup, StoreCounts
 from kcontroller_reports.output.status import (
-    News,
     banner_outcome,
     build_status,
     current_setups,
@@ -146,7 +145,7 @@ def test_the_newest_failure_stands_for_those_with_its_cause():
     )
     found = findings(summary)
     assert [finding.failure for finding in found] == [*current, failure(OLD, "stuck")]
-    assert [finding.since for finding in found] == ["", "", "", "last seen at commit old"]
+    assert [list(map(str, finding.history)) for finding in found] == [[], [], [], ["Last seen: at commit old"]]
 
 
 def test_failures_without_a_key_differ_by_their_cause():
@@ -213,11 +212,14 @@ def test_counts_the_current_new_and_past_failures(failures, text):
 def test_news_name_the_setup_only_if_several_have_the_cause():
     origins = [origin(NEW, state="back again", first_bad=Revision("new", NEXT_DAY)), origin(LOCAL, "stuck")]
     summary = report(failure(NEW, known=1), failure(LOCAL, "stuck"), origins=origins, gone=[GONE])
-    assert status_of(summary).news == (
-        News(
-            "fixed", "stuck", f"with sim, at commit new ({NEXT_DAY}): absent in 4 runs; last bad at commit old ({DAY})"
-        ),
-    )
+    (news,) = status_of(summary).news
+    assert (news.state, news.title) == ("fixed", "stuck")
+    assert list(map(str, news.fields)) == [
+        f"Fixed: at commit new ({NEXT_DAY})",
+        f"Absent: in 4 runs since {NEXT_DAY}",
+        f"Last failed: at commit old ({DAY})",
+        "Setup: sim",
+    ]
 
 
 @pytest.mark.parametrize(
