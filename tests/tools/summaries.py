@@ -8,12 +8,19 @@ from dataclasses import replace
 from typing import Any
 
 from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.history_types import Origin
 from kcontroller_reports.aggregates.listing import Examples
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import FACTS, SHOWN_FAILURES, Seeds, Summary
 from kcontroller_reports.aggregates.totals import Tally, totals
+from kcontroller_reports.output.failure_fields import origin_fields
 from kcontroller_reports.output.junit import write_junit
 from kcontroller_reports.output.summary_json import summary_writer
+
+
+def origin_text(origin: Origin) -> str:
+    """Returns a failure's state and the fields of its history, in one line."""
+    return " | ".join([origin.state, *map(str, origin_fields(origin))])
 
 
 def summary_of(runs: Sequence[Run], **given: Any) -> Summary:

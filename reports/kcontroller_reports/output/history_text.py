@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from itertools import repeat
 from typing import Final
 
 from kcontroller_reports.aggregates.history_types import (
-    Absence,
     CommitRange,
-    Gone,
     History,
     Missing,
     Night,
     Occurrence,
     Origin,
-    Revision,
 )
 from kcontroller_reports.aggregates.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
 from kcontroller_reports.formatting import milliseconds, shorten, with_plain_options
@@ -30,19 +26,11 @@ RULE: Final = (
 )
 APPEARED: Final = ("new", "back again")
 _SHOWN_CHANGES = 3
-_PAST: Final = {
-    "other history": "its commit is outside the history of the last tested one",
-    "campaign retired": "its campaign no longer runs",
-}
 
 
 def revision_text(commit: str | None, day: str) -> str:
     """Returns `at commit 4f2a91c0ff (2026-03-01)`, or `on 2026-03-01`."""
     return f"at commit {commit[:10]} ({day})" if commit else f"on {day}"
-
-
-def _at(revision: Revision | Absence) -> str:
-    return revision_text(revision.commit, revision.day)
 
 
 def range_text(commits: CommitRange) -> str:
@@ -54,81 +42,6 @@ def range_text(commits: CommitRange) -> str:
 def origin_label(origin: Origin | None) -> str:
     """Returns the state, such as `new` or `back again`. It is empty without earlier runs, as any failure would be new."""
     return "" if origin is None or origin.state == "first seen" else origin.state
-
-
-def origin_text(origin: Origin, *, stale: bool = False) -> str:
-    """Returns one line on since when a failure occurs. It begins with the state, unless that is `stale`."""
-    parts = [_course(origin, stale=stale)]
-    if origin.outside_git:
-        parts.append("identical runs of the same commit held before, so something outside git may have changed")
-    if origin.similar:
-        parts.append(f"it may be the same bug as the earlier failure in `{shorten(origin.similar, 80)}`, or another")
-    return "; ".join(parts)
-
-
-def _course(origin: Origin, *, stale: bool) -> str:
-    if origin.hidden and not origin.past:
-        why = f"{_at(origin.hidden)}, another failure took its place and may hide it"
-        return f"{_since(replace(origin, gone=None), stale=True)}; the runs cannot tell if it is fixed: {why}"
-    return _since(origin, stale=stale)
-
-
-def _since(origin: Origin, *, stale: bool) -> str:
-    first = revision_text(origin.first_commit, origin.first_day)
-    since = _at(origin.first_bad) if origin.first_bad else first
-    if origin.outside_git:
-        since = f"on {origin.failed_day}"
-    if origin.past:
-        return f"past: {_PAST[origin.past]}; first failed {since}"
-    if origin.gone and origin.state != "flaky":
-        after = "perhaps after" if origin.similar else "after"
-        within = f", {after} {range_text(origin.broke_in)}" if origin.broke_in else ""
-        back = f"; back again {_at(origin.returned)}" if origin.returned else ""
-        return f"{_gone(origin.gone)}; first failed {since}{within}{back}"
-    if origin.state == "first seen":
-        return f"first seen {first}; no earlier {'commit' if origin.first_commit else 'day'} was checked for it"
-    start = f"{'back again' if origin.episodes > 1 else 'first failed'} {since}"
-    stated = f"{origin.state} {since}" if origin.state in APPEARED else f"{origin.state}: {start}"
-    held = origin.last_held
-    if held and origin.broke_in and origin.first_bad:
-        verb = "broke" if held.conclusive else "may have broken"
-        again = " again" if origin.episodes > 1 else ""
-        day = origin.failed_day or origin.first_bad.day
-        start = f"{verb}{again} in {range_text(origin.broke_in)}; first failed on {day}"
-        stated = f"{origin.state}: {start}"
-    parts = [start if stale else stated]
-    if held:
-        when = f"on {held.day}" if origin.broke_in else _at(held)
-        parts.append(f"{'last good' if held.conclusive else 'not seen'} {when}, {_evidence(held)}")
-    if origin.episodes > 1:
-        parts.append(f"first seen {first}")
-    if origin.gone:
-        parts.append(_gone(origin.gone))
-    return "; ".join(parts)
-
-
-def _evidence(absence: Absence, seeds: str = "with other seeds") -> str:
-    text = f"in {pluralize(absence.runs, 'run')}" + ("" if absence.same_seeds else f" {seeds}")
-    if not absence.conclusive:
-        text += ", but the commits' ancestry is unknown" if absence.ancestry_unknown else ", which may have missed it"
-    return text + (f"; the {' and the '.join(absence.changed)} changed" if absence.changed else "")
-
-
-def _gone(gone: Absence) -> str:
-    if gone.conclusive:
-        later = "" if gone.same_seeds else " or later"
-        return f"fixed {_at(gone)}{later}: absent {_evidence(gone)}"
-    return f"not seen {_at(gone)} or later, {_evidence(gone, 'without some failing seeds')}"
-
-
-def gone_text(gone: Gone) -> str:
-    """Returns `fixed at commit ...: absent in 4 runs; last bad at commit ...`. The caller names the failure."""
-    day = gone.failed_day or gone.first_bad.day
-    broke = f"; broke in {range_text(gone.broke_in)}, first failed on {day}" if gone.broke_in else ""
-    if gone.fixed_in:
-        when = f"{'on' if gone.fixed_in.end == gone.gone.commit else 'since'} {gone.gone.day}"
-        return f"fixed in {range_text(gone.fixed_in)}: absent {when} {_evidence(gone.gone)}{broke}"
-    return f"{_gone(gone.gone)}; last bad {_at(gone.last_bad)}{broke}"
 
 
 def origin_links(origin: Origin) -> list[tuple[str, str]]:

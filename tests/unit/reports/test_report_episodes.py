@@ -16,7 +16,8 @@ from kcontroller_reports.aggregates.history_types import Gone, Origin
 from kcontroller_reports.aggregates.nights import nights_of
 from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_setup
 from kcontroller_reports.aggregates.revisions import Revisions
-from kcontroller_reports.output.history_text import gone_text, origin_text
+from kcontroller_reports.output.failure_fields import gone_fields
+from tests.tools.summaries import origin_text
 
 #: Seed by seed: the invariant `x` is violated (F), held (.), or was not exercised (n); the run is unknown (u) or absent.
 SYMBOLS = "F.nu "
@@ -107,18 +108,19 @@ def test_runs_without_a_commit_count_only_before_the_first_commit() -> None:
     first, *rest = nights(".", "F", ".", "F")
     groups = [replace(first, commit=None), rest[0], replace(rest[1], commit=None), rest[2]]
     last = evaluate(groups)[0][-1]
-    assert origin_text(last) == "still failing: first failed at commit c1 (day 01); last good on day 00, in 1 run"
+    assert origin_text(last) == "still failing | First failed: at commit c1 (day 01) | Last good: on day 00, in 1 run"
 
 
 def test_a_fix_is_news_in_the_report_that_shows_it() -> None:
     def gone(*commits: str) -> list[str]:
         groups = [replace(one, given=one.commit == f"c{len(commits) - 1}") for one in nights(*commits)]
-        return [gone_text(one) for one in evaluate(groups)[1]]
+        return [" | ".join(map(str, gone_fields(one))) for one in evaluate(groups)[1]]
 
-    last_bad = "; last bad at commit c0 (day 00)"
-    not_seen = "not seen at commit c1 (day 01) or later, in 1 run without some failing seeds, which may have missed it"
-    assert gone(".F", ". ") == gone("FF", ". ") == [not_seen + last_bad]
-    assert gone(".F", ". ", "..") == ["fixed in c0..c2: absent on day 02 in 2 runs"]
+    last_bad = " | Last failed: at commit c0 (day 00)"
+    not_seen = "Not seen: at commit c1 (day 01) or later"
+    absent = " | Absent: in 1 run since day 01 without some failing seeds, which may have missed it"
+    assert gone(".F", ". ") == gone("FF", ". ") == [not_seen + absent + last_bad]
+    assert gone(".F", ". ", "..") == ["Fixed in: c0..c2 | Absent: in 2 runs since day 02"]
     assert gone(".F", "..", "..") == gone(".F", "uu") == []
 
 
@@ -346,7 +348,7 @@ def test_unknown_ancestry_shows_no_fix_and_no_last_good_commit() -> None:
     (origin,), (gone,) = evaluate(git.groups, git.recorded(depth=1))
     assert origin.state == gone.state == "not seen"
     assert origin.last_held and not origin.last_held.conclusive
-    assert "in 1 run, but the commits' ancestry is unknown" in origin_text(origin)
+    assert "Absent: in 1 run since day 03, but the commits' ancestry is unknown" in origin_text(origin)
 
 
 @pytest.mark.parametrize(

@@ -13,8 +13,8 @@ from kcontroller_reports.aggregates.flags import passed_flags
 from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_key
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.formatting import with_plain_options
-from kcontroller_reports.output.history_text import origin_text
 from kcontroller_reports.output.status import failure_title
+from tests.tools.summaries import origin_text
 from tests.tools.team_nights import SEEDS, SITES, Bug, Commit, Job, Run
 from tests.tools.team_reports import audit_teams, group_of, history_of
 
@@ -109,7 +109,7 @@ def test_with_new_seeds_the_range_of_a_fix_ends_where_it_was_proved():
     history = history_by_time(failed, lucky, many)
     (gone,) = history.gone
     assert (gone.fixed_in.start, gone.fixed_in.end) == ("c0", "c2")
-    assert origin_text(history.origins[0]).startswith("fixed at commit c1 (2026-03-02) or later")
+    assert "Fixed: at commit c1 (2026-03-02) or later" in origin_text(history.origins[0])
 
 
 def night(number, line="", *, commit=None, schedule=0, function="rank", seeds=(1,)):
@@ -135,13 +135,13 @@ def open_texts(*groups):
 
 def test_a_line_that_replaces_another_may_be_the_same_bug():
     _, second = open_texts(night(0), night(1, "a()"), night(2, "b()"))
-    assert second.startswith("new: may have broken in c0..c2")
+    assert second.startswith("new | May have broken in: c0..c2")
     assert "may be the same bug as the earlier failure in `a()`" in second
 
 
 def test_a_line_that_fails_after_the_fix_of_another_has_a_certain_range():
     (text,) = open_texts(night(0, "a()"), night(1), night(2, "b()"))
-    assert text.startswith("new: broke in c1..c2")
+    assert text.startswith("new | Broke in: c1..c2")
 
 
 def assertion(number, line, message, *, schedule=0, commit=None):
@@ -209,7 +209,7 @@ def test_a_long_assertion_without_a_message_has_no_certain_range_after_wrapping(
 
 def test_a_renamed_function_keeps_its_failure():
     (text,) = open_texts(night(0), night(1, "a()"), night(2, "a()", function="cost_of"))
-    assert text.startswith("still failing: may have broken in c0..c1")
+    assert text.startswith("still failing | May have broken in: c0..c1")
 
 
 @pytest.mark.parametrize(("schedule", "count", "state"), [(0, 1, "fixed"), (1, 1, "not seen"), (1, 200, "fixed")])
@@ -221,12 +221,12 @@ def test_a_fix_needs_the_failing_schedule_or_enough_runs(schedule, count, state)
 
 def test_a_commit_that_held_and_later_only_fails_has_no_range():
     (text,) = open_texts(night(0), night(1), night(2, "a()", commit="c1"), night(3, "a()"))
-    assert text.startswith("still failing: first failed on 2026-03-03; identical runs")
+    assert text.startswith("still failing | First failed: on 2026-03-03 | Note: identical runs")
 
 
 def test_a_commit_that_holds_again_is_flaky():
     (text,) = open_texts(night(0), night(1, "a()", commit="c0"), night(2, commit="c0"))
-    assert text == "flaky: first failed at commit c0 (2026-03-02)"
+    assert text == "flaky | First failed: at commit c0 (2026-03-02)"
 
 
 def test_a_selector_that_declines_has_no_failed_call():

@@ -25,10 +25,10 @@ from kcontroller_reports.aggregates.trends import (
     p_higher,
 )
 from kcontroller_reports.output.history import SHOWN_TRENDS, coverage_table
-from kcontroller_reports.output.history_text import RULE, history_lines, origin_label, origin_text
+from kcontroller_reports.output.history_text import RULE, history_lines, origin_label
 from kcontroller_reports.output.overview import build_overview
 from kcontroller_reports.output.page import page_html
-from tests.tools.summaries import summary
+from tests.tools.summaries import origin_text, summary
 
 HOSTILE = "<script>$x$</script>"
 
@@ -133,12 +133,12 @@ def test_an_origin_names_its_episode_and_is_new_only_against_earlier_runs() -> N
     good, bad = Absence("c", "03-03", 20, changed=("plugins",)), Revision("d", "03-04")
     back = Origin("sim", "violated", "x", False, "b", "03-02", "smoke", 20, good, 3, 2, first_bad=bad, episodes=2)
     assert origin_text(dataclasses.replace(back, state="still failing")) == (
-        "still failing: back again at commit d (03-04); last good at commit c (03-03), in 20 runs; the plugins changed; "
-        "first seen at commit b (03-02)"
+        "still failing | Back again: at commit d (03-04) | "
+        "Last good: at commit c, in 20 runs since 03-03; the plugins changed | First seen: at commit b (03-02)"
     )
     only = dataclasses.replace(back, state="first seen")
     assert origin_label(only) == ""
-    assert origin_text(only) == "first seen at commit b (03-02); no earlier commit was checked for it"
+    assert origin_text(only) == "first seen | First seen: at commit b (03-02); no earlier commit was checked for it"
 
 
 def test_the_first_screen_names_only_rises_that_still_stand() -> None:
