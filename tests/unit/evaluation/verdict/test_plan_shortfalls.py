@@ -130,8 +130,9 @@ def test_known_violations_do_not_hide_a_shortfall(names, expected):
     assert verdicts["parts"]["invariants"]["verdict"] == expected
 
 
-def test_an_exercised_limit_has_no_note():
-    assert evaluate(thresholds={"max_leaderless_partition_s": 1})["notes"] == []
+def test_an_exercised_limit_is_not_noted_as_unexercised():
+    (note,) = evaluate(thresholds={"max_leaderless_partition_s": 1})["notes"]
+    assert note.startswith("outages were not measured")
 
 
 def test_an_expired_known_failure_is_listed_only_if_it_occurred():
