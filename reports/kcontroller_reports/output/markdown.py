@@ -126,6 +126,7 @@ def _runs(summary: Summary, overview: Overview) -> str:
     status = overview.status
     nights = summary.history.nights
     squares = "".join(_SQUARES[night_outcome(night)] for night in nights)
+    tested = "Tested at the last commit" if status.commit else "Tested"
     news = []
     for gone in status.news:
         news.append(f"- **{capitalize_first(gone.state)}:** {escape(gone.title)}")
@@ -136,7 +137,7 @@ def _runs(summary: Summary, overview: Overview) -> str:
         "\n".join([*news, *(f"- {escape(line)}" for line in status.changes)]),
         " · ".join(escape(part) for part in overview.header),
         _impact(overview.impact).rstrip(),
-        *(f"Tested: {escape(words)}." for _, words in overview.coverage if len(overview.coverage) == 1),
+        *(f"{tested}: {escape(words)}." for _, words in overview.coverage if len(overview.coverage) == 1),
         escape(status.store),
     )
 

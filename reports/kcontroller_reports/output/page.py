@@ -27,6 +27,7 @@ from kcontroller_reports.output.overview import Overview
 from kcontroller_reports.output.plots import WIDE, nearest_rank, recovery_svg
 from kcontroller_reports.output.run_details import RunDetails, build_run_details
 from kcontroller_reports.output.sections import Section
+from kcontroller_reports.output.setup_labels import chosen_settings
 from kcontroller_reports.output.status import OUTCOME_WORDS, banner_outcome, night_outcome
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table, text_table
@@ -97,7 +98,7 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
         "title": f"{overview.title}: {', '.join(filter(None, verdicts))}",
         "overview": overview,
         "summary": summary,
-        "of": {setup.name: setup for setup in summary.setups},
+        "labels": {setup.name: chosen_settings(setup) for setup in summary.setups},
         "differences": [*DIFFERENCES.values()],
         "environment": _environment(summary),
         "descriptions": descriptions(summary),

@@ -57,6 +57,7 @@ class News:
     """A failure that is gone."""
 
     state: str
+    cause: str
     title: str
     fields: tuple[Field, ...]
 
@@ -278,7 +279,7 @@ def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
             if summary.history.branch:
                 fields.append(Field("Branch", shorten(summary.history.branch, 40)))
             title = failure_title(old.verdict, old.cause_key, old.site)
-            news.append(News(old.state, shorten_words(title, 300), tuple(fields)))
+            news.append(News(old.state, old.cause_key, shorten_words(title, 300), tuple(fields)))
     return sorted(news, key=lambda entry: entry.state == "fixed")
 
 
