@@ -47,6 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
+    from pytest_kcontroller.cli.container.bounds import keep_own_bounds
     from pytest_kcontroller.cli.container.entry import Setup
     from pytest_kcontroller.cli.container.execution import run_command
     from pytest_kcontroller.cli.container.image import find_image, with_layer
@@ -73,6 +74,7 @@ def run(args: argparse.Namespace) -> int:
     expected = sorted({*plugin_distributions(), *package.mapped})
     unread = [] if args.requirements or args.image else [*package.unread, *unread_files(project.root, listed)]
     setup = Setup(kind=package.kind, expected=expected, unread=unread)
+    layers = keep_own_bounds(own, listed, package.lines)
     with engine() as client:
         from docker.errors import DockerException
         from requests import RequestException
@@ -85,8 +87,8 @@ def run(args: argparse.Namespace) -> int:
             with with_engine(client) if args.docker else unprivileged(project.root) as isolation:
                 image = find_image(client, args.image or args.base or BASE, "--image" if args.image else "--base")
                 image = with_layer(client, image, own)
-                image = with_layer(client, image, listed, package.mapped)
-                image = with_layer(client, image, package.lines, package.mapped)
+                for lines in layers:
+                    image = with_layer(client, image, lines, package.mapped)
                 return run_command(
                     client, image, isolation, project, command, variables, setup=setup, allow_missing=args.allow_missing
                 )
