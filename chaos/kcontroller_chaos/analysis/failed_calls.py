@@ -11,10 +11,17 @@ from pytest_kcontroller.model.text import json_or_none, printable_lines
 from pytest_kcontroller.plugin.child_processes import shell_command
 
 WITNESS_KEY = "failed_call"
-_MISSING_MODULE_HINT = (
-    "-> install the module; for nodes in containers, also name its distribution or path with "
-    "--node-requirements (pytest: --kc-node-requirements)"
-)
+_SETTING = "--node-requirements (pytest: --kc-node-requirements)"
+_IMPORT_HINT = f"-> if the nodes run in containers, name the module's distribution or path with {_SETTING}"
+_HINTS = {
+    "ModuleNotFoundError": (
+        f"-> install the module; for nodes in containers, also name its distribution or path with {_SETTING}"
+    ),
+    "ImportError": _IMPORT_HINT,
+    "PackageNotFoundError": _IMPORT_HINT,
+    "FileNotFoundError": f"-> if the nodes run in containers, name the file with {_SETTING}",
+}
+"""By the type of an exception. A witness contains no hint, so a failure is the same on every backend."""
 
 
 def call_witness(failure: Mapping[str, Any], choices: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
@@ -59,14 +66,22 @@ def call_lines(witness: Any, *, local: bool = True) -> list[str]:
     if not call:
         return []
     lines = str(call.get("traceback", "")).splitlines()
-    if lines and lines[-1].startswith("ModuleNotFoundError"):
-        lines.append(_MISSING_MODULE_HINT)
+    if hint := _hint_for(lines):
+        lines.append(hint)
     if "command" in call:
         variables = shell_command([], [call["module"]]) if local and call.get("module") else ""
         lines.append(f"to repeat the call with its input: {variables}{call['command']}")
     else:
         lines.append(f"input: {call['input']}")
     return [printable_lines(line) for line in lines]
+
+
+def _hint_for(traceback: list[str]) -> str:
+    """Reads every line, because a message may have several, and a plugin may wrap the exception in its own."""
+    for line in reversed(traceback):
+        if hint := _HINTS.get(line.partition(":")[0]):
+            return hint
+    return ""
 
 
 def _call_of(witness: Any) -> Mapping[str, Any]:

@@ -227,6 +227,7 @@ def _invariant_lines(run: RunSummary) -> Iterator[str]:
                 yield from call_lines(entry["witness"])
         elif entry["verdict"] == Outcome.UNKNOWN:
             yield f"{entry['name']}: unknown: {entry['seen']}"
+            yield from call_lines(entry.get("witness"))
 
 
 def _part_lines(run: RunSummary, parts: Mapping[str, Part]) -> Iterator[str]:

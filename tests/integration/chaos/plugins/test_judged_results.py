@@ -7,6 +7,7 @@ import itertools
 import pytest
 
 from kcontroller_chaos import search
+from kcontroller_chaos.search.describe import detail_lines
 
 pytestmark = pytest.mark.simulated
 
@@ -83,7 +84,7 @@ MODULES = (f"kct_judged_{number}" for number in itertools.count())
 
 
 @pytest.fixture
-def run(tmp_path, monkeypatch):
+def summarize(tmp_path, monkeypatch):
     def run(cluster, *, selector="", strategy="", fault="kill", workload=""):
         module = next(MODULES)
         (tmp_path / f"{module}.py").write_text(PLUGIN.format(selector=selector, strategy=strategy))
@@ -91,9 +92,14 @@ def run(tmp_path, monkeypatch):
         campaign = CAMPAIGN.format(cluster=cluster, fault=fault) + workload
         spec = search.RunSpec(campaign=campaign, backend="sim", plugins=(module,), out=tmp_path)
         (summary,) = search.run(spec, executor=search.InProcessExecutor())
-        return summary.details
+        return summary
 
     return run
+
+
+@pytest.fixture
+def run(summarize):
+    return lambda cluster, **options: summarize(cluster, **options).details
 
 
 def failed(verdicts):
@@ -144,6 +150,20 @@ def test_the_own_rule_decides(run, kind, cluster, invariant, body, overall):
     verdicts = run(cluster, **{kind: f"    def kcontroller_check(self, *call):\n        {body}"})
     assert verdicts["overall"] == overall
     assert list(failed(verdicts)) == ([] if overall == "held" else [invariant])
+
+
+@pytest.mark.parametrize(
+    ("kind", "cluster", "method"),
+    [
+        ("selector", OFFLINE, "select"),
+        ("selector", OFFLINE, "kcontroller_check"),
+        ("strategy", 'assignment = "mine"', "assign"),
+        ("strategy", 'assignment = "mine"', "kcontroller_check"),
+    ],
+)
+def test_a_missing_file_gets_the_hint_on_node_requirements(summarize, kind, cluster, method):
+    summary = summarize(cluster, **{kind: f"    def {method}(self, *call):\n        open('no-such.json')"})
+    assert any("name the file with --node-requirements" in line for line in detail_lines(summary))
 
 
 def test_older_attributes_named_check_and_waive_are_not_read(run):

@@ -28,11 +28,28 @@ def test_only_a_local_command_sets_the_import_path(local, tmp_path, monkeypatch)
     assert (str(tmp_path) in call_lines(witness, local=local)[-1]) is local
 
 
-def test_a_missing_module_gets_a_hint():
-    failure = FAILURE | {"traceback": "in select\nModuleNotFoundError: No module named 'numpy'"}
-    *_, hint, command = call_lines(call_witness(failure, [CHOSEN]))
+@pytest.mark.parametrize(
+    ("exception", "remedy"),
+    [
+        ("ModuleNotFoundError: No module named 'numpy'", "install the module"),
+        ("ImportError: cannot load the extension\nReinstall it.", "name the module's distribution"),
+        ("PackageNotFoundError: team", "name the module's distribution"),
+        ("FileNotFoundError", "name the file"),
+        ("FileNotFoundError: a.json\nThat exception led to this one:\nValueError: no table", "name the file"),
+    ],
+)
+def test_a_missing_module_or_file_gets_a_hint_outside_the_witness(exception, remedy):
+    witness = call_witness(FAILURE | {"traceback": f"in select\n{exception}"}, [CHOSEN])
+    *_, hint, command = call_lines(witness)
+    assert "node-requirements" not in str(witness)
+    assert remedy in hint
     assert "--kc-node-requirements" in hint
     assert command == REPEAT
+
+
+def test_a_mere_mention_of_such_an_exception_gets_no_hint():
+    lines = ["    raise KeyError(ImportError.__name__)", "KeyError: 'ImportError'"]
+    assert call_lines(call_witness(FAILURE | {"traceback": "\n".join(lines)}, [CHOSEN])) == [*lines, REPEAT]
 
 
 def test_a_plugin_that_is_no_selector_gets_only_its_input():
