@@ -10,13 +10,14 @@ The partition cannot have been unserved for longer than the gap. Nothing is know
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
+from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from operator import attrgetter
 
 from kcontroller_chaos.analysis.clients.availability import Send, Wait
-from kcontroller_chaos.analysis.clients.downtime import without_downtime
+from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span
 from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
 from kcontroller_chaos.history.read import History
@@ -57,26 +58,65 @@ class Gap(Period):
     """There are several only if a fault on the producer has split its wait."""
 
 
+class _Backlog:
+    """Selects the sends that decide each gap. A producer can have thousands under way during thousands of gaps.
+
+    `sends` are in the order of their starts, and the gaps must be asked for in order too.
+    """
+
+    def __init__(self, sends: Sequence[Send]) -> None:
+        self._unsent = deque(sends)
+        self._under_way = defaultdict[Sender, deque[Send]](deque)
+        """Only the sends that outlast all later ones of their sender, so the first one ends last."""
+
+    def during(self, span: Span, served_us: int) -> list[Send]:
+        """Of the sends from `served_us` on, returns each sender's last to end, and those that start in the span."""
+        from_us, to_us = span
+        self._start_until(from_us)
+        earlier = []
+        for sender, sends in list(self._under_way.items()):
+            while sends and sends[0].from_us < served_us:
+                sends.popleft()
+            if sends and sends[0].to_us > from_us:
+                earlier.append(sends[0])
+            else:
+                del self._under_way[sender]
+        return earlier + self._start_until(to_us)
+
+    def _start_until(self, t_us: int) -> list[Send]:
+        started = []
+        while self._unsent and self._unsent[0].from_us <= t_us:
+            send = self._unsent.popleft()
+            sends = self._under_way[send.sender]
+            while sends and sends[-1].to_us <= send.to_us:
+                sends.pop()
+            sends.append(send)
+            started.append(send)
+        return started
+
+
 def find_gaps(history: History, partition: str, sends: Sequence[Send], period: Span) -> Iterator[Gap]:
     """Yields the gaps of one partition in `period`. The last one includes the sends that end after the period."""
     sends = sorted(_without_abandoned(sends), key=attrgetter("from_us"))
-    starts_us = [send.from_us for send in sends]
-    errors_us = sorted(send.to_us for send in sends if send.failed)
+    backlog = _Backlog(sends)
+    errors = sorted((send for send in sends if send.failed), key=attrgetter("to_us"))
+    errors_us = [send.to_us for send in errors]
     acks = sorted((send for send in sends if send.acknowledged), key=attrgetter("to_us"))
 
     from_us, end_us = period
     served_us = -FOREVER  # a send no longer shows an outage once a later one is acknowledged
     for ack in acks:
-        has_error = bisect_right(errors_us, ack.to_us) > bisect_right(errors_us, from_us)
-        if has_error or ack.to_us - from_us > SLOW_ACK_US:
-            recent = sends[bisect_left(starts_us, served_us) : bisect_right(starts_us, ack.to_us)]
+        failed = errors[bisect_right(errors_us, from_us) : bisect_right(errors_us, ack.to_us)]
+        if failed or ack.to_us - from_us > SLOW_ACK_US:
+            recent = backlog.during((from_us, ack.to_us), served_us)
+            recent += [send for send in failed if send.from_us >= served_us]
             yield _gap(history, partition, recent, (from_us, ack.to_us), is_last=False)
         else:
             yield Gap(partition, from_us, ack.to_us, idle=[(from_us, ack.to_us)])
         from_us = ack.to_us
         served_us = max(served_us, ack.from_us)
 
-    recent = sends[bisect_left(starts_us, served_us) :]
+    recent = [send for send in sends if send.from_us >= served_us]
     end_us = max(end_us, from_us, *(send.to_us for send in recent))
     yield _gap(history, partition, recent, (from_us, end_us), is_last=True)
 
@@ -99,7 +139,7 @@ def _gap(history: History, partition: str, sends: Sequence[Send], span: Span, *,
     idle = ALWAYS.within([span]).without(busy)
 
     wait = Wait(
-        from_us=max(from_us, waiting[0].from_us),
+        from_us=max(from_us, min(send.from_us for send in waiting)),
         to_us=min(to_us, max(send.to_us for send in waiting)),
         senders={send.sender for send in waiting},
         failed=any(send.failed and send.to_us <= to_us for send in waiting),

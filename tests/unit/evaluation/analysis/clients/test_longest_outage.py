@@ -1,5 +1,8 @@
 """`longest_outage_s` and its limit, on handwritten operations (docs/4-internals/figures.md)."""
 
+from unittest.mock import patch
+
+from kcontroller_chaos.analysis.clients import gaps
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.operations import STOPPED
 from kcontroller_chaos.history.read import build_history
@@ -44,6 +47,8 @@ CASES = {
     "another partition is served": ([send(2, 7), *served(0, 7, partition=1)], [], 5, VIOLATED),
     "producers take turns": ([send(2, 3.5, "info"), send(3.5, 5, process=1)], [], 3, VIOLATED),
     "pipelined send": ([send(2, 2.2), send(2.1, 7.2)], [], 5, VIOLATED),
+    "a send outlasts a later error": ([send(2, 2.3), send(2.1, 7.3), send(2.2, 2.4, "fail")], [], 5, VIOLATED),
+    "an overtaken send": ([send(2, 7), send(2.1, 2.2)], [], 0, UNKNOWN),
     "quick errors": ([*served(2, 7, outcome="fail"), send(7, 7.1)], [], 5.1, VIOLATED),
     "never served again": ([send(2, 4, "info"), send(4, 7, "info", error=STOPPED)], [], 5, VIOLATED),
     "a short outage without an end": ([send(2, 3, "info")], [], 1, UNKNOWN),
@@ -98,3 +103,14 @@ def test_each_fault_gets_the_longest_outage_that_overlaps_it():
 def test_the_limit_does_not_hold_in_an_unfinished_run():
     (limit,) = evaluate([], ended=False)["invariants"]
     assert (limit["verdict"], limit["seen"]) == (UNKNOWN, "the run did not finish")
+
+
+def test_a_backlog_is_not_read_again_for_each_gap():
+    outcomes = ["fail", "ok"] * 100
+    burst = [send(2 + number / 1000, 7 + number / 1000, outcome) for number, outcome in enumerate(outcomes)]
+
+    with patch.object(gaps, "without_downtime", wraps=gaps.without_downtime) as read_send:
+        verdicts = evaluate(burst)
+
+    assert verdicts["figures"]["longest_outage_s"] == 5.001
+    assert len(burst) <= read_send.call_count <= 3 * len(burst)
