@@ -178,7 +178,7 @@ def _bind_mounts(spec: ContainerSpec) -> list[Any]:
     from docker.types import Mount
 
     writable = [Mount(target, source, type="bind") for source, target in spec.volumes.items()]
-    return writable + [Mount(path, path, type="bind", read_only=True) for path in spec.read_only]
+    return writable + [Mount(target, source, type="bind", read_only=True) for source, target in spec.read_only.items()]
 
 
 def _disks(spec: ContainerSpec) -> list[Any]:

@@ -55,7 +55,7 @@ class ContainerSpec:
     - `volumes`: bind mounts, from host path to container path.
     - `archives`: replaces `volumes` on a remote engine. Maps a local tar file to a directory in the container, which is
       restored from that file before the start, and saved in it after the exit.
-    - `read_only`: host paths that are mounted read-only at the same path.
+    - `read_only`: like `volumes`, but read-only.
     - `disks`: in-memory file systems of DISK_MB, from volume name to container path. A disk is created on demand, is
       emptied when no running container uses it, and is removed with its last container.
     - `cleanup`: directories to remove if the owner dies.
@@ -81,7 +81,7 @@ class ContainerSpec:
     environment: Mapping[str, str] = field(default_factory=dict)
     volumes: Mapping[str, str] = field(default_factory=dict)
     archives: Mapping[str, str] = field(default_factory=dict)
-    read_only: tuple[str, ...] = ()
+    read_only: Mapping[str, str] = field(default_factory=dict)
     disks: Mapping[str, str] = field(default_factory=dict)
     cleanup: tuple[str, ...] = ()
     command: tuple[str, ...] = ()

@@ -21,8 +21,8 @@ from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.znode_invariants import exists_after_healing, owned_after_healing
 from pytest_kcontroller import KSystems
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
-from pytest_kcontroller.cluster.hosts.docker.contents import dependency_files
 from pytest_kcontroller.cluster.hosts.docker.image import base, image_name, last_used, mark_used, node_image
+from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout
 from pytest_kcontroller.errors import BypassError, StartError
 from pytest_kcontroller.infra.docker import container_supervisor
 from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, Container, ContainerSpec, engine
@@ -106,7 +106,7 @@ runpy.run_path("/srv/elect.py", run_name="__main__")
 def image(in_containers: str) -> Iterator[str]:
     """A user's image, built on the node image because that has kazoo."""
     context, name = io.BytesIO(), f"kcontroller-programs:{os.getpid()}"
-    files = {"Dockerfile": DOCKERFILE.format(base=node_image(dependency_files(()), {})).encode()}
+    files = {"Dockerfile": DOCKERFILE.format(base=node_image(plan_layout(()))).encode()}
     files |= {program.name: program.read_bytes() for program in (ELECT, TALK)}
     with tarfile.open(fileobj=context, mode="w") as tar:
         for file, data in files.items():

@@ -5,63 +5,99 @@ import re
 import site
 import subprocess
 import venv
+from pathlib import Path
 
 import pytest
 
 from tests.tools.required import require_from_ci_group
+from tests.tools.tiers import exhaustive_except
 
 PYPROJECT = """
 [project]
 name = "kct-shop"
 version = "1"
+{entry_point}
 
 [tool.setuptools]
-packages = ["kct_shop"]
+packages = ["{module}"]
 package-dir = {{{mapping}}}
-package-data.kct_shop = ["*.txt"]
+package-data."*" = ["*.txt"]
 """
-LAYOUTS = {"flat": ("kct_shop", ""), "src": ("src/kct_shop", '"" = "src"'), "renamed": ("lib", 'kct_shop = "lib"')}
+LAYOUTS = {
+    "flat": ("kct_shop", "kct_shop", ""),
+    "src": ("kct_shop", "src/kct_shop", '"" = "src"'),
+    "renamed": ("kct_shop", "lib", 'kct_shop = "lib"'),
+    "namespace": ("kct_acme.shop", "src/kct_acme/shop", '"" = "src"'),
+}
+"""The package's name, its directory, and setuptools' `package-dir`."""
 PACKAGE = """
 import importlib.metadata, pathlib
 WEIGHT = int(pathlib.Path(__file__).with_name("weight.txt").read_text())
 """
-CONFTEST = """
-import kct_shop
+HOOKS = """
+import pathlib
+import {module} as shop
 from kcontroller_plugins import RankingSelector
+from pytest_kcontroller.hookspecs import hookimpl
 
 class Last(RankingSelector):
     name = "last"
 
     def rank(self, partition, broker):
-        from kct_shop.order import SIGN
-        return SIGN * kct_shop.WEIGHT * broker
+        from {module}.order import SIGN
+        pathlib.Path(shop.__file__).with_name("weight.txt").open("{mode}").close()
+        cordoned = pathlib.Path(__file__).with_name("cordoned.txt").read_text()
+        return str(broker) in cordoned, SIGN * shop.WEIGHT * broker
 
+@hookimpl
 def kcontroller_leader_selectors():
     return [Last]
 """
 TEST = """
-import pytest
+import pathlib, pytest
 
-@pytest.mark.kcontroller(selectors={"controlled_shutdown": "last"})
+CORDONED = pathlib.Path("{cordoned}")
+
+@pytest.mark.kcontroller(selectors=dict(reassigned="last"))
 def test_leader(kcluster):
-    kcluster.create_topic("t", assignment={0: [0, 1, 2]})
-    kcluster.wait_until_converged()
-    kcluster.stop(0)
-    kcluster.wait_until_converged()
-    print("the leader is", kcluster.leader("t"))
+    def elect(topic):
+        kcluster.create_topic(topic, assignment={{0: [0, 1, 2]}})
+        kcluster.wait_until_converged()
+        kcluster.reassign(topic, 0, [1, 2])
+        kcluster.wait_until(lambda: kcluster.leader(topic) in (1, 2))
+        print("the leader is", kcluster.leader(topic))
+
+    elect("before")
+    CORDONED.write_text("2")
+    elect("edited")
+    pathlib.Path("next").write_text("1")
+    pathlib.Path("next").replace(CORDONED)
+    elect("replaced")
+    CORDONED.write_text("")
 """
-VARIANTS = ["flat-absent", "flat-installed", "src-absent", "src-editable", "src-installed", "renamed-editable"]
+CELLS = [
+    *(f"{layout}-editable-{way}" for layout in LAYOUTS for way in ("conftest", "option", "entry")),
+    "flat-absent-conftest",
+    "src-absent-conftest",
+    "flat-absent-option",
+    "namespace-absent-option",
+    "flat-installed-conftest",
+    "src-installed-conftest",
+    "src-installed-option",
+    "namespace-installed-entry",
+]
+"""The layout, how the project is installed, and how its plugin is loaded."""
 
 
 @pytest.fixture
 def python(tmp_path):
     """Runs Python in the project, in a new environment that also has this one's packages."""
-    venv.create(tmp_path / "env", symlinks=True)
-    (packages,) = tmp_path.glob("env/lib/*/site-packages")
+    venv.create(tmp_path / "shop/.venv", symlinks=True)
+    (packages,) = tmp_path.glob("shop/.venv/lib/*/site-packages")
     (packages / "outer.pth").write_text(f"import site; site.addsitedir({site.getsitepackages()[0]!r})")
 
     def python(*arguments):
-        command = [tmp_path / "env/bin/python", "-P", "-m", *arguments]
+        command = [tmp_path / "shop/.venv/bin/python", "-P", "-m", *arguments]
         variables = os.environ | {"PYTEST_ADDOPTS": ""}
         ran = subprocess.run(command, cwd=tmp_path / "shop", env=variables, capture_output=True, text=True, check=False)
         assert ran.returncode == 0, ran.stdout + ran.stderr
@@ -70,22 +106,32 @@ def python(tmp_path):
     return python
 
 
-@pytest.mark.parametrize(
-    "kind", ["flat-editable", *(pytest.param(kind, marks=pytest.mark.exhaustive) for kind in VARIANTS)]
-)
-def test_docker_agrees_with_process_before_and_after_an_edit(kind, python, in_containers, tmp_path):
-    layout, install = kind.split("-")
-    package, mapping = LAYOUTS[layout]
-    project = tmp_path / "shop"
+def create_project(cell, project, python):
+    """Writes and installs the project. Returns the directory of its package."""
+    layout, install, way = cell.split("-")
+    module, package, mapping = LAYOUTS[layout]
+    hooks = "tests/conftest.py" if way == "conftest" else f"{package}/hooks.py"
+    cordoned = Path(hooks).with_name("cordoned.txt")
+    named = cordoned
+    if install == "installed" and way != "conftest":
+        (packages,) = project.glob(".venv/lib/*/site-packages")
+        named = packages.joinpath(*module.split("."), cordoned.name)
+    settings = ["[pytest]", f"kc_node_requirements = {named}"]
+    if install == "absent":
+        settings.append("pythonpath = . src")
+    if way == "option":
+        settings.append(f"kc_plugins = {module}.hooks")
+    entry_point = f'entry-points.kcontroller.shop = "{module}.hooks"' if way == "entry" else ""
     version = "" if install == "absent" else "VERSION = importlib.metadata.version('kct-shop')"
     files = {
-        "pyproject.toml": PYPROJECT.format(mapping=mapping),
-        "pytest.ini": "[pytest]\npythonpath = . src" if install == "absent" else "",
+        "pyproject.toml": PYPROJECT.format(module=module, mapping=mapping, entry_point=entry_point),
+        "pytest.ini": "\n".join(settings),
         f"{package}/__init__.py": PACKAGE + version,
         f"{package}/order.py": "SIGN = -1",
         f"{package}/weight.txt": "2",
-        "tests/conftest.py": CONFTEST,
-        "tests/test_leader.py": TEST,
+        hooks: HOOKS.format(module=module, mode="r" if install == "installed" else "a"),
+        cordoned: "",
+        "tests/test_leader.py": TEST.format(cordoned=named),
     }
     for name, text in files.items():
         (project / name).parent.mkdir(parents=True, exist_ok=True)
@@ -95,11 +141,17 @@ def test_docker_agrees_with_process_before_and_after_an_edit(kind, python, in_co
         python(
             "pip", "install", "--no-index", "--no-deps", "--no-build-isolation", "-e." if install == "editable" else "."
         )
+    return project / package
 
-    def leader(backend):
+
+@pytest.mark.parametrize("cell", exhaustive_except(CELLS, "flat-editable-entry"))
+def test_docker_agrees_with_process_before_and_after_an_edit(cell, python, in_containers, tmp_path):
+    package = create_project(cell, tmp_path / "shop", python)
+
+    def leaders(backend):
         output = python("pytest", "-s", f"--kc-backend={backend}", f"--kc-zookeeper-image={in_containers}")
         return re.findall(r"the leader is (\d)", output)
 
-    assert leader("docker") == leader("process") == ["2"]
-    (project / package / "order.py").write_text("SIGN = 1")
-    assert leader("docker") == leader("process") == ["2" if install == "installed" else "1"]
+    assert leaders("docker") == leaders("process") == ["2", "1", "2"]
+    (package / "order.py").write_text("SIGN = 1")
+    assert leaders("docker") == leaders("process") == ["2" if "installed" in cell else "1", "1", "2"]

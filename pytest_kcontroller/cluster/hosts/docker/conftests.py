@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from pathlib import Path
 
@@ -18,16 +18,17 @@ from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, OWN_PA
 from pytest_kcontroller.plugin.importing import conftest_file, current_directory, is_conftest, outermost, root
 
 
-def conftest_files(plugins: Sequence[str]) -> tuple[Files, list[str]]:
+def conftest_files(plugins: Sequence[str], libraries: Set[Path] = frozenset()) -> tuple[Files, list[str]]:
     """Returns the project's files that the conftest.py files among `plugins` need, by their path below `/`.
 
     Also returns the directories to import them from, because a node lacks the import hooks of editable installs.
+    No import is followed into `libraries`, which the image already has.
     """
     conftests = [conftest_file(plugin) for plugin in plugins if is_conftest(plugin)]
     if not conftests:
         return {}, []
     installs = [set(contents.recorded_files(found).values()) for found in contents.project_distributions()]
-    modules, places = _with_imports(conftests, set[Path]().union(*installs))
+    modules, places = _with_imports(conftests, set[Path]().union(*installs) - libraries)
     files = {*modules, *contents.required_code(), *contents.project_metadata(modules).values()}
     files.update(*(install for install in installs if install & modules))
     for module in modules:

@@ -21,11 +21,12 @@ from pathlib import Path, PurePosixPath
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin.copies import find_module, pins
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, is_conftest
-from pytest_kcontroller.plugin.installed import entry_points
+from pytest_kcontroller.plugin.installed import GROUP, entry_points
 
 DISTRIBUTION = "pytest-kcontroller"
 EXTRAS = ("toxiproxy",)
 """The package extras in the node image, where the embedded proxy server also runs."""
+_OWN_REQUIREMENT = f"{DISTRIBUTION}[{','.join(EXTRAS)}]"
 OPTIONAL = ("cramjam",)
 """The distributions of other extras that nodes use. The image has those that are installed."""
 OWN_PACKAGES = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos")
@@ -65,7 +66,7 @@ def settings_paths() -> list[str]:
     """Returns the absolute paths of the required files and directories that are not a Python module or package."""
     found = []
     for path in map(Path, requirements()):
-        if path.exists() and not _is_code(path):
+        if path.exists() and not is_code(path):
             found.append(os.path.normpath(path.absolute()))
     return found
 
@@ -73,16 +74,16 @@ def settings_paths() -> list[str]:
 def required_code() -> Iterator[Path]:
     """Yields the absolute path of each file of the modules and packages that are required by path."""
     for path in map(Path, requirements()):
-        if path.exists() and _is_code(path):
+        if path.exists() and is_code(path):
             yield from _folder(path.absolute()).values()
 
 
-def _is_code(path: Path) -> bool:
+def is_code(path: Path) -> bool:
     return path.suffix == ".py" or (path / "__init__.py").is_file()
 
 
 def dependency_files(plugins: Sequence[str]) -> Files:
-    """Returns the files of dependencies, installed plugins, plugin modules and `requirements()`. Raises UsageError."""
+    """Returns the files of dependencies, installed plugins, plugin modules and required code. Raises UsageError."""
     names = [point.dist.name for point in entry_points() if point.dist]
     names += [name for name in OPTIONAL if any(importlib.metadata.distributions(name=name))]
     if any(is_conftest(plugin) or plugin.rpartition(".")[2] == "conftest" for plugin in plugins):
@@ -99,7 +100,7 @@ def dependency_files(plugins: Sequence[str]) -> Files:
         else:
             names.append(wanted)
     found: Files = {}
-    for distribution in _with_dependencies([f"{DISTRIBUTION}[{','.join(EXTRAS)}]", *names]):
+    for distribution in _with_dependencies([_OWN_REQUIREMENT, *names]):
         if _key(distribution.name) == DISTRIBUTION:
             continue
         found |= _files_of(distribution)
@@ -107,11 +108,40 @@ def dependency_files(plugins: Sequence[str]) -> Files:
     tops = {module.partition(".")[0] for module in plugins if not is_conftest(module)}
     for top in tops.difference(OWN_PACKAGES):
         found |= _module(top)
+    for point in entry_points():
+        found |= _entry_point_files(point.module, found)
     if tops:
         found |= project_metadata(set(found.values()))
     for folder in folders:
-        found |= _folder(folder)
+        if is_code(folder) or not folder.exists():  # the others are mounted
+            found |= _folder(folder)
     return found
+
+
+def _entry_point_files(module: str, known: Files) -> Files:
+    """Returns the packages around a module that its distribution does not list."""
+    stem = module.replace(".", "/")
+    parts = module.split(".")
+    found: Files = {}
+    if parts[0] in OWN_PACKAGES or any(name.startswith((f"{stem}.", f"{stem}/")) for name in known):
+        return found
+    for length in range(1, len(parts) + 1):
+        spec = find_module(".".join(parts[:length]))
+        if spec is None:
+            break
+        found |= _module(spec.name)
+        if spec.origin is not None:  # below a namespace package, an import hook may add a package
+            break
+    return found
+
+
+def essential_names() -> set[str]:
+    """Returns the top-level files and directories of this package's dependencies, which relays and proxies import too."""
+    names = set[str]()
+    for distribution in _with_dependencies([_OWN_REQUIREMENT]):
+        names.add(_key(distribution.name).replace("-", "_"))  # an editable install records no module
+        names.update(re.findall(r"^[^/,]+", distribution.read_text("RECORD") or "", re.MULTILINE))
+    return names
 
 
 def project_distributions() -> Iterator[Distribution]:
@@ -237,11 +267,14 @@ def _editable_names(distribution: Distribution) -> set[str]:
     path_files = [file for file in distribution.files or () if file.suffix == ".pth"]
     for line in "\n".join(file.read_text() for file in path_files).splitlines():
         if line.startswith("import "):
-            if not names:
+            if not names and not distribution.entry_points.select(group=GROUP):
                 what = f"{distribution.name} is an editable install whose files cannot be located"
                 raise UsageError(what, hint="install it without -e")
         elif line:
-            names.update(entry.stem for entry in Path(line).glob("*") if _is_code(entry) and entry.name != "setup.py")
+            names.update(entry.stem for entry in Path(line).glob("*") if is_code(entry) and entry.name != "setup.py")
+            namespace = _key(distribution.name).partition("-")[0]  # acme-rules has acme/rules
+            if any(Path(line, namespace).glob("*/__init__.py")):
+                names.add(namespace)
     return {name for name in names if "." not in name}
 
 
@@ -252,19 +285,21 @@ def locate(name: str, directories: Sequence[str] = ()) -> ModuleSpec | None:
 
 
 def _module(name: str) -> Files:
-    """Returns the files of a top-level module or package, as this process would import it."""
+    """Returns the files of a module or package, as this process would import it."""
     spec = locate(name)
     if spec is None:
         raise UsageError(
             f"there is no module {name!r}",
             hint="install it, or put its folder on PYTHONPATH: the node image needs it",
         )
+    stem = PurePosixPath(*name.split("."))
     if spec.submodule_search_locations is None:
-        return {} if spec.origin is None else _folder(Path(spec.origin))
+        files = {} if spec.origin is None else _folder(Path(spec.origin))
+        return {str(stem.with_name(file)): path for file, path in files.items()}
     found: Files = {}
     for location in reversed(list(spec.submodule_search_locations)):  # the first one takes precedence
         if Path(location).is_dir():  # an editable install adds a placeholder, and may rename the directory
-            found |= {f"{name}/{file.partition('/')[2]}": path for file, path in _folder(Path(location)).items()}
+            found |= {f"{stem}/{file.partition('/')[2]}": path for file, path in _folder(Path(location)).items()}
     return found
 
 
@@ -275,6 +310,6 @@ def _folder(path: Path) -> Files:
     if not path.is_dir():
         hint = "name an installed distribution, or the path of a package"
         raise UsageError(f"{path} does not exist", where="kc_node_requirements", hint=hint)
-    path = path.resolve()
+    path = Path(os.path.normpath(path.absolute()))
     files = [file for file in sorted(path.rglob("*")) if file.is_file() and "__pycache__" not in file.parts]
     return {file.relative_to(path.parent).as_posix(): file for file in files}

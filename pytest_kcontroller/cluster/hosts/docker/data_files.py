@@ -6,54 +6,83 @@ runner's image, and its links may lead out of the mount.
 
 from __future__ import annotations
 
+import os
 import shutil
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from importlib.machinery import all_suffixes
 from pathlib import Path
 
-from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, SITE_DIRS, Files, settings_paths
+from pytest_kcontroller.cluster.hosts.docker.contents import Files
+from pytest_kcontroller.cluster.hosts.docker.layout import Layout
+from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.supervision.directories import new_directory
+
+_idle: dict[int, list[Path]] = {}
+"""The copies that no cluster uses, by process id, so that a fork takes none of its parent's."""
 
 
-def without_data(files: Files) -> Files:
-    """Returns the modules, and all files of installed packages."""
-    entries = [Path(entry).absolute() for entry in sys.path]
-    sites = tuple(f"{entry}/" for entry in entries if entry.name in SITE_DIRS or any(entry.glob("*.dist-info")))
-    suffixes = tuple(all_suffixes())
-    return {name: path for name, path in files.items() if name.endswith(suffixes) or str(path).startswith(sites)}
+def take_copy() -> Path:
+    """Returns the copy of a stopped cluster, or else an empty directory. It is removed when this process exits."""
+    with suppress(LookupError):
+        copy = _idle[os.getpid()].pop()
+        if copy.is_dir():
+            return copy
+    return new_directory(short_temp_dir())
 
 
-def data_volumes(dependencies: Files, project: Files, copy: Path, directories: Sequence[Path]) -> dict[str, str]:
-    """Fills `copy`, and maps its parts to their paths in a node, which also uses `directories`."""
-    files = {f"{INSTALL_DIR}/{name}": path for name, path in dependencies.items()}
-    files |= {f"/{name}": path for name, path in project.items()}
-    named = [Path(path) for path in settings_paths()]
-    packages = {_package(Path(name), files) for name in files.keys() - without_data(files).keys()}
-    targets = [package for package in sorted(packages) if not any(map(package.is_relative_to, named))]
-    prefixes = tuple(f"{target}/" for target in targets)
+def release_copy(copy: Path) -> None:
+    _idle.setdefault(os.getpid(), []).append(copy)
+
+
+def refresh_copy(copy: Path, layout: Layout, directories: Sequence[Path]) -> dict[str, str]:
+    """Updates `copy`, and maps its parts to their paths in a node, which also uses `directories`."""
+    prefixes = tuple(f"{package}/" for package in layout.copied)
+    files = {f"{copy}{name}": path for name, path in layout.files.items() if f"{name}/".startswith(prefixes)}
+    links = {Path(f"{copy}{name}"): target for name, target in layout.links.items() if name.startswith(prefixes)}
+    mount_parents = [Path(mount).parent for mount in (*layout.read_only.values(), *layout.writable.values())]
     try:
-        copy.mkdir(mode=0o700)
-        for directory in (*directories, *(path.parent for path in named)):  # the engine would create them as root
+        _remove_outdated(copy, files)
+        for directory in (*directories, *mount_parents):  # the engine would create them as root
             Path(f"{copy}{directory}").mkdir(parents=True, exist_ok=True)
-        for name, path in files.items():
-            if f"{name}/".startswith(prefixes):
-                _copy_read_only(path, Path(f"{copy}{name}"))
+        for name, source in files.items():
+            _copy_if_missing(source, Path(name))
+        for link, target in links.items():
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(target)
     except OSError as error:
         hint = "make the file readable, or free space in the temporary directory"
         raise EnvironmentFailure(f"cannot copy the project's files for the nodes: {error}", hint=hint) from None
-    return {f"{copy}{target}": str(target) for target in targets}
+    return {f"{copy}{package}": str(package) for package in layout.copied}
 
 
-def _package(file: Path, files: Files) -> Path:
-    """Returns the outermost package around the file, or else the file."""
-    folders = reversed(file.parents)
-    return next((top for top in folders if str(top.parent) == INSTALL_DIR or f"{top}/__init__.py" in files), file)
+def _remove_outdated(directory: Path, files: Files) -> None:
+    """Leaves only unchanged copies of `files`, and so also removes what earlier nodes wrote."""
+    for entry in directory.iterdir():
+        if entry.is_dir() and not entry.is_symlink():
+            _remove_outdated(entry, files)
+            with suppress(OSError):  # not empty
+                entry.rmdir()
+        elif str(entry) not in files or not _is_current(entry, files[str(entry)]):
+            entry.unlink()
 
 
-def _copy_read_only(source: Path, target: Path) -> None:
-    target.parent.mkdir(parents=True, exist_ok=True)
-    with suppress(FileNotFoundError):  # such as a rotated log
-        shutil.copy2(source, target)
-        target.chmod(0o444)
+def _is_current(copy: Path, source: Path) -> bool:
+    try:
+        original = source.stat()
+    except FileNotFoundError:
+        return False
+    copied = copy.lstat()
+    return (
+        copied.st_size == original.st_size
+        and copied.st_mode == original.st_mode
+        and copied.st_mtime_ns == original.st_mtime_ns
+        and copied.st_ctime_ns >= original.st_ctime_ns  # an edit may restore the modification time
+    )
+
+
+def _copy_if_missing(source: Path, target: Path) -> None:
+    if not target.exists():
+        target.parent.mkdir(parents=True, exist_ok=True)
+        with suppress(FileNotFoundError):  # such as a rotated log
+            shutil.copy2(source, target)

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
 from pytest_kcontroller.cluster.base import NodeTable, gather_all
 from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, Machine, started
-from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
-from pytest_kcontroller.cluster.hosts.docker.contents import dependency_files
-from pytest_kcontroller.cluster.hosts.docker.data_files import data_volumes
+from pytest_kcontroller.cluster.hosts.docker.data_files import refresh_copy, release_copy, take_copy
 from pytest_kcontroller.cluster.hosts.docker.faults import ContainerFaults
 from pytest_kcontroller.cluster.hosts.docker.image import node_image
+from pytest_kcontroller.cluster.hosts.docker.layout import Layout, plan_layout
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
 from pytest_kcontroller.cluster.hosts.docker.network import PEER_RELAYS, PYTHON, ContainerLinks, ContainerNetwork
 from pytest_kcontroller.cluster.hosts.local import short_temp_dir
@@ -27,8 +25,7 @@ from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
 from pytest_kcontroller.infra.supervision.directories import new_directory
 from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
-from pytest_kcontroller.plugin.child_processes import child_environment
-from pytest_kcontroller.plugin.importing import PATH_VARIABLE, current_directory, is_conftest
+from pytest_kcontroller.plugin.importing import current_directory, is_conftest
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 
 
@@ -43,8 +40,8 @@ class DockerHost(Host):
         self._bridge: Network | None = None
         self._network: ContainerNetwork | None = None
         self._machines = NodeTable[ContainerMachine]()
-        self._import_variables: dict[str, str] = {}
-        self._data_volumes: dict[str, str] = {}
+        self._layout = Layout()
+        self._copy: Path | None = None
 
     @property
     def network(self) -> ContainerNetwork:
@@ -57,15 +54,13 @@ class DockerHost(Host):
         self._work = work = new_directory(short_temp_dir())
         # Only built-in nodes need a conftest's hooks.
         plugins = tuple(plugin for plugin in settings.plugins if settings.program is None or not is_conftest(plugin))
-        dependencies = await run_in_thread(partial(dependency_files, plugins), grace_s=0)
-        project, import_path = await run_in_thread(partial(conftest_files, plugins), grace_s=0)
-        if project:  # the image has these files at the same paths
-            self._import_variables = variables = child_environment()
-            variables[PATH_VARIABLE] = os.pathsep.join([variables[PATH_VARIABLE], *import_path])
-        if settings.program is None:  # not in a thread, which could still write after a cancelled start
+        self._layout = layout = await run_in_thread(partial(plan_layout, plugins), grace_s=0)
+        if layout.copied and settings.program is None:
+            self._copy = take_copy()
             used = (work, config.directory.absolute(), current_directory())
-            self._data_volumes = data_volumes(dependencies, project, work / "project", used)
-        build = partial(node_image, dependencies, project)
+            # Not in a thread, which could still write after a cancelled start.
+            layout.writable |= refresh_copy(self._copy, layout, used)
+        build = partial(node_image, layout)
         building = asyncio.create_task(run_in_thread(build, grace_s=0), name="build the image")
         try:
             self._bridge = await Network.start(log=logs / "network.log")
@@ -121,9 +116,7 @@ class DockerHost(Host):
         check_zookeeper_version(await self.zookeeper.version())
 
     def machine(self, node: int) -> Machine:
-        self._machines[node] = ContainerMachine(
-            node, self.network, self.relays.pid, self._import_variables, self._data_volumes
-        )
+        self._machines[node] = ContainerMachine(node, self.network, self.relays.pid, self._layout)
         return self._machines[node]
 
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
@@ -139,3 +132,6 @@ class DockerHost(Host):
         finally:
             if self._bridge is not None:
                 await self._bridge.stop()
+        if self._copy is not None:
+            release_copy(self._copy)
+            self._copy = None

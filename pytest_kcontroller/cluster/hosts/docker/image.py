@@ -15,11 +15,13 @@ from typing import Any, TypeVar
 
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, Files, own_files, with_compiled
-from pytest_kcontroller.cluster.hosts.docker.data_files import without_data
+from pytest_kcontroller.cluster.hosts.docker.layout import Layout, without_data
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import engine, error_in, pull
 
 T = TypeVar("T")
+SymbolicLinks = Sequence[tuple[str, str]]
+"""The path and the target of each link."""
 
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 BASE = f"python:{PYTHON}-slim"
@@ -52,18 +54,19 @@ def base() -> str:
     return os.environ.get(BASE_VARIABLE) or BASE
 
 
-def node_image(dependencies: Files, project: Files) -> str:
+def node_image(layout: Layout) -> str:
     """Returns the image's name. Builds the image first if it is missing, which blocks for several seconds.
 
     Raises UsageError, or EnvironmentFailure if there is no engine or the build fails.
     """
-    layers = [("dependencies", with_compiled(without_data(dependencies))), ("own", with_compiled(own_files()))]
-    if project:
-        layers.append((PROJECT_LAYER, without_data(project)))
+    layers = [("dependencies", with_compiled(layout.libraries)), ("own", with_compiled(own_files()))]
+    if layout.files or layout.links:
+        layers.append((PROJECT_LAYER, with_compiled(without_data(layout.files))))
+    links = sorted(layout.links.items())
     with engine() as client:
-        name = image_name(client, layers)
+        name = image_name(client, layers, links)
         if not mark_used(client, name):
-            _build(client, name, layers)
+            _build(client, name, layers, links)
             remove_old(client, name, LABEL)
     return name
 
@@ -85,9 +88,9 @@ def mark_used(client: Any, name: str) -> bool:
         return bool(client.images.list(name=name))
 
 
-def image_name(client: Any, layers: Sequence[tuple[str, Files]]) -> str:
+def image_name(client: Any, layers: Sequence[tuple[str, Files]], links: SymbolicLinks = ()) -> str:
     """Returns a name derived from all inputs of the build. Raises EnvironmentFailure if the base is unavailable."""
-    digest = hashlib.sha256(f"{_base_id(client)} {PYTHON} {_dockerfile(layers)}".encode())
+    digest = hashlib.sha256(f"{_base_id(client)} {PYTHON} {_dockerfile(layers)} {list(links)}".encode())
     for _, files in layers:
         for name, path in sorted(files.items()):
             if "__pycache__" not in name:
@@ -131,7 +134,7 @@ def _dockerfile(layers: Sequence[tuple[str, Files]]) -> str:
     )
 
 
-def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]]) -> None:
+def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]], links: SymbolicLinks = ()) -> None:
     from docker.errors import DockerException
 
     # The base image is local by now, so the build needs no login. The SDK has no option to send none: it reads the logins
@@ -140,7 +143,7 @@ def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]]) -> None:
     output: list[str] = []
     try:
         steps = client.api.build(
-            fileobj=_context(layers),
+            fileobj=_context(layers, links),
             custom_context=True,
             tag=name,
             rm=True,
@@ -199,19 +202,19 @@ def _build_error(error: object, output: Sequence[str]) -> EnvironmentFailure:
     return EnvironmentFailure(message, where=base(), hint=_HINT)
 
 
-def _context(layers: Sequence[tuple[str, Files]]) -> io.BytesIO:
+def _context(layers: Sequence[tuple[str, Files]], links: SymbolicLinks) -> io.BytesIO:
     """Returns the build context."""
     generated = {"Dockerfile": _dockerfile(layers).encode()}
     copied: Files = {}
     for layer, files in layers:
         if layer == PROJECT_LAYER:
-            generated[layer] = _archive(files, {}).getvalue()
+            generated[layer] = _archive(files, {}, links).getvalue()
         else:
             copied |= {f"{layer}/{name}": path for name, path in files.items()}
     return _archive(copied, generated)
 
 
-def _archive(files: Files, generated: Mapping[str, bytes]) -> io.BytesIO:
+def _archive(files: Files, generated: Mapping[str, bytes], links: SymbolicLinks = ()) -> io.BytesIO:
     """Returns a tar archive. It keeps modification times, which Python uses to validate bytecode."""
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w", dereference=True) as tar:  # some installers symlink to their cache
@@ -221,6 +224,11 @@ def _archive(files: Files, generated: Mapping[str, bytes]) -> io.BytesIO:
             tar.addfile(info, io.BytesIO(content))
         for name, path in sorted(files.items()):
             tar.add(path, name, recursive=False, filter=_world_readable)
+        for name, target in links:
+            info = tarfile.TarInfo(name.lstrip("/"))
+            info.type = tarfile.SYMTYPE
+            info.linkname = target
+            tar.addfile(info)
     archive.seek(0)
     return archive
 

@@ -7,12 +7,12 @@ import errno
 import os
 import re
 import signal
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec
 from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, passed_variables, settings_paths
+from pytest_kcontroller.cluster.hosts.docker.layout import Layout
 from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork, disk_mount
 from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
@@ -118,18 +118,10 @@ class ContainerMachine(_InContainer):
     the lifetime of the cluster. A user's program runs under Docker's init process, which forwards the stop signal.
     """
 
-    def __init__(
-        self,
-        node: int,
-        network: ContainerNetwork,
-        relay_pid: int | None,
-        import_variables: Mapping[str, str],
-        data_volumes: Mapping[str, str],
-    ) -> None:
+    def __init__(self, node: int, network: ContainerNetwork, relay_pid: int | None, layout: Layout) -> None:
         super().__init__(node, network.work / f"node-{node}")
         self._network = network
-        self._import_variables = import_variables
-        self._data_volumes = data_volumes
+        self._layout = layout
         if node in network.disks:
             if relay_pid is None:
                 raise EnvironmentFailure("the session relay container, which holds the nodes' disks, has exited")
@@ -161,13 +153,12 @@ class ContainerMachine(_InContainer):
             return replace(container, init=True, volumes={work: work}, directory=program.directory, user=user)
         shared = (work, str(network.directory / "history"), str(network.directory / "logs"))
         disks = network.disk_volumes([self.node])
-        settings = tuple(dict.fromkeys(settings_paths()))
         return replace(
             container,
-            environment={**passed_variables(), **self._import_variables, **spec.env},
-            volumes={path: path for path in shared} | dict(self._data_volumes),
-            read_only=settings,
-            directory=str(current_directory()) if settings else work,  # where relative paths start
+            environment={**passed_variables(), **self._layout.variables, **spec.env},
+            volumes={path: path for path in shared} | self._layout.writable,
+            read_only=self._layout.read_only,
+            directory=str(current_directory()) if settings_paths() else work,  # where relative paths start
             disks=disks,
         )
 

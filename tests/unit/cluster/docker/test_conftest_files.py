@@ -5,8 +5,8 @@ An imported module wins over a file of the same name, so no other test may use t
 
 import pytest
 
-from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
 from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, dependency_files
+from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout
 from pytest_kcontroller.plugin.importing import ROOT_VARIABLE
 
 
@@ -21,7 +21,7 @@ def copied(tmp_path, monkeypatch):
         monkeypatch.setenv(ROOT_VARIABLE, str(tmp_path))
         monkeypatch.syspath_prepend(tmp_path / "lib")
         monkeypatch.syspath_prepend(tmp_path / "site-packages")
-        found, _ = conftest_files(plugins)
+        found = plan_layout(plugins).files
         return {file.relative_to(tmp_path).as_posix() for name, file in found.items() if ".dist-info/" not in name}
 
     return copied

@@ -1,40 +1,95 @@
 """The project's data files reach a node through a mount, and stay out of its image."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, REQUIREMENTS_VARIABLE
-from pytest_kcontroller.cluster.hosts.docker.data_files import data_volumes, without_data
+from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE
+from pytest_kcontroller.cluster.hosts.docker.data_files import refresh_copy, release_copy, take_copy
+from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout, without_data
 
 
 @pytest.fixture
-def files(tmp_path, monkeypatch):
-    names = ["suite/__init__.py", "suite/certs/client.key", "plain/__init__.py", "site-packages/library/table.csv"]
-    for name in names:
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(name)
+def package(tmp_path, monkeypatch):
+    """A namespace package in the current directory."""
+    package = tmp_path / "kct_data"
+    for name in ("rules.py", "fast.so", ".env", "certs/client.key", "table.csv"):
+        (package / name).parent.mkdir(exist_ok=True)
+        (package / name).write_text(name)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.chdir(tmp_path)
+    return package
+
+
+def plan():
+    return plan_layout(["kct_data.rules"])
+
+
+def refresh(layout):
+    copy = Path("copy").absolute()
+    copy.mkdir(exist_ok=True)
+    (source,) = refresh_copy(copy, layout, ())
+    return Path(source)
+
+
+def test_only_installed_packages_take_data_into_the_image(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path / "site-packages")
-    return {name: tmp_path / name for name in names}
+    files = {name: tmp_path / name for name in ("suite/rules.py", "suite/client.key", "site-packages/lib/table.csv")}
+    assert files.keys() - without_data(files).keys() == {"suite/client.key"}
 
 
-def test_only_installed_packages_take_data_into_the_image(files):
-    assert files.keys() - without_data(files).keys() == {"suite/certs/client.key"}
+def test_copy_keeps_paths_and_modes_and_leaves_compiled_modules_in_the_image(package):
+    (package / "link").symlink_to("rules.py")
+    (package / "certs/client.key").chmod(0o700)
+    layout = plan()
+    (package / "table.csv").unlink()
+    copy = refresh(layout)
+    assert layout.copied == [package]
+    assert (copy / "link").read_text() == "rules.py"
+    assert (copy / ".env").read_text() == ".env"
+    assert (copy / "certs/client.key").stat().st_mode & 0o777 == 0o700
+    assert without_data(layout.files)[str((copy / "fast.so").readlink())] == package / "fast.so"
 
 
-def test_package_with_data_is_mounted_as_a_private_copy(files, tmp_path):
-    files["suite/rotated.log"] = tmp_path / "absent"
-    files["suite/link"] = link = tmp_path / "suite/link"
-    link.symlink_to("../plain/__init__.py")
-    volumes = data_volumes(files, files, tmp_path / "copy", ())
-    assert set(volumes.values()) == {"/suite", f"{INSTALL_DIR}/suite"}
-    assert (tmp_path / "copy").stat().st_mode & 0o777 == 0o700
-    for source in map(Path, volumes):
-        assert (source / "link").read_text() == "plain/__init__.py"
-        assert (source / "certs/client.key").stat().st_mode & 0o777 == 0o444
+def test_refresh_copies_only_changes_and_drops_what_nodes_wrote(package, tmp_path):
+    layout = plan()
+    copy = refresh(layout)
+    (tmp_path / "first").hardlink_to(copy / "rules.py")
+    (package / "table.csv").write_text("edited")
+    (package / ".env").unlink()
+    (copy / "certs/client.key").write_text("by a node")
+    (copy / "cache").mkdir()
+    refresh(layout)
+    assert (copy / "rules.py").samefile(tmp_path / "first")
+    assert (copy / "table.csv").read_text() == "edited"
+    assert (copy / "certs/client.key").read_text() == "certs/client.key"
+    assert {entry.name for entry in copy.iterdir()} == {"rules.py", "fast.so", "certs", "table.csv"}
 
 
-def test_package_in_a_named_directory_is_not_mounted_twice(files, tmp_path, monkeypatch):
-    monkeypatch.setenv(REQUIREMENTS_VARIABLE, str(tmp_path))
-    project = {str(path).lstrip("/"): path for path in files.values()}
-    assert data_volumes({}, project, tmp_path / "copy", ()) == {}
+def test_a_private_copy_serves_one_cluster_at_a_time():
+    first = take_copy()
+    second = take_copy()
+    assert first != second
+    assert first.stat().st_mode & 0o777 == 0o700
+    release_copy(first)
+    assert take_copy() == first
+    shutil.rmtree(first)
+    shutil.rmtree(second)
+
+
+def test_package_in_a_named_directory_is_not_copied(package, monkeypatch):
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, ". kct_data/table.csv")
+    layout = plan()
+    assert layout.copied == []
+    assert list(layout.read_only) == [str(package.parent)]
+    assert list(layout.writable) == [str(package)]
+
+
+def test_named_directory_is_writable_only_beside_or_in_a_plugin(package, tmp_path, monkeypatch):
+    Path("logs").mkdir()
+    Path("etc/zones").mkdir(parents=True)
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "logs etc/zones kct_data/certs")
+    layout = plan()
+    assert list(layout.writable) == [str(tmp_path / "logs"), str(package / "certs")]
+    assert list(layout.read_only) == [str(tmp_path / "etc/zones")]
