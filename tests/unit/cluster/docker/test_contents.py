@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, dependency_files, requirements
+from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout
 from pytest_kcontroller.errors import UsageError
 
 
@@ -98,3 +99,27 @@ def test_rejects_a_requirement_that_cannot_be_copied(
     install(site, "kc-bare", {}, record=False)
     with pytest.raises(UsageError, match=message):
         wanted(monkeypatch, text)
+
+
+def test_entry_point_in_an_editable_namespace_package(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    module = site / "src/kc_acme/rules.py"
+    module.parent.mkdir(parents=True)
+    module.touch()
+    monkeypatch.syspath_prepend(site / "src")
+    files = {"team.pth": str(site / "src"), "team-1.dist-info/entry_points.txt": "[kcontroller]\nteam = kc_acme.rules"}
+    install(site, "team", files, editable=True)
+    assert plan_layout(()).files[str(module)] == module
+
+
+@pytest.mark.slow
+def test_no_import_is_followed_into_a_library_of_the_image(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Conda's packages have a direct_url.json, as the user's own do."""
+    site = tmp_path / "site-packages"
+    install(site, "kc-library", {"kc_library.py": "import kc_optional"})
+    install(site, "kc-optional", {"kc_optional.py": ""})
+    monkeypatch.syspath_prepend(site)
+    conftest = tmp_path / "conftest.py"
+    conftest.write_text("import kc_library")
+    assert site / "kc_optional.py" in plan_layout([str(conftest)]).files.values()
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "kc-library")
+    assert site / "kc_optional.py" not in plan_layout([str(conftest)]).files.values()
