@@ -578,6 +578,7 @@ def test_counts_the_runs_that_met_each_limit(mixed_report: Report) -> None:
 
     assert [dataclasses.astuple(one)[2:] for one in limits] == [
         ("faults_applied", 2, 6, 4, 1, 0, 1, 0, 1),
+        ("invariants_exercised", 2, 6, 0, 0, 0, 1, 5, None),
         ("max_records_lost", 0, 6, 0, 0, 0, 1, 5, None),
         ("max_recovery_ms", 500, 6, 1, 1, 1, 2, 1, 900),
     ]
