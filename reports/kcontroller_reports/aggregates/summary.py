@@ -47,6 +47,7 @@ class Setup:
     last_started: str | None
     key: str = ""  # `columns.SETUP_KEY`
     plugins: str | None = None
+    campaigns: tuple[str, ...] = ()
 
     @property
     def total(self) -> int:

@@ -145,6 +145,7 @@ def _grouped(tallies: Iterable[Tally], key: Callable[[Tally], str]) -> dict[str,
 def _setup(group: Sequence[Tally], differ: Sequence[str]) -> Setup:
     facts = group[0].facts
     by_outcome = _grouped(group, lambda tally: tally.outcome)
+    campaigns = {tally.facts["campaign"] for tally in group}
     return Setup(
         name=group[0].setup,
         label=_label(facts, differ),
@@ -155,6 +156,7 @@ def _setup(group: Sequence[Tally], differ: Sequence[str]) -> Setup:
         plugins=facts["plugins"],
         last_started=max((tally.last_started for tally in group if tally.last_started), default=None),
         key=max(tally.key for tally in group),
+        campaigns=tuple(sorted(filter(None, campaigns))),
     )
 
 

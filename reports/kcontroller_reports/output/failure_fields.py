@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from kcontroller_reports.aggregates.code_lines import expression_of
 from kcontroller_reports.aggregates.history_types import Absence, Gone, Origin, Revision
 from kcontroller_reports.formatting import shorten
 from kcontroller_reports.output.history_text import range_text, revision_text
@@ -39,8 +40,8 @@ def origin_fields(origin: Origin) -> Iterator[Field]:
     if origin.outside_git:
         yield Field("Note", _OUTSIDE_GIT)
     if origin.similar:
-        place = shorten(origin.similar, 80)
-        yield Field("Note", f"it may be the same bug as the earlier failure in `{place}`, or another")
+        place = quote_code(origin.similar)
+        yield Field("Note", f"it may be the same bug as the earlier failure in {place}, or another")
 
 
 def gone_fields(gone: Gone) -> Iterator[Field]:
@@ -54,6 +55,15 @@ def gone_fields(gone: Gone) -> Iterator[Field]:
     if gone.broke_in:
         yield Field("Broke in", range_text(gone.broke_in))
         yield Field("First failed", f"on {gone.failed_day or gone.first_bad.day}", minor=True)
+
+
+def quote_code(line: str) -> str:
+    """A traceback has only one line of a wrapped statement. Drops the start of a message, and marks any other cut."""
+    if line.startswith("assert ") and line.endswith(", (") and expression_of(line):
+        line = line.removesuffix(", (")
+    elif line.endswith(("(", "[", "{", ",")):
+        line += " …"
+    return f"`{shorten(line, 80)}`"
 
 
 def _start(origin: Origin) -> Iterator[Field]:

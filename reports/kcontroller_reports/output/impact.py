@@ -11,7 +11,7 @@ from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options, with_setup
 from kcontroller_reports.output.loss_lines import loss_lines
-from kcontroller_reports.output.setup_labels import with_chosen_labels
+from kcontroller_reports.output.setup_labels import name_campaigns, with_chosen_labels
 from kcontroller_reports.output.status import current_setups
 from kcontroller_reports.output.summary_tables import NO_END_NOTE
 from kcontroller_reports.output.table import Cell, Table, nonzero, shown
@@ -156,6 +156,9 @@ def _gaps(coverage: Sequence[OutageCoverage]) -> Iterator[str]:
     runs = sum(entry.runs for entry in coverage)
     if unmeasured := sum(entry.unmeasured for entry in coverage):
         share = f" in {unmeasured:,} of {pluralize(runs, 'run')}" if unmeasured < runs else ""
+        campaigns = sorted({name for entry in coverage for name in entry.unmeasured_campaigns})
+        if share and campaigns:
+            share += f" ({name_campaigns(campaigns)})"
         line = f"Outages were not measured{share}."
         if any(entry.unmeasured and not entry.is_service for entry in coverage):
             line += " To measure them, add a produce workload that waits for acknowledgements."

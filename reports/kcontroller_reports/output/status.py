@@ -19,7 +19,7 @@ from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Setup, Summary
 from kcontroller_reports.formatting import shorten, shorten_words, with_plain_options
 from kcontroller_reports.output import history_text as words
-from kcontroller_reports.output.failure_fields import Field, gone_fields, origin_fields
+from kcontroller_reports.output.failure_fields import Field, gone_fields, origin_fields, quote_code
 from kcontroller_reports.output.setup_labels import chosen_settings, own_settings, shared_settings
 from pytest_kcontroller.model.wording import pluralize
 
@@ -273,7 +273,7 @@ def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
         for old in same[:1] if alike else same:
             fields = list(gone_fields(old))
             if old.line:
-                fields.append(Field("Failed at", f"`{shorten(old.line, 80)}`"))
+                fields.append(Field("Failed at", quote_code(old.line)))
             if not alike:
                 fields.append(Field("Setup", with_plain_options(own_settings(old.setup, setups))))
             if summary.history.branch:

@@ -115,6 +115,13 @@ def test_the_default_placement_splits_only_the_json(reports):
     assert [row.runs for row in report.overview.plugin_calls.rows] == [2]
 
 
+def test_the_first_screen_names_setups_by_their_campaign(reports):
+    report = reports["broken"]
+    labels = {row[-1].text for row in report.overview.impact.worst.grid(5).rows}
+    assert labels == {"campaign deep (with racks)", "campaign deep (other runs)"}
+    assert {entry.unmeasured_campaigns for entry in report.summary.outages.coverage} == {("deep",)}
+
+
 def test_a_stored_failure_keeps_the_page_red_but_changes_no_verdict(reports):
     page = reports["absent"].page
     assert '<div class="verdict" style="--worst: var(--violated)">' in page.read_text()

@@ -11,6 +11,7 @@ from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import FaultOutage, Outages
 from kcontroller_reports.aggregates.summary import Setup
 from kcontroller_reports.formatting import rounded_beside, shorten_words
+from kcontroller_reports.output.failure_fields import quote_code
 from kcontroller_reports.output.markdown import report_md
 from kcontroller_reports.output.overview import build_overview, overview_text
 from kcontroller_reports.output.page import page_html
@@ -73,7 +74,6 @@ def test_a_title_is_cut_between_words():
     [
         ({"sim · plugins p=1 · commit a": "sim"}, [""]),
         ({"sim · plugins p=1 · commit a": "sim", "process · commit a": "process"}, ["sim", "process"]),
-        ({"sim · assignment striped": "sim", "sim · assignment rack-aware": "sim"}, ["sim", "sim · racks"]),
         (
             {"sim · assignment striped": "sim", "sim · assignment rack-aware": "sim · assignment rack-aware"},
             ["sim", "sim · assignment rack-aware"],
@@ -85,3 +85,34 @@ def test_a_setup_is_named_by_choices_unless_they_are_ambiguous(keys_by_label, ex
     empty = Setup("", "", altered=False, outcomes={}, counts={}, commit=None, last_started=None)
     setups = [replace(empty, name=label, label=label, key=key) for label, key in keys_by_label.items()]
     assert [setup.label for setup in with_chosen_labels(setups)] == expected
+
+
+@pytest.mark.parametrize(
+    ("campaigns", "backends", "expected"),
+    [
+        (("own",), [], ["campaign plugins", "campaign own"]),
+        (("own",), ["process"], ["sim · campaign plugins", "sim · campaign own", "process"]),
+        (("own", "plugins"), [], ["campaign plugins (with racks)", "campaigns own, plugins (other runs)"]),
+    ],
+)
+def test_a_default_placement_is_named_by_its_campaigns(campaigns, backends, expected):
+    empty = Setup("", "", altered=False, outcomes={}, counts={}, commit=None, last_started=None, key="sim")
+    setups = [
+        replace(empty, label="sim · assignment rack-aware", campaigns=("plugins",)),
+        replace(empty, label="sim · assignment striped", campaigns=campaigns),
+        *(replace(empty, label=backend, key=backend) for backend in backends),
+    ]
+    assert [setup.label for setup in with_chosen_labels(setups)] == expected
+
+
+@pytest.mark.parametrize(
+    ("line", "shown"),
+    [
+        ("assert a, (", "`assert a`"),
+        ("assert f(a, (", "`assert f(a, ( …`"),
+        ("assert (", "`assert ( …`"),
+        ("f()", "`f()`"),
+    ],
+)
+def test_a_wrapped_statement_has_no_dangling_bracket(line, shown):
+    assert quote_code(line) == shown
