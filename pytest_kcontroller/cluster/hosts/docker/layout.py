@@ -50,8 +50,10 @@ def plan_layout(plugins: Sequence[str]) -> Layout:
     data = layout.files.keys() - without_data(layout.files).keys()
     packages = {_package(Path(name), layout.files, modules) for name in data}
     layout.copied = [package for package in sorted(packages) if not _is_within(package, named)]
-    for path in (*named, *_link_targets(named)):
+    _keep_module_links(layout, modules)
+    for path in dict.fromkeys([*named, *_link_targets(named, modules)]):
         _mount_named(layout, path, named, modules)
+    _link_aliases(layout, named)
     _link_shared_objects(layout)
     return layout
 
@@ -114,12 +116,36 @@ def _package(file: Path, files: Files, modules: Sequence[Path]) -> Path:
     return file
 
 
-def _link_targets(named: Sequence[Path]) -> Iterator[Path]:
-    """Yields the project's files to which a symbolic link in a named directory leads."""
+def _keep_module_links(layout: Layout, modules: Sequence[Path]) -> None:
+    """Lets a top-level module that is a symbolic link resolve its `__file__`."""
+    for module in modules:
+        real = module.resolve()
+        if module.is_symlink() and module.is_file() and real.suffix == ".py":
+            del layout.files[str(module)]
+            layout.files[str(real)] = real
+            layout.links[str(module)] = str(real)
+
+
+def _link_targets(named: Sequence[Path], modules: Sequence[Path]) -> Iterator[Path]:
+    """Yields the files to which the symbolic links in named directories lead.
+
+    Only a plugin's links may leave the project, and not to a program, which could replace the image's Python.
+    """
     for directory in filter(Path.is_dir, named):
         for link in filter(os.path.islink, directory.rglob("*")):
-            if os.access(link, os.R_OK) and link.is_file() and _is_in_project(link.resolve()):
+            if not os.access(link, os.R_OK) or not link.is_file():
+                continue
+            in_project = _is_in_project(link.resolve())
+            if in_project:
                 yield link.resolve()
+            is_plugin_data = _is_near_plugin(directory, modules) and not os.access(link, os.X_OK)
+            target = Path(os.path.normpath(link.parent / link.readlink()))  # may be another link
+            if (in_project or is_plugin_data) and target.is_file() and not _is_within(target, named):
+                yield target
+
+
+def _is_near_plugin(directory: Path, modules: Sequence[Path]) -> bool:
+    return any(directory.parent == module.parent or module in directory.parents for module in modules)
 
 
 def _is_in_project(path: Path) -> bool:
@@ -140,17 +166,33 @@ def _mount_named(layout: Layout, path: Path, named: Sequence[Path], modules: Seq
     in_named_directory = _is_within(path.parent, named)
     if in_named_directory and path.is_file() and (real == path or _is_in_project(real)):
         return
-    if path.is_file() and _is_in_project(real):
+    if path.is_file() and _is_in_project(real) and real.parent in named:  # a directory has only one mount
+        layout.links[str(path)] = str(real)
+    elif path.is_file() and _is_in_project(real):
         # A mount of the file itself would keep the old content after a rename.
         layout.read_only[str(real.parent)] = f"{LINKED_DIR}/named{real.parent}"
         layout.links[str(path)] = f"{LINKED_DIR}/named{real}"
-    elif path.is_dir() and any(path.parent == module.parent or module in path.parents for module in modules):
+    elif path.is_dir() and _is_near_plugin(path, modules):
         layout.writable[str(path)] = str(path)  # a plugin may write to it through `__file__`
     else:
         layout.read_only[str(path)] = str(path)
         layout.writable |= {
             str(module): str(module) for module in modules if path in module.parents and module.is_dir()
         }
+
+
+def _link_aliases(layout: Layout, named: Sequence[Path]) -> None:
+    """Leaves no copy of a named data file that a package has under another path, through a symbolic link."""
+    if not named:
+        return
+    mounts = {os.path.realpath(path): path for path in named}
+    for name in layout.files.keys() - without_data(layout.files).keys():
+        real = os.path.realpath(layout.files[name])
+        for source, mount in mounts.items():
+            if f"{real}/".startswith(f"{source}/"):
+                del layout.files[name]
+                layout.links[name] = f"{mount}{real.removeprefix(source)}"
+                break
 
 
 def _link_shared_objects(layout: Layout) -> None:

@@ -93,3 +93,42 @@ def test_named_directory_is_writable_only_beside_or_in_a_plugin(package, tmp_pat
     layout = plan()
     assert list(layout.writable) == [str(tmp_path / "logs"), str(package / "certs")]
     assert list(layout.read_only) == [str(tmp_path / "etc/zones")]
+
+
+def test_named_link_into_a_named_directory_leaves_the_directory_mounted(package, tmp_path, monkeypatch):
+    zones = tmp_path / "etc/zones"
+    zones.mkdir(parents=True)
+    (zones / "east").touch()
+    Path("zone").symlink_to("etc/zones/east")
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "etc/zones zone")
+    layout = plan()
+    assert layout.read_only == {str(zones): str(zones)}
+    assert layout.links[str(tmp_path / "zone")] == str(zones / "east")
+
+
+def test_link_in_a_package_to_a_named_file_is_not_copied(package, tmp_path, monkeypatch):
+    Path("cordoned").touch()
+    (package / "alias").symlink_to("../cordoned")
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "cordoned")
+    assert (refresh(plan()) / "alias").readlink() == tmp_path / "cordoned"
+
+
+def test_links_in_a_named_directory_reach_data_but_no_program(package, tmp_path, tmp_path_factory, monkeypatch):
+    outside = tmp_path_factory.mktemp("outside")
+    (outside / "weights").touch()
+    (outside / "python").touch(0o755)
+    Path("current").symlink_to(package)
+    Path("config").mkdir()
+    for target in (outside / "weights", outside / "python", Path("../current/table.csv")):
+        Path("config", target.name).symlink_to(target)
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "config")
+    layout = plan()
+    assert layout.read_only.keys() == {str(outside / "weights"), str(package)}
+    assert layout.links[str(tmp_path / "current/table.csv")] == f"{layout.read_only[str(package)]}/table.csv"
+
+
+def test_linked_module_stays_a_link(package, tmp_path):
+    Path("kct_linked.py").symlink_to(package / "rules.py")
+    layout = plan_layout(["kct_linked"])
+    assert layout.links[str(tmp_path / "kct_linked.py")] == str(package / "rules.py")
+    assert str(package / "rules.py") in layout.files
