@@ -38,17 +38,17 @@ def conftest_files(plugins: Sequence[str], libraries: Set[Path] = frozenset()) -
     directories = []
     for location, name in places.items():
         below = [file for file in files if f"{file}/".startswith(f"{location}/")]
-        if location.name != name:  # an editable install has renamed it
+        if not str(location).endswith(f"/{name}"):  # an editable install has renamed it
             found |= {f"{INSTALL_DIR}/{name}/{file.relative_to(location)}": file for file in below}
         elif below:
-            directories.append(str(location.parent))
+            directories.append(str(location.parents[name.count("/")]))
     return {os.path.normpath(name).lstrip("/"): file for name, file in found.items()}, directories
 
 
 def _with_imports(conftests: Sequence[Path], installed: set[Path]) -> tuple[set[Path], dict[Path, str]]:
     """Returns the files and the project's modules that they import, directly or not.
 
-    Also returns the `_locations` of the imported top-level names.
+    Also returns the `_locations` of the imported top-level names, and of the members of namespace packages.
     """
     directories = list[str]()
     pending: list[Path] = []
@@ -70,21 +70,24 @@ def _with_imports(conftests: Sequence[Path], installed: set[Path]) -> tuple[set[
                 for start in file.parents[level - 1 : level]:
                     pending += _module_files(start, [top, *rest])
             elif top not in OWN_PACKAGES and top not in sys.stdlib_module_names:
-                for location, name in _locations(contents.locate(top, directories)):
-                    pending += filter(os.path.isfile, (location, location / "__init__.py"))
-                    pending += _module_files(location, rest)
-                    places[location] = name
+                for depth, spec in enumerate(contents.locate_through_namespaces([top, *rest], directories)):
+                    for location, name in _locations(spec):
+                        pending += filter(os.path.isfile, (location, location / "__init__.py"))
+                        pending += _module_files(location, rest[depth:])
+                        if depth == 0 or places.keys().isdisjoint(location.parents):
+                            places[location] = name
     return found, places
 
 
-def _locations(spec: ModuleSpec | None) -> Iterator[tuple[Path, str]]:
-    """Yields a package's directories or a module's file, each with the name that an import looks for."""
-    if spec and spec.submodule_search_locations:
+def _locations(spec: ModuleSpec) -> Iterator[tuple[Path, str]]:
+    """Yields a package's directories or a module's file, each with the path that an import looks for."""
+    name = spec.name.replace(".", "/")
+    if spec.submodule_search_locations:
         for directory in spec.submodule_search_locations:
-            yield Path(directory).absolute(), spec.name
-    elif spec and spec.origin and spec.has_location:
+            yield Path(directory).absolute(), name
+    elif spec.origin and spec.has_location:
         file = Path(spec.origin).absolute()
-        yield file, spec.name + "".join(file.suffixes)
+        yield file, name + "".join(file.suffixes)
 
 
 def _imports(file: Path) -> Iterator[tuple[int, list[str]]]:

@@ -105,11 +105,12 @@ def dependency_files(plugins: Sequence[str]) -> Files:
             continue
         found |= _files_of(distribution)
     found = _with_imported_copies(found)
-    tops = {module.partition(".")[0] for module in plugins if not is_conftest(module)}
+    modules = [module for module in plugins if not is_conftest(module)]
+    tops = {module.partition(".")[0] for module in modules}
     for top in tops.difference(OWN_PACKAGES):
         found |= _module(top)
-    for point in entry_points():
-        found |= _entry_point_files(point.module, found)
+    for module in (*modules, *(point.module for point in entry_points())):
+        found |= _unlisted_files(module, found)
     if tops:
         found |= project_metadata(set(found.values()))
     for folder in folders:
@@ -118,20 +119,15 @@ def dependency_files(plugins: Sequence[str]) -> Files:
     return found
 
 
-def _entry_point_files(module: str, known: Files) -> Files:
-    """Returns the packages around a module that its distribution does not list."""
+def _unlisted_files(module: str, known: Files) -> Files:
+    """Returns the packages around a module that is not among the `known` files."""
     stem = module.replace(".", "/")
     parts = module.split(".")
     found: Files = {}
     if parts[0] in OWN_PACKAGES or any(name.startswith((f"{stem}.", f"{stem}/")) for name in known):
         return found
-    for length in range(1, len(parts) + 1):
-        spec = find_module(".".join(parts[:length]))
-        if spec is None:
-            break
+    for spec in locate_through_namespaces(parts):
         found |= _module(spec.name)
-        if spec.origin is not None:  # below a namespace package, an import hook may add a package
-            break
     return found
 
 
@@ -282,6 +278,21 @@ def locate(name: str, directories: Sequence[str] = ()) -> ModuleSpec | None:
     """Finds a top-level module as this process does, with the directories that loading a plugin appends to its path."""
     inherited = filter(None, os.environ.get(PATH_VARIABLE, "").split(os.pathsep))
     return find_module(name) or PathFinder.find_spec(name, [*sys.path, *inherited, *directories])
+
+
+def locate_through_namespaces(parts: Sequence[str], directories: Sequence[str] = ()) -> Iterator[ModuleSpec]:
+    """Finds the namespace packages that begin a dotted name, and the module or package that follows them.
+
+    The import hook of an editable install can add a package that none of the namespace's directories has.
+    """
+    spec = locate(parts[0], directories)
+    for part in parts[1:]:
+        if spec is None or spec.origin is not None:
+            break
+        yield spec
+        spec = find_module(f"{spec.name}.{part}")
+    if spec is not None:
+        yield spec
 
 
 def _module(name: str) -> Files:

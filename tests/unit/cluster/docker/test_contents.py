@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+import sys
+from importlib.machinery import ModuleSpec
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 
 import pytest
@@ -123,3 +126,19 @@ def test_no_import_is_followed_into_a_library_of_the_image(tmp_path: Path, monke
     assert site / "kc_optional.py" in plan_layout([str(conftest)]).files.values()
     monkeypatch.setenv(REQUIREMENTS_VARIABLE, "kc-library")
     assert site / "kc_optional.py" not in plan_layout([str(conftest)]).files.values()
+
+
+@pytest.mark.parametrize("by_conftest", [False, True])
+def test_package_that_an_import_hook_adds_to_a_namespace(by_conftest, tmp_path, monkeypatch):
+    """The namespace has no directory, as in an editable install by setuptools."""
+    module = tmp_path / "src/kc_hooked/rules/__init__.py"
+    module.parent.mkdir(parents=True)
+    module.touch()
+    for spec in (ModuleSpec("kc_hooked", None, is_package=True), spec_from_file_location("kc_hooked.rules", module)):
+        monkeypatch.setitem(sys.modules, spec.name, module_from_spec(spec))
+    conftest = tmp_path / "conftest.py"
+    conftest.write_text("from kc_hooked import rules")
+
+    layout = plan_layout([str(conftest) if by_conftest else "kc_hooked.rules"])
+    assert layout.files[str(module)] == module
+    assert str(tmp_path / "src") in layout.variables["KCONTROLLER_PLUGIN_PATH"]
