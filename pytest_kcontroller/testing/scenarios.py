@@ -18,6 +18,7 @@ from kcontroller_chaos.audit.auditors import controller_responses
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.documents import PluginCalls
+from kcontroller_chaos.evaluation.outage_limit import PRODUCER_ADVICE
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.evaluation.rejections import MOSTLY_REJECTED, Rejections, judged_requests
 from kcontroller_chaos.history.read import Event, read_history
@@ -85,11 +86,12 @@ class Scenarios:
 
     @property
     def notes(self) -> list[str]:
-        """The notes of the runs, without those on the built-in controller's audit and on policy rules.
+        """The notes of the runs, without those on the built-in controller's audit, producers and policy rules.
 
         The command either waives a policy rule, or reports its breach as a violation. Rejections count over all runs.
         """
         omitted = [f"not checked by {controller_responses.NAME}:", MOSTLY_REJECTED, *map(waiver_hint, POLICIES)]
+        omitted += PRODUCER_ADVICE
         notes = dict.fromkeys(note for run in self.runs for note in run.summary.notes)
         kept = [note for note in notes if not any(text in note for text in omitted)]
         return [*kept, *self.rejections.notes()]

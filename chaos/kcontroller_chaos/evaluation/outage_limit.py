@@ -25,6 +25,10 @@ _BLIND_LIMITS = {
 _COARSE_US = 1_000_000
 """Longer pauses between sends get a note whatever the limit, because each fault can add one to the total."""
 _RAISE_RATE = "raise the producer's `rate`"
+_NO_PRODUCER = "no producer measured the outages of"
+_SEPARATE_TOPICS = "give each workload its own `topic`"
+PRODUCER_ADVICE = (_NO_PRODUCER, _RAISE_RATE, _SEPARATE_TOPICS)
+"""Identifies the notes that only a campaign's author can act on."""
 
 
 def check_longest_outage(history: History, outages: PartitionOutages | None, limit_s: float) -> Verdict:
@@ -113,7 +117,7 @@ def outage_notes(outages: PartitionOutages | None, thresholds: Mapping[str, Any]
         return
 
     if outages.without_producer:
-        yield f"no producer measured the outages of {abridge(outages.without_producer)}"
+        yield f"{_NO_PRODUCER} {abridge(outages.without_producer)}"
     if outages.undivided and thresholds.get("max_longest_outage_s") is None:
         yield _describe_undivided(outages)
     yield from _longer_wait_notes(outages)
@@ -132,7 +136,7 @@ def _longer_wait_notes(outages: PartitionOutages) -> Iterator[str]:
         if wait is not None and wait.length_us - wait.longest_idle_us > longest_us + MAX_SILENCE_US:
             yield (
                 f"the workload {workload} waited {seconds(wait.length_us)} for {wait.partition}, which served another "
-                "workload meanwhile; the longest outage omits that wait, so give each workload its own `topic`"
+                f"workload meanwhile; the longest outage omits that wait, so {_SEPARATE_TOPICS}"
             )
 
 
