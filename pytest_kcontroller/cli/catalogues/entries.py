@@ -117,6 +117,8 @@ def _option(name: str, default: object) -> Option:
 
     if default is inspect.Parameter.empty:
         return Option(name, None, "...")
+    if name == "take_turns" and default is False:  # that default only keeps earlier placements
+        return Option(name, "false", "true")
     try:
         text = format_value(default)
     except TypeError:

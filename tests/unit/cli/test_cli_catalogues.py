@@ -116,7 +116,8 @@ def test_plugin_examples_are_valid_campaign_fragments(
     for name, entry in entries(capsys, command).items():
         settings = check(campaign_of(entry, tmp_path), Options(backend=simulated().name))
         chosen = {"selectors": list(settings.selectors.values()), "assignments": [settings.assignment]}
-        assert chosen[command] == [name]
+        expected = {"name": name, "take_turns": True} if name == "capacity-weighted" else name
+        assert chosen[command] == [expected]
 
 
 def campaign_of(entry: dict[str, Any], directory: Path) -> Campaign:
