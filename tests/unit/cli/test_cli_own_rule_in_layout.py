@@ -16,6 +16,24 @@ from tests.tools.schemas import validate
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
 TOPICS = {"clicks": [[1, 2], [1, 2], [3]], "payments": [[2, 1], [4, 1]]}
 CALLS = []
+CROWDED = """
+from kcontroller_plugins import builtin_strategy
+from pytest_kcontroller.hookspecs import hookimpl
+
+class Crowded:
+    name = "crowded"
+    needs_config = True
+
+    def assign(self, request, draw):
+        return builtin_strategy("striped").assign(request, draw)
+
+    def kcontroller_check(self, request, placement):
+        return request.topic != "payments-new" or "payments" not in request.topics
+
+@hookimpl
+def kcontroller_assignment_strategies():
+    return [Crowded]
+"""
 
 
 class Ruled:
@@ -54,16 +72,9 @@ class Together(Ruled):
         return [self.assign(request, draw) for request in requests]
 
 
-class Crowded(Ruled):
-    name = "crowded"
-
-    def kcontroller_check(self, request, placement):
-        return request.topic != "payments-new" or "payments" not in request.topics
-
-
 @hookimpl
 def kcontroller_assignment_strategies():
-    return [Ruled, Together, Crowded]
+    return [Ruled, Together]
 
 
 @pytest.fixture(autouse=True)
@@ -141,9 +152,11 @@ def test_second_replicas_take_over_from_one_broker():
 
 
 @pytest.mark.slow
-def test_a_breach_in_the_layouts_series_is_a_note(capsys):
+def test_a_breach_in_the_layouts_series_is_a_note(capsys, monkeypatch, tmp_path):
+    Path("crowded_plugin.py").write_text(CROWDED)
+    monkeypatch.syspath_prepend(tmp_path)
     flags = ["--layout", "layout.json", "--broker-racks", "1=a,2=a,3=a,4=b,5=b", "--json"]
-    assert main(["plugins", "check", "crowded", "--plugin", __name__, *flags]) == 0
+    assert main(["plugins", "check", "crowded", "--plugin", "crowded_plugin", *flags]) == 0
     out, err = capsys.readouterr()
     assert "the series omits brokers [5]" in err
     document = json.loads(out)
