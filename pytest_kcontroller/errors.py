@@ -7,6 +7,7 @@
     └── EnvironmentFailure      6  a port, server, node or fault did not work
         ├── StartError          6  a process did not become ready; includes the tail of its log
         ├── WaitTimeoutError    6  a condition was not met in time; also a TimeoutError
+        ├── TimeLimitError      6  a campaign's `ready_s` or `overtime_s` has passed
         ├── WorkloadError       6  a method of a workload failed
         └── BypassError         6  a program connected around zk_proxy, or around the proxy of a link
     InvariantError                 an invariant is violated; an AssertionError
@@ -162,8 +163,20 @@ class SessionEndedError(EnvironmentFailure):
     """A ZooKeeper session cannot be closed, because it has already ended."""
 
 
+class TimeLimitError(EnvironmentFailure):
+    """A time limit of a campaign has passed. `limit` is its key."""
+
+    def __init__(self, what: str, *, limit: str = "", hint: str = "") -> None:
+        self.limit = limit
+        super().__init__(what, hint=hint)
+
+
 class WorkloadError(EnvironmentFailure):
-    """A method of a workload failed."""
+    """A method of a workload failed. `workload` is its id."""
+
+    def __init__(self, what: str, *, where: str = "", hint: str = "", workload: str = "") -> None:
+        self.workload = workload
+        super().__init__(what, where=where, hint=hint)
 
 
 class BypassError(EnvironmentFailure):

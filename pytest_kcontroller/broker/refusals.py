@@ -19,10 +19,10 @@ class Refusals:
         """Whether `add` would record this reason."""
         return why not in self._recorded and len(self._recorded) < MAX_REASONS
 
-    def add(self, why: str, *, needs_kafka: bool = False) -> None:
+    def add(self, why: str, *, needs_kafka: bool = False, of_group: bool = False) -> None:
         if self.is_new(why):
             self._recorded.add(why)
-            self._record(NodeRefusedRequest(why=why, needs_kafka=needs_kafka))
+            self._record(NodeRefusedRequest(why=why, needs_kafka=needs_kafka, of_group=of_group))
             if len(self._recorded) == MAX_REASONS:
                 self._record(NodeRefusedRequest(why=f"the node has recorded {MAX_REASONS} reasons, and omits new ones"))
 

@@ -18,7 +18,7 @@ from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.nodes.logs import last_error
-from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError, WorkloadError
+from pytest_kcontroller.errors import EnvironmentFailure, TimeLimitError, WaitTimeoutError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
     PROCESS_EXITED,
@@ -166,7 +166,15 @@ class BackendModule(Protocol):
 def run_timeout_error(limit_s: float, status: str) -> EnvironmentFailure:
     """Returns the error for a run that timed out. `status` describes what the run was doing."""
     hint = "the limit is the campaign's duration_s plus overtime_s"
-    return EnvironmentFailure(f"the run did not end within {limit_s:g} s: {status}", hint=hint)
+    return TimeLimitError(f"the run did not end within {limit_s:g} s: {status}", limit="overtime_s", hint=hint)
+
+
+def failure_event(error: Exception) -> RunFailed:
+    """Returns the event for the error that ended a run."""
+    workload = error.workload if isinstance(error, WorkloadError) else ""
+    cause = error.__cause__ if workload else error
+    limit = cause.limit if isinstance(cause, TimeLimitError) else ""
+    return RunFailed(error=str(error), of_workload=isinstance(error, WorkloadError), workload=workload, limit=limit)
 
 
 async def perform(run: Run, work: Callable[[Run], Coroutine[Any, Any, None]]) -> None:
@@ -180,7 +188,7 @@ async def perform(run: Run, work: Callable[[Run], Coroutine[Any, Any, None]]) ->
         if (failure := run.fatal_failure) is not None:  # detected during shutdown
             raise failure
     except EnvironmentFailure as error:
-        run.record(RunFailed(error=str(error), of_workload=isinstance(error, WorkloadError)))
+        run.record(failure_event(error))
         raise
 
 

@@ -14,7 +14,7 @@ from typing import Any
 from kcontroller_chaos.analysis.health.timing import record_timing
 from kcontroller_chaos.audit.session import Audit
 from kcontroller_chaos.backends.livelock import LivelockGuard
-from kcontroller_chaos.backends.run import ENGINE, Run, perform, run_timeout_error
+from kcontroller_chaos.backends.run import ENGINE, Run, failure_event, perform, run_timeout_error
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
@@ -32,7 +32,6 @@ from pytest_kcontroller.model.history import (
     HistoryEvent,
     LeaderAnswered,
     MutantCounts,
-    RunFailed,
     encoded,
     line_of,
 )
@@ -210,7 +209,7 @@ class Simulation:
             except (InterruptedRunError, CallAborted):
                 if guard.failure is None:
                     raise
-                self._run.record(RunFailed(error=str(guard.failure), of_workload=False))
+                self._run.record(failure_event(guard.failure))
                 raise guard.failure from None
             finally:
                 self._audit.finish()
@@ -228,7 +227,7 @@ class Simulation:
         if self._mutant is not None:
             self._run.record(MutantCounts(mutant=self._mutant.name, counts=self._counts()))
         if timeout is not None:
-            self._run.record(RunFailed(error=str(timeout), of_workload=False))
+            self._run.record(failure_event(timeout))
         return self._run.events
 
     def abort_on_timeout(self, running: ThreadedCall[RunStats], limit_s: float) -> EnvironmentFailure:

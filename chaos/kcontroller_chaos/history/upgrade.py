@@ -4,11 +4,11 @@ This is the only module that knows older formats. Readers call it, and everythin
 upgraded in memory and never rewritten.
 
 Schema 1 covers two formats. Release 0.2.0 wrote what is now schema 2. Release 0.1.0 wrote the *legacy* format, which
-is recognised by the keys that it lacks. Schemas 3 to 15 only add keys and events. The functions here accept damaged input
+is recognised by the keys that it lacks. Schemas 3 to 16 only add keys and events. The functions here accept damaged input
 and leave it to their callers to reject.
 
-Schema 7 records a reason code beside each message on which a verdict depends. An event without its code gets it from
-the wording that schemas 1 to 6 used. This also applies to a history that a test builds in memory.
+A run records a reason code beside each message on which a verdict depends. An event without its code gets it from
+the wording that earlier schemas used. This also applies to a history that a test builds in memory.
 
 In a legacy run:
 
@@ -37,7 +37,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history.codes import Activity, Unfinished
 from pytest_kcontroller.model.text import json_or_none
 
-SCHEMA = 15
+SCHEMA = 16
 
 Json = dict[str, Any]
 E = TypeVar("E", bound=Mapping[str, Any])
@@ -140,8 +140,8 @@ _CODES: Mapping[str, Callable[[Mapping[str, Any]], Json]] = {
     "controller.resigned": lambda event: {"failover_error": _group("its failover failed: (.+)", event.get("reason"))},
     "node.internal-error": lambda event: {"code": _activity(str(event.get("doing")))},
     "node.ready": lambda event: {"exited": event.get("why") == "its process has ended by itself"},
-    "node.refused-request": lambda event: {"needs_kafka": "with @pytest.mark.kcontroller(" in str(event.get("why"))},
-    "run.failed": lambda event: {"of_workload": str(event.get("error")).startswith("the workload ")},
+    "node.refused-request": lambda event: _refusal(str(event.get("why"))),
+    "run.failed": lambda event: _failure(str(event.get("error"))),
     "run.recovery": lambda event: {"codes": _unfinished(event.get("unfinished"))},
     "test.action": lambda event: _arguments(str(event.get("arguments", ""))),
 }
@@ -263,6 +263,23 @@ def with_codes(event: E) -> E | Json:
 
 def _group(pattern: str, text: object) -> str:
     return match[1] if (match := re.match(pattern, str(text), re.DOTALL)) else ""
+
+
+def _refusal(why: str) -> Json:
+    return {
+        "needs_kafka": "with @pytest.mark.kcontroller(" in why,
+        "of_group": why.startswith("built-in nodes do not support consumer groups"),
+    }
+
+
+def _failure(error: str) -> Json:
+    workload = _group(r"the workload (\S+)", error)
+    limit = ""
+    if workload and " was not ready within " in error.partition("\n")[0]:
+        limit = "ready_s"
+    elif error.startswith("the run did not end within"):
+        limit = "overtime_s"
+    return {"of_workload": bool(workload), "workload": workload, "limit": limit}
 
 
 def _activity(doing: str) -> str:

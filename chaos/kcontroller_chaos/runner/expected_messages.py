@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Mapping
 
 from kcontroller_chaos.analysis.clients.alternatives import route
@@ -39,6 +40,8 @@ class ExpectedMessages:
         self._topics = sorted({topic for entry in self._entries for topic in entry.topics})
         self._due_ends: dict[tuple[str, int], int] = {}
         """Where each partition ended when the wait first read it."""
+        self._seen_ends = defaultdict[str, dict[tuple[int, int], int]](dict)
+        """For each topic, the last time at which a partition was seen to end at an offset."""
         self._empty_when_healed: set[str] = set()
 
     async def find_empty_outputs(self) -> None:
@@ -55,8 +58,9 @@ class ExpectedMessages:
         )
         deadline_us = since_us + scaled(timeout_s) * 1e6
         while True:
+            read_us = self._clock.now_us()
             logs = {topic: await read_topic(self._cluster, topic) for topic in self._topics}
-            self._keep_ends(logs)
+            self._keep_ends(logs, read_us)
             is_awaited = any(self._is_awaited(entry, logs) for entry in self._entries)
             if not is_awaited or not is_running() or self._clock.now_us() >= deadline_us:
                 return
@@ -67,13 +71,21 @@ class ExpectedMessages:
             operation = self._recorder.invoke(WORKLOAD, 0, TOPIC_READ, {"topic": topic})
             logs = await read_topic(self._cluster, topic)
             due_ends = [[partition, self._due_ends.get((topic, partition), 0)] for partition in logs]
-            operation.ok(logs=dump_logs(logs), due_ends=due_ends, empty_when_healed=topic in self._empty_when_healed)
+            seen_ends = [[partition, end, t_us] for (partition, end), t_us in self._seen_ends[topic].items()]
+            operation.ok(
+                logs=dump_logs(logs),
+                due_ends=due_ends,
+                seen_ends=seen_ends,
+                empty_when_healed=topic in self._empty_when_healed,
+            )
 
-    def _keep_ends(self, logs: Logs) -> None:
+    def _keep_ends(self, logs: Logs, read_us: int) -> None:
         for topic, partitions in logs.items():
             for partition, log in partitions.items():
                 if not log.doubt:
                     self._due_ends.setdefault((topic, partition), log.end)
+                if log.end or not log.doubt:  # the end is known despite an open transaction
+                    self._seen_ends[topic][partition, log.end] = read_us
 
     def _is_awaited(self, entry: Expectation, logs: Logs) -> bool:
         if any(log.doubt for topic in entry.topics for log in logs[topic].values()):

@@ -269,8 +269,8 @@ async def _call(spec: WorkloadSpec, name: str, method: Callable[[Process], Await
     try:
         await await_guarded(lambda: method(process), grace_s=scaled(CANCEL_GRACE_S))
     except CancellationIgnoredError as ignored:
-        raise WorkloadError(f"{failed}: {name}() {ignored}") from None
+        raise WorkloadError(f"{failed}: {name}() {ignored}", workload=spec.id) from None
     except KControllerError as error:
-        raise WorkloadError(f"{failed}: {error}") from error
+        raise WorkloadError(f"{failed}: {error}", workload=spec.id) from error
     except (Exception, SystemExit, CallAborted) as error:
-        raise WorkloadError(f"{failed}: {describe_exception(name, error)}") from error
+        raise WorkloadError(f"{failed}: {describe_exception(name, error)}", workload=spec.id) from error

@@ -35,5 +35,5 @@ def reject(context: ClientContext, key_type: int, key: str) -> ApiError:
             f"built-in nodes do not support consumer groups (group {name}): "
             f"{USE_KAFKA}; or assign partitions and offsets in the client"
         )
-    context.state.refusals.add(why, needs_kafka=True)
+    context.state.refusals.add(why, needs_kafka=True, of_group=key_type != TRANSACTION)
     return ApiError(error, why)

@@ -77,6 +77,8 @@ class RunFailed(EngineEvent):
     text = "the run failed: {error}"
     error: Error
     of_workload: Annotated[bool | None, About("whether a workload raised the error")] = None
+    workload: Annotated[str | None, About("the id of the workload that raised the error, or empty")] = None
+    limit: Annotated[str | None, About("`ready_s` or `overtime_s` if that limit ended the run, or empty")] = None
 
 
 @event

@@ -54,6 +54,7 @@ class NodeRefusedRequest(HistoryEvent):
     text = "rejected a request: {why}"
     why: Why
     needs_kafka: Annotated[bool, About("whether only Kafka supports it")] = False
+    of_group: Annotated[bool, About("whether the request was for a consumer group")] = False
 
 
 @event

@@ -239,3 +239,12 @@ def test_a_rejection_records_whether_kafka_would_serve_it(tmp_path, message, con
 
     events = run_script(tmp_path, script, config=config).events
     assert [event["needs_kafka"] for event in events if event["kind"] == "node.refused-request"] == [needs_kafka]
+
+
+def test_a_rejection_records_whether_it_was_of_a_group(tmp_path):
+    async def script(world: ClientWorld) -> None:
+        await world.send(m.FindCoordinatorRequest(key="billing"))
+        await world.send(m.FindCoordinatorRequest(key="billing", key_type=1))
+
+    events = run_script(tmp_path, script).events
+    assert [event["of_group"] for event in events if event["kind"] == "node.refused-request"] == [True, False]

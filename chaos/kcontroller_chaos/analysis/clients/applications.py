@@ -20,7 +20,6 @@ from kcontroller_chaos.history.operations import (
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeRefusedRequest, WorkloadStarted
 
-_NO_GROUPS = "built-in nodes do not support consumer groups"
 _KAFKA_FLAG = "--backend kafka"
 
 
@@ -74,7 +73,7 @@ def missing_feature(history: History, *, has_consumed: bool = False) -> str:
     """
     for event in history.of(NodeRefusedRequest):
         why: str = event["why"]
-        if event.get("needs_kafka") and not (has_consumed and why.startswith(_NO_GROUPS)):
+        if event.get("needs_kafka") and not (has_consumed and event["of_group"]):
             return why if _KAFKA_FLAG in why else f"{why}, or use {_KAFKA_FLAG}"
     return ""
 

@@ -145,6 +145,7 @@ class Client:
         if not self.interrupted:
             self._process.request_kill()
         await self._process.wait()
+        self._reader.poll()  # so that no line is dated after the exit that a fault records
         self.status = status
 
     async def _read(self, on_step: Callable[[Step], None]) -> None:

@@ -13,7 +13,7 @@ from kcontroller_chaos.workloads.command.client import Launch
 from pytest_kcontroller.cluster.nodes.program.output import Search
 from pytest_kcontroller.cluster.program import InvalidProgramError
 from pytest_kcontroller.cluster.program.ready import Ready, parse_ready
-from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.errors import EnvironmentFailure, TimeLimitError
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 
@@ -47,14 +47,15 @@ class ClientReadiness:
         self._searches = [Search(path, arguments[0].encode()) for path in (launch.stdout, launch.log)]
 
     async def wait(self) -> None:
-        """Raises EnvironmentFailure after `ready_s`."""
+        """Raises TimeLimitError after `ready_s`."""
         now = asyncio.get_running_loop().time
         timeout_s = scaled(self._ready_s)
         deadline = now() + timeout_s
         while reason := await self._not_ready_reason():
             if now() >= deadline:
                 what = f"was not ready within {timeout_s:g} s: {reason}"
-                raise self._failure(what, "if it needs longer to start, increase `ready_s`")
+                failure = self._failure(what, "if it needs longer to start, increase `ready_s`")
+                raise TimeLimitError(failure.what, limit="ready_s", hint=failure.hint)
             await asyncio.tasks.sleep(POLL_S)
         self._ready.set()
 

@@ -162,3 +162,5 @@ def test_a_client_that_is_never_ready_is_an_environment_error(tmp_path: Path) ->
     result = run(STARTING.replace('"command:test -e {dir}/up"', '"log:up"\nready_s = 0.1'), tmp_path)
     assert result.verdict == "environment"
     assert "it has not printed a line containing 'up'" in result.error
+    [failure] = read_history(result.path / "history").of("run.failed")
+    assert (failure["workload"], failure["limit"]) == ("command-0", "ready_s")

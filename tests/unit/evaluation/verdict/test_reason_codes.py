@@ -118,6 +118,10 @@ def test_rewording_keeps_the_effects_of_test_actions():
     assert ended_by_test(reworded(history), 0) == [0]
 
 
+def failure(workload="", limit=""):
+    return {"of_workload": bool(workload), "workload": workload, "limit": limit}
+
+
 def test_an_event_without_codes_gets_them_from_the_wording_of_schema_6():
     events = [
         ("controller.event-failed", {"error": "NoSuchElementError('None.get')"}, {"exception": "NoSuchElementError"}),
@@ -128,7 +132,10 @@ def test_an_event_without_codes_gets_them_from_the_wording_of_schema_6():
         ("node.internal-error", {"doing": "the controller event Expire"}, {"code": "Expire"}),
         ("node.ready", {"why": "its process has ended by itself"}, {"exited": True}),
         ("node.ready", {"why": "it has no ZooKeeper session yet"}, {"exited": False}),
-        ("run.failed", {"error": "the final read of t-0 failed"}, {"of_workload": False}),
+        ("run.failed", {"error": "the final read of t-0 failed"}, failure()),
+        ("run.failed", {"error": "the run did not end within 9 s: idle"}, failure(limit="overtime_s")),
+        ("run.failed", {"error": "the workload own failed: it was not ready within 9 s"}, failure("own", "ready_s")),
+        ("run.failed", {"error": "the workload own failed:\n db was not ready within 9 s"}, failure("own")),
         ("test.action", {"arguments": ""}, {"targets": [], "options": {}}),
         ("test.action", {"arguments": "t, to=[1, 2], n=3"}, {"targets": ["t"], "options": {"to": "[1, 2]", "n": "3"}}),
     ]
