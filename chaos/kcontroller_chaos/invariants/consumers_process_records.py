@@ -3,7 +3,7 @@
 It is violated if the consumer passed a record, and did not return to it within 2 s or half of `catch_up_s`, whichever is
 longer, or before it exited. If the consumer has not reached a record, the verdict is unknown: it may only be slow. A record
 that is acknowledged after the other workloads have stopped need not be processed. Only runs with such a consumer list
-this invariant.
+this invariant. While a killed consumer catches up, only what it has passed since its restart counts.
 """
 
 from __future__ import annotations

@@ -9,11 +9,11 @@ from typing import Any
 
 from kcontroller_chaos.analysis.clients.alternatives import route
 from kcontroller_chaos.analysis.clients.applications import applications, missing_feature
+from kcontroller_chaos.analysis.clients.backlog import Backlog
 from kcontroller_chaos.analysis.clients.expectation import Expectation, as_bytes, records_of
 from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
 from kcontroller_chaos.analysis.clients.messages import Messages
-from kcontroller_chaos.analysis.clients.rejoining import stopped_while_rejoining
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stored_logs import load_logs
 from kcontroller_chaos.analysis.clients.topic import Topic
@@ -31,7 +31,6 @@ from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
     EXPECT,
-    INVOKE,
     OK,
     PRODUCE,
     TOPIC_READ,
@@ -65,7 +64,6 @@ class Arrivals:
         self._printed = defaultdict[str, list[object]](list)
         self._acknowledged = defaultdict[str, set[str]](set)
         self._processed = defaultdict[tuple[str, str], list[Mention]](list)
-        self._first_sent_us: dict[tuple[str, bytes | None], int] = {}
         self.findings: list[Finding] = []
         self.notes: list[str] = []
         self.empty_when_healed: set[str] = set()
@@ -74,10 +72,9 @@ class Arrivals:
         for step in history.operations():
             if step["type"] == OK:
                 self._add(step)
-            elif step["type"] == INVOKE and step["f"] in (PRODUCE, CLIENT_PRODUCE):
-                self._first_sent_us.setdefault((step["topic"], as_bytes(step.get("value"))), step["t_us"])
         entries = [Expectation(**keys) for application in self._applications.values() for keys in application.expect]
         self._entries_by_output = Counter(name for entry in entries for name in entry.outputs)
+        self._backlog = Backlog(history, self._logs, entries)
         for entry in entries:
             try:
                 self.findings += self._check(entry)
@@ -131,7 +128,7 @@ class Arrivals:
                 topic.consumers = {}
                 yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {topic.name!r}")
 
-        unreached = self._unreached(entry, topics)
+        unreached = self._backlog.unwritten(entry, expected)
         checks = []
         for topic in route(topics):
             check = TopicCheck(topic, self._history)
@@ -172,39 +169,18 @@ class Arrivals:
         excuses = self._excuses(entry, topic) if entry.source else {}
         if unreached:
             excuses[FINAL_VALUES] = next(iter(unreached.values()))
-        rejoining = {name: stopped_while_rejoining(self._history, name) for name in topic.consumers}
+        unprocessed = {name: self._backlog.unprocessed(topic, name) for name in topic.consumers}
+        delayed = self._backlog.delayed(entry) if topic.consumers else {}
         for finding in check.findings():
             if finding.check in requested:
-                excuse = unreached.get(finding.absent) or rejoining.get(finding.behind) or excuses.get(finding.check)
+                backlog = unprocessed[finding.consumer] if finding.consumer else unreached
+                excuse = backlog.get(finding.absent) or excuses.get(finding.check)
+                if finding.is_behind and not excuse:
+                    excuse = delayed.get(finding.absent)
                 if finding.kind == DECLARED and not finding.is_doubt:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
         self.notes += check.omissions(requested)
-
-    def _unreached(self, entry: Expectation, topics: list[Topic]) -> dict[Hashable, str]:
-        """Returns the missing messages that a killed writer may deliver once it has rejoined its group, with the reason.
-
-        A message is lost all the same if a later one of its source partition has arrived.
-        """
-        writers = [name for name, writer in self._applications.items() if entry.topic in writer.outputs]
-        if not any(stopped_while_rejoining(self._history, name) for name in writers):
-            return {}
-        arrived = {message.identity for topic in topics for message in Messages(topic).all if message.copies}
-        inputs = entry.inputs(self._logs)
-        reached: dict[int, int] = {}
-        worked_us = 0
-        for identity, record in inputs.items():
-            if identity in arrived:
-                reached[record.partition] = record.offset
-                worked_us = max(worked_us, self._first_sent_us.get((entry.source, record.value), 0))
-        passed = {identity for identity, record in inputs.items() if record.offset < reached.get(record.partition, 0)}
-        settled = arrived | passed
-
-        for name in writers:
-            why = stopped_while_rejoining(self._history, name, worked_us if len(writers) == 1 else 0)
-            if why:
-                return {identity: why for identity in topics[0].expected or () if identity not in settled}
-        return {}
 
     def _consumers(self, topic: str) -> dict[str, list[Mention]]:
         names = [name for name, application in self._applications.items() if topic in application.consumes]

@@ -10,7 +10,7 @@ from kcontroller_chaos.analysis.clients.entries import (
 )
 from kcontroller_chaos.analysis.clients.ledger import Ledger
 from kcontroller_chaos.analysis.clients.progress import Progress, Skip
-from kcontroller_chaos.analysis.clients.rejoining import stopped_while_rejoining
+from kcontroller_chaos.analysis.clients.restarts import last_restart
 from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.tolerances import STEP_US
@@ -29,6 +29,8 @@ class Consumers:
         self._step_us = step_us(history)
         self._causes = causes
         self.reprocessed: int | None = None
+        self._restarts = {name: last_restart(history, name) for name in ledger.applications}
+        self._why_behind = {name: restart.why_behind() for name, restart in self._restarts.items() if restart}
         for name, application in ledger.applications.items():
             for topic in application.consumes:
                 partitions = {tp: partition for tp, partition in sorted(ledger.partitions.items()) if tp.topic == topic}
@@ -77,6 +79,9 @@ class Consumers:
                 for t_us in processed_us[value]:
                     positions.append((t_us, offset))
         progress = Progress(positions)
+        restart = self._restarts[name]
+        catching_up = self._why_behind.get(name)
+        is_passed_again = restart.passed_over(positions) if restart and catching_up else None
 
         began, ended = application.catch_up
         due_us = began["t_us"]
@@ -95,7 +100,8 @@ class Consumers:
 
             self.tally.checks += 1
             offset = last_offsets[value]
-            skip = progress.skip_of(offset)
+            may_reach = is_passed_again is not None and not is_passed_again(offset)
+            skip = None if may_reach else progress.skip_of(offset)
             if skip is not None and value not in spread and self._is_final(skip, application):
                 seen = f"the log has {value!r} at offset {offset}, but the consumer {name} never processed it"
                 witness = {"value": value, "consumer": name, "t_us": skip.to_us}
@@ -104,8 +110,8 @@ class Consumers:
                 behind.append(f"{value!r} at offset {offset}")
         if behind and not application.processed and (why := missing_feature(self._history)):
             self.tally.doubt(f"the consumer {name} processed nothing, and {why}")
-        elif behind and (why := stopped_while_rejoining(self._history, name)):
-            self.tally.doubt(f"the consumer {name} lacks {abridge(behind, limit=1)} in {tp}; {why}")
+        elif behind and catching_up:
+            self.tally.doubt(f"the consumer {name} lacks {abridge(behind, limit=1)} in {tp}; {catching_up}")
         elif behind:
             end = "it exited" if ended.get("error") == EXITED else "its `catch_up_s` had passed"
             self.tally.doubt(

@@ -1,4 +1,4 @@
-"""Decides whether the run stopped waiting for a killed consumer before it can have rejoined its group.
+"""Decides whether a time limit aborted the run before a killed consumer can have rejoined its group.
 
 A killed member does not leave its group, so Kafka gives its partitions to nobody until its session has expired. After a
 kill at 10 s, that is at 55 s. If the next process is killed at 20 s, while it waits to join, its own session may begin
@@ -18,11 +18,10 @@ from pytest_kcontroller.model.workload_target import targets_of_copy
 
 GROUP_SESSION_S = 45
 """The default of a consumer's `session.timeout.ms` (KIP-735). A run does not show the actual value."""
+GROUP_WAIT = f"Kafka waits for a killed member's `session.timeout.ms` ({GROUP_SESSION_S} s by default)"
 _SESSION_US = GROUP_SESSION_S * 1_000_000
 _REBALANCE_US = 5_000_000
 """How far a rejoin may be from the session's end. Members send a heartbeat every 3 s."""
-_NOT_READY_AGAIN = "must meet `ready` again, but was not ready within"
-_OUT_OF_TIME = "the run did not end within"
 
 
 def longest_block_s(kills: int) -> int:
@@ -30,57 +29,48 @@ def longest_block_s(kills: int) -> int:
     return GROUP_SESSION_S * min(kills, 2)
 
 
-def stopped_while_rejoining(history: History, name: str, worked_us: int = 0) -> str:
-    """Explains that `catch_up_s` ended too early for this workload. Empty if it did not.
-
-    `worked_us` is a time after which the workload is known to have processed a record.
-    """
-    for stopping in history.of(WorkloadStopping):
-        if stopping["workload"] != name or len(stopping["exited_copies"]) == stopping["copies"]:
-            continue
-        kill = _blocking_kill(history, name, stopping["t_us"])
-        if kill is None:
-            continue
-        has_worked = stopping["copies"] == 1 and worked_us > _exited_us(kill)
-        if not (has_worked and _is_early(kill, stopping["t_us"])):
-            return _explain("catch_up_s", name, kill)
-    return ""
-
-
 def aborted_while_rejoining(history: History) -> str:
     """Explains that `ready_s` or `overtime_s` ended the run too early for a consumer. Empty if neither did."""
     failures = history.of(RunFailed)
     if len(failures) != 1:
         return ""
-    error = failures[0]["error"].partition("\n")[0]
-    aborted_us = failures[0]["t_us"]  # after the nodes have stopped
-    if _NOT_READY_AGAIN in error:
+    failure = failures[0]
+    limit = failure["limit"]
+    aborted_us = failure["t_us"]  # after the nodes have stopped
+    if limit == "ready_s":
         aborted_us = max((event["t_us"] for event in history.of(FaultNotHealed)), default=aborted_us)
     stopped = {event["workload"] for event in history.of(WorkloadStopping)}
     for name in applications(history):
         kill = _blocking_kill(history, name, aborted_us)
         if kill is None or name in stopped:
             continue
-        if error.startswith(f"the workload {name} ") and _NOT_READY_AGAIN in error:
-            return _explain("ready_s", name, kill)
-        if error.startswith(_OUT_OF_TIME):
-            return _explain("overtime_s", name, kill)
+        if limit == "overtime_s" or (limit == "ready_s" and failure["workload"] == name):
+            return _explain(limit, name, kill)
     return ""
+
+
+def has_groups(history: History) -> bool:
+    """Built-in brokers have no consumer groups."""
+    return bool(history.controllers) or not history.of(NodeStarted)
+
+
+def kills_of(history: History, name: str) -> list[FaultPeriod]:
+    """Returns the faults that ended a process of this workload, in order. Empty if it is no consumer."""
+    application = applications(history)[name]
+    if not application.input_topics:
+        return []
+    targets = {target for copy in range(application.copies) for target in targets_of_copy(name, copy)}
+    kills = [fault for fault in workload_faults(history) if fault.target in targets and _is_kill(fault)]
+    return sorted(kills, key=exited_us)
 
 
 def _blocking_kill(history: History, name: str, t_us: int) -> FaultPeriod | None:
     """Returns the consumer's last kill, if its group may still have been blocked at this time."""
-    application = applications(history)[name]
-    has_groups = bool(history.controllers) or not history.of(NodeStarted)  # built-in brokers have none
-    if not application.input_topics or not has_groups:
+    kills = kills_of(history, name)
+    if not kills or not has_groups(history) or t_us >= _expiry_us(history, kills) + _REBALANCE_US:
         return None
-
-    targets = {target for copy in range(application.copies) for target in targets_of_copy(name, copy)}
-    kills = [fault for fault in workload_faults(history) if fault.target in targets and _is_kill(fault)]
-    kills.sort(key=_exited_us)
-    if not kills or t_us >= _expiry_us(history, kills) + _REBALANCE_US:
-        return None
-    return None if _has_rejoined_early(history, name, application.copies, kills[-1]) else kills[-1]
+    copies = applications(history)[name].copies
+    return None if _has_rejoined_early(history, name, copies, kills[-1]) else kills[-1]
 
 
 def _is_kill(fault: FaultPeriod) -> bool:
@@ -88,14 +78,14 @@ def _is_kill(fault: FaultPeriod) -> bool:
     return bool((fault.evidence or {}).get("statuses"))
 
 
-def _exited_us(kill: FaultPeriod) -> int:
+def exited_us(kill: FaultPeriod) -> int:
     return int((kill.evidence or {})["exited_us"])
 
 
 def _expiry_us(history: History, kills: Sequence[FaultPeriod]) -> int:
     """Returns the latest time at which the sessions of the killed members end."""
     expiry_us = 0
-    for killed_us in map(_exited_us, kills):
+    for killed_us in map(exited_us, kills):
         joined_us = min(expiry_us, killed_us + _SESSION_US)
         expiry_us = max(killed_us, joined_us) + _SESSION_US
     for fault in applied_faults(history):
@@ -117,17 +107,16 @@ def _has_rejoined_early(history: History, name: str, copies: int, kill: FaultPer
 
 
 def _is_from_next_process(kill: FaultPeriod, t_us: int) -> bool:
-    """The last lines of the killed process are read after its exit, but before the healing ends."""
+    """The last lines of the killed process may be read after its exit, but before the healing ends."""
     return t_us > kill.end_us
 
 
 def _is_early(kill: FaultPeriod, t_us: int) -> bool:
-    return t_us < _exited_us(kill) + _SESSION_US - _REBALANCE_US
+    return t_us < exited_us(kill) + _SESSION_US - _REBALANCE_US
 
 
 def _explain(key: str, name: str, kill: FaultPeriod) -> str:
     return (
         f"`{key}` ended while the consumer {name} may still have been rejoining its group after {kill.name}: "
-        f"Kafka waits for a killed member's `session.timeout.ms` ({GROUP_SESSION_S} s by default); "
-        f"remove or increase `{key}`"
+        f"{GROUP_WAIT}; remove or increase `{key}`"
     )

@@ -50,9 +50,10 @@ class Finding(NamedTuple):
     text: str
     is_doubt: bool = False
     absent: Hashable = None
-    """The identity of the expected message that did not arrive, if that is the finding."""
-    behind: str = ""
-    """The consumer that has not reached a record, if that is the finding."""
+    """The identity of the message that did not arrive in its topic or at `consumer`, if that is the finding."""
+    consumer: str = ""
+    is_behind: bool = False
+    """Whether that consumer has not reached the message, rather than skipped it."""
 
 
 def format_data(value: object, limit: int = MAX_VALUE_CHARS) -> str:
@@ -485,11 +486,12 @@ class TopicCheck:
             skip = progress[record.partition].skip_of(record.offset)
             if skip is not None:
                 how = skip.describe(self._history, self._since_us)
-                yield Finding(NOTHING_LOST, f"skipped by {name!r}", f"{what}: {how}")
+                finding = Finding(NOTHING_LOST, f"skipped by {name!r}", f"{what}: {how}")
             else:
                 faults = self._during(min((sent.sent_us for sent in message.sends), default=0), FOREVER)
                 why = f"it has not got that far, {faults}; if it is only slow, increase `catch_up_s`"
-                yield Finding(NOTHING_LOST, f"not reached by {name!r}", f"{what}: {why}", behind=name)
+                finding = Finding(NOTHING_LOST, f"not reached by {name!r}", f"{what}: {why}", is_behind=True)
+            yield finding._replace(absent=message.identity, consumer=name)
         if self._topic.identity is not None and name not in self._topic.expected_by:
             yield from self._unread(NOTHING_LOST)
 

@@ -1,0 +1,133 @@
+"""Decides whether a killed consumer was still catching up when the run stopped it.
+
+A message that it has not reached again is then no evidence of a loss. With a kill at 10 s and the stop at 90 s:
+
+    progress since the kill     an unreached message is
+    none                        unknown: the consumer may be waiting for its group
+    from 55 s to 89 s           unknown: it was working off its backlog
+    from 55 s to 60 s           lost: it has finished, or it hangs
+
+See docs/2-other-uses/service-workloads.md (Killed consumers).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from functools import cached_property
+from itertools import pairwise
+
+from kcontroller_chaos.analysis.clients.applications import applications
+from kcontroller_chaos.analysis.clients.rejoining import GROUP_WAIT, exited_us, has_groups, kills_of
+from kcontroller_chaos.analysis.faults import FaultPeriod
+from kcontroller_chaos.analysis.health.model import step_us
+from kcontroller_chaos.analysis.tolerances import STEP_US
+from kcontroller_chaos.history.operations import CLIENT_CONSUME, OK, Operation
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import WorkloadStopping
+from pytest_kcontroller.model.workload_target import targets_of_copy
+
+MAX_SILENCE_S = 300
+"""The default of `max.poll.interval.ms`, after which Kafka completes a rebalance without a missing member."""
+MAX_IDLE_S = 15
+"""Caps the time for which a consumer counts as advancing, so that a longer `catch_up_s` settles the verdict."""
+_EXACT_EXIT_SCHEMA = 16
+"""Before this schema, the last lines of a killed process could be dated after its exit."""
+
+Position = tuple[int, int]
+"""When a consumer finished a record, and the record's offset."""
+
+
+def last_restart(history: History, name: str) -> Restart | None:
+    """Returns None unless a fault ended this consumer, and it was alive when the run stopped it."""
+    kills = kills_of(history, name)
+    for stopping in history.of(WorkloadStopping):
+        is_alive = len(stopping["exited_copies"]) < stopping["copies"]
+        if kills and stopping["workload"] == name and is_alive:
+            return Restart(history, name, kills[-1], stopping["t_us"])
+    return None
+
+
+class Restart:
+    """A consumer between its last kill and the end of `catch_up_s`. What it did after `since_us` is progress."""
+
+    def __init__(self, history: History, name: str, kill: FaultPeriod, stopped_us: int) -> None:
+        self._history = history
+        self._name = name
+        self._kill = kill
+        self._stopped_us = stopped_us
+        self._step_us = step_us(history)
+
+        application = applications(history)[name]
+        self._copies = application.copies
+        idle_s = min(application.catch_up_s / 2, MAX_IDLE_S)
+        scale = self._step_us / STEP_US
+        self._idle_us = max(self._step_us, round(idle_s * scale * 1e6))
+
+        self.since_us = exited_us(kill)
+        if history.schema < _EXACT_EXIT_SCHEMA:
+            self.since_us = min(kill.end_us, self.since_us + self._step_us)
+
+    def why_behind(self, outputs_us: Collection[int] = (), *, is_only_writer: bool = True) -> str:
+        """Explains that the consumer was still catching up. Empty if it was not.
+
+        `outputs_us` has the time of each message that arrived in its output topics since the restart.
+        """
+        ended = f"`catch_up_s` ended while the consumer {self._name}"
+        if self._is_advancing([*outputs_us, *(line["t_us"] for line in self._lines)]):
+            cause = f": {GROUP_WAIT}" if has_groups(self._history) else ""
+            return f"{ended} was still advancing after {self._kill.name}{cause}; increase `catch_up_s`"
+
+        # Other members may go on for a moment, and then wait for the same rebalance.
+        owns_outputs = is_only_writer and all(map(self._was_killed, range(self._copies)))
+        has_printed = any(self._was_killed(line["process"] % self._copies) for line in self._lines)
+        has_rejoined = has_printed or (owns_outputs and bool(outputs_us))
+        silence_s = (self._stopped_us - exited_us(self._kill)) / 1e6
+        if has_rejoined or silence_s >= MAX_SILENCE_S or not has_groups(self._history):
+            return ""
+        return (
+            f"{ended} may still have been rejoining its group, {silence_s:.0f} s after {self._kill.name}: "
+            f"{GROUP_WAIT}; increase `catch_up_s`, as silence is excused only until {MAX_SILENCE_S} s after the kill"
+        )
+
+    def passed_over(self, positions: Collection[Position]) -> Callable[[int], bool]:
+        """Returns a test of whether the restarted consumer has left an offset of one partition behind.
+
+        The record may still have been in flight at the stop. A consumer that was seen to finish records out of order,
+        as a thread pool does, gets more time for it.
+        """
+        reached_before = _highest(positions, self.since_us)
+        recent = sorted(position for position in positions if position[0] > self.since_us)
+        offsets = list(dict.fromkeys(offset for _, offset in recent))
+        is_in_order = offsets == sorted(offsets)
+        reached = _highest(recent, self._stopped_us - self._step_us)
+        reached_early = _highest(recent, self._stopped_us - self._idle_us)
+
+        def is_passed(offset: int) -> bool:
+            may_return = offset < reached_before or not is_in_order
+            return offset < (reached_early if may_return else reached)
+
+        return is_passed
+
+    @cached_property
+    def _lines(self) -> list[Operation]:
+        """The first `consume` step of each message since the restart. Repeating a message is no progress."""
+        first: dict[tuple[str, str | None], Operation] = {}
+        for step in self._history.operations():
+            is_own = (step["workload"], step["f"], step["type"]) == (self._name, CLIENT_CONSUME, OK)
+            if is_own and step["t_us"] > self.since_us:
+                first.setdefault((step["topic"], step.get("value")), step)
+        return list(first.values())
+
+    def _is_advancing(self, progress_us: Collection[int]) -> bool:
+        """A slow consumer, or one that works in batches, is measured by its own pace."""
+        if not progress_us:
+            return False
+        longest_gap_us = max((later - earlier for earlier, later in pairwise(sorted(progress_us))), default=0)
+        return self._stopped_us - max(progress_us) < max(self._idle_us, 2 * longest_gap_us)
+
+    def _was_killed(self, copy: int) -> bool:
+        return self._kill.target in targets_of_copy(self._name, copy)
+
+
+def _highest(positions: Iterable[Position], until_us: int) -> int:
+    return max((offset for t_us, offset in positions if t_us <= until_us), default=0)
