@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import base64
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.faults import fault_periods
 from kcontroller_chaos.analysis.health.programs import able
-from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Span, Stretches, end_us, seconds
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Stretches, end_us, seconds
 from kcontroller_chaos.analysis.judge import Obligation, Ruling, count, decide
 from kcontroller_chaos.analysis.ownership.znodes import (
-    CLOSED,
     DELETED,
     Lifetime,
     Pattern,
@@ -21,7 +19,6 @@ from kcontroller_chaos.analysis.ownership.znodes import (
     values,
 )
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
-from kcontroller_chaos.effects import CLIENT, LinkEffect, ZooKeeperDown
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import (
     RUN_LONGER,
@@ -33,6 +30,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
     unchecked,
     violation_at,
 )
+from kcontroller_chaos.znode_invariants.replacements import find_replacements, trace_growth
 from pytest_kcontroller.model.text import int_or_none, json_or_none
 
 
@@ -164,24 +162,52 @@ class EphemeralBackWithin(ZnodeInvariant):
                 checks += 1
         if checks:
             missing = {absence.znode.path for absence in absences if absence.back_us is None}
-            return unchecked(Verdict.of(checks), "the run ended, or the node was down", missing)
+            verdict = unchecked(Verdict.of(checks), "the run ended, or the node was down", missing)
+            return verdict.except_for(self._describe_shortfalls(history, absences))
         if absences:
             why = "the run ended, or the node was down, before a znode had to be recreated"
             return Verdict.of(0, f"{why}: {RUN_LONGER}" if any(absence.is_open for absence in absences) else why)
-        if any(znode.ephemeral and Pattern(self.path).matches(znode.path) for znode in lifetimes(history)):
+        if self._find_znodes(history):
             return Verdict.of(0, "no session that owned such a znode has ended")
         return Verdict.of(0, f"no ephemeral znode {self.path} was created")
 
-    def _absences(self, history: History) -> Iterator[_Absence]:
+    def _describe_shortfalls(self, history: History, absences: Sequence[_Absence]) -> Iterator[str]:
+        """Names the directories whose lost znodes shared one replacement, unless as many new ones followed in time."""
+        sharing: dict[Lifetime, list[_Absence]] = {}
+        for absence in absences:
+            if absence.replacement is not None and absence.znode.sequence is not None:
+                sharing.setdefault(absence.replacement, []).append(absence)
+
+        nodes = nodes_of_sessions(history)
+        matching = self._find_znodes(history)
+        for new, lost in sharing.items():
+            if len(lost) == 1:
+                continue
+            in_time = 0
+            for absence, created_us in zip(lost, trace_growth(history, new, matching), strict=False):
+                if not absence.is_late_at(created_us):
+                    in_time += 1
+            if in_time < len(lost):
+                directory = lost[0].znode.lock
+                place = "" if new.lock == directory else f" in {new.lock}"
+                yield (
+                    f"{directory} (node {nodes.get(new.session)} lost {len(lost)} sequential znodes there, "
+                    f"and the run shows only {in_time} back at a time{place} within the limit)"
+                )
+
+    def _find_znodes(self, history: History) -> list[Lifetime]:
         pattern = Pattern(self.path)
+        return [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
+
+    def _absences(self, history: History) -> Iterator[_Absence]:
         nodes = nodes_of_sessions(history)
         last_us = end_us(history)
-        matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]
+        matching = self._find_znodes(history)
         lost_at = {znode: znode.to_us for znode in matching if znode.to_us is not None and znode.end != DELETED}
         affected = dict.fromkeys(nodes.get(znode.session) for znode in lost_at)
         by_node = {node: _able(history, node) for node in affected}
         lost = sorted(lost_at, key=lambda znode: lost_at[znode])
-        replacements = _replacements(history, lost, matching, by_node)
+        replacements = find_replacements(history, lost, matching, by_node)
 
         for znode in lost:
             healthy = by_node[nodes.get(znode.session)]
@@ -192,6 +218,8 @@ class EphemeralBackWithin(ZnodeInvariant):
             obligation = Obligation(span, healthy, round(self.within_s * US_PER_S), cumulative=True)
             yield _Absence(
                 znode=znode,
+                replacement=new,
+                obligation=obligation,
                 back_us=back_us,
                 took_us=healthy.free_us(lost_us, back_us or last_us),
                 ruling=decide(obligation, back_us or last_us),
@@ -204,6 +232,8 @@ class _Absence:
     """A znode that was lost with its session. `took_us` is for how long it was missing outside faults."""
 
     znode: Lifetime
+    replacement: Lifetime | None
+    obligation: Obligation
     back_us: int | None
     took_us: int
     ruling: Ruling
@@ -213,6 +243,12 @@ class _Absence:
     def is_open(self) -> bool:
         """Whether the znode can still come back in time."""
         return self.back_us is None and not self.node_is_down and not self.ruling.missed
+
+    def is_late_at(self, created_us: int) -> bool:
+        """Whether a replacement that was created at this time would have missed the limit."""
+        lost_us, _ = self.obligation.span
+        back_us = max(created_us, lost_us)
+        return decide(self.obligation._replace(span=(lost_us, back_us)), back_us).missed
 
 
 def _late_znode(history: History, checks: int, absence: _Absence) -> Verdict:
@@ -229,86 +265,3 @@ def _able(history: History, node: int | None) -> Stretches:
     healthy = ALWAYS if node is None else able(history, node)
     suspects = [fault for fault in fault_periods(history) if node is None or not fault.declared]
     return healthy.blocked(Block(*fault.possible, fault.name) for fault in suspects)
-
-
-def _replacements(
-    history: History, lost: Sequence[Lifetime], matching: Sequence[Lifetime], healthy: Mapping[int | None, Stretches]
-) -> dict[Lifetime, Lifetime]:
-    """Maps lost znodes to new ones: with the same path, or else with a new name from the same node.
-
-    A new name replaces one znode. A session's lost sequential znodes in one directory count as one, because a retry
-    can leave a duplicate. Its new ones count separately only if they exist together, because a loop creates many.
-    """
-    result: dict[Lifetime, Lifetime] = {}
-    options: list[tuple[Lifetime, Lifetime]] = []
-    nodes = nodes_of_sessions(history)
-    renamed = _first_of_their_name(matching)
-    for old in lost:
-        node = nodes.get(old.session)
-        if same := next((new for new in matching if new.path == old.path and _outlives(new, old)), None):
-            result[old] = same
-        elif node is not None:
-            own = (new for new in renamed if nodes.get(new.session) == node and _outlives(new, old))
-            disruptions = _disruptions(history, node, healthy[node])
-            options += [(old, new) for new in own if _succeeds(new, old, disruptions)]
-
-    # In order of creation, each new znode goes to its own directory if that still lacks one.
-    replaced: dict[tuple[str, str], str] = {}
-    used_slots: set[tuple[str, str, int]] = set()
-    older_siblings = _count_older_siblings(matching)
-    lost_per_directory = Counter((old.session, old.lock) for old in lost)
-    options.sort(key=lambda pair: (pair[1].from_zxid, pair[0].lock != pair[1].lock))
-    for old, new in options:
-        if old in result:
-            continue
-        directory = replaced.setdefault((new.session, new.lock), old.lock)
-        # Each znode beyond the number that this directory lost can replace one znode of another directory.
-        is_surplus = older_siblings[new] >= max(1, lost_per_directory[old.session, directory])
-        slot = (new.session, new.lock, older_siblings[new])
-        if directory == old.lock:
-            result[old] = new
-        elif is_surplus and slot not in used_slots:
-            used_slots.add(slot)
-            result[old] = new
-    return result
-
-
-def _count_older_siblings(znodes: Sequence[Lifetime]) -> dict[Lifetime, int]:
-    """Maps each znode to the number that its session already had in the same lock when it was created."""
-    counts: dict[Lifetime, int] = {}
-    existing: dict[tuple[str, str], list[Lifetime]] = {}
-    for znode in znodes:
-        earlier = existing.get((znode.session, znode.lock), [])
-        siblings = [other for other in earlier if other.to_zxid is None or other.to_zxid > znode.from_zxid]
-        counts[znode] = len(siblings)
-        existing[znode.session, znode.lock] = [*siblings, znode]
-    return counts
-
-
-def _first_of_their_name(znodes: Sequence[Lifetime]) -> list[Lifetime]:
-    first_by_path = {znode.path: znode for znode in reversed(znodes)}
-    return sorted(first_by_path.values(), key=lambda znode: znode.from_zxid)
-
-
-def _outlives(new: Lifetime, old: Lifetime) -> bool:
-    return new.session != old.session and (new.to_zxid is None or new.to_zxid > (old.to_zxid or 0))
-
-
-def _disruptions(history: History, node: int, healthy: Stretches) -> list[Span]:
-    """Returns when the node may have abandoned a session: as it became blocked, or at any time on a faulty connection."""
-    spans = [(block.start_us, block.start_us) for block in healthy.blocks]
-    for fault in fault_periods(history):
-        if node in fault.nodes and any(effect.link != CLIENT for effect in fault.effects_of(LinkEffect)):
-            spans.append(fault.possible)
-        elif fault.stops(node) or fault.has(ZooKeeperDown):  # it took effect at some time during its injection
-            spans.append((fault.asked_us, fault.applied_us))
-    spans += [(slowdown.start_us, slowdown.end_us) for slowdown in healthy.slowdowns]
-    return spans
-
-
-def _succeeds(new: Lifetime, old: Lifetime, disruptions: Sequence[Span]) -> bool:
-    """Whether the node created `new` after it had lost `old` or was disrupted, or before it closed that session itself."""
-    if old.end == CLOSED and new.from_zxid > old.from_zxid:
-        return True
-    disrupted = any(max(old.from_us, from_us) <= min(new.from_us, to_us) for from_us, to_us in disruptions)
-    return disrupted or new.from_zxid > (old.to_zxid or 0)

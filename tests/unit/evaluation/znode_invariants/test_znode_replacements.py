@@ -2,6 +2,7 @@
 
 import pytest
 
+from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.znode_invariants import ephemeral_back_within
 from tests.tools.histories.events import HELD, IDLE, VIOLATED, S
 from tests.tools.histories.service_events import (
@@ -19,6 +20,7 @@ from tests.tools.histories.service_events import (
     granted,
     run_of,
 )
+from tests.tools.recorded_runs import unpack
 
 (BACK,) = ephemeral_back_within("/my/*", "3s")
 RENAMED = "/my/renamed"
@@ -125,6 +127,64 @@ def test_a_late_znode_is_reported_with_its_times():
 def test_only_a_znode_that_is_still_missing_is_unchecked():
     result = evaluate(*LOST, create(6, "0xc", LEADER), create(2, "0xb", "/my/other"), expired(19, "0xb"))
     assert result["unchecked"] == ["/my/other (the run ended, or the node was down)"]
+
+
+ONE_OF_TWO = "(node 0 lost 2 sequential znodes there, and the run shows only 1 back at a time within the limit)"
+SECOND_ZNODES = {
+    "never": ([], True),
+    "in time": ([candidate(7.9, "0xc", 3, "/my/a")], False),
+    "too late": ([candidate(8.5, "0xc", 3, "/my/a")], True),
+    "delayed by a pause": ([*fault(7, 9, "pause"), candidate(9.5, "0xc", 3, "/my/a")], False),
+    "after a pause of another node": ([*fault(7, 9, "pause", node=1), candidate(9.5, "0xc", 3, "/my/a")], True),
+    "from another session of the node": ([granted(6.5, 0, "0xd"), candidate(7, "0xd", 3, "/my/a")], False),
+    "from another node": ([candidate(7, "0xb", 3, "/my/a")], True),
+    "in another directory": ([candidate(7, "0xc", 0, "/my/b")], True),
+    "after the first is gone": (
+        [delete(6.5, "0xc", candidate_path(2, "/my/a")), candidate(7, "0xc", 3, "/my/a")],
+        True,
+    ),
+}
+
+
+def find_unchecked(*events):
+    (invariant,) = ephemeral_back_within("/my/*/*", "3s")
+    result = invariant.evaluate(run_of(expired(5, "0xa"), granted(5.5, 0, "0xc"), *events))
+    assert result["verdict"] == HELD
+    return result.get("unchecked", [])
+
+
+@pytest.mark.parametrize(("second", "is_noted"), SECOND_ZNODES.values(), ids=SECOND_ZNODES)
+def test_a_directory_is_unchecked_unless_both_znodes_return_in_time(second, is_noted):
+    lost = [candidate(1, "0xa", 0, "/my/a"), candidate(2, "0xa", 1, "/my/a")]
+    unchecked = find_unchecked(*lost, candidate(6, "0xc", 2, "/my/a"), *second)
+    assert unchecked == ([f"/my/a {ONE_OF_TWO}"] if is_noted else [])
+
+
+def test_a_duplicate_that_the_node_deleted_need_not_return():
+    old = [candidate(1, "0xa", 0, "/my/a"), candidate(2, "0xa", 1, "/my/a")]
+    deletion = delete(3, "0xa", candidate_path(0, "/my/a"))
+    assert find_unchecked(*old, deletion, candidate(6, "0xc", 2, "/my/a")) == []
+
+
+def test_the_note_counts_the_znodes_in_the_directory_of_the_replacement():
+    lost = [candidate(1 + number, "0xa", number, "/my/a") for number in range(3)]
+    new = [candidate(6 + number, "0xc", number, "/my/b") for number in range(2)]
+    note = "/my/a (node 0 lost 3 sequential znodes there, and the run shows only 2 back at a time in /my/b within the limit)"
+    assert find_unchecked(*lost, *new) == [note]
+
+
+RECORDED_NOTES = {
+    "endpoints-one-returns": [f"not checked by ephemeral-back-within(/endpoints/*): /endpoints {ONE_OF_TWO}"],
+    "endpoints-both-return": [],
+    "slots-one-pool": [],
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", RECORDED_NOTES)
+def test_a_recorded_run_has_the_note_only_if_a_znode_stays_missing(name, tmp_path):
+    notes = evaluate_run(unpack(f"services/{name}", tmp_path))["notes"]
+    assert [note for note in notes if note.startswith("not checked by")] == RECORDED_NOTES[name]
 
 
 REASONS = {
