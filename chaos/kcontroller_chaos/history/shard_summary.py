@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import re
 import zlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -16,8 +17,11 @@ from pytest_kcontroller.model.text_files import MIB
 
 FORMAT = 1
 SUFFIX = ".runs.jsonl.gz"
-MAX_LINE_BYTES = 64 * MIB
-"""A small gzip file can expand to a line that does not fit into memory."""
+MAX_LINE_BYTES = 2048 * MIB
+"""A small gzip file can expand to any size. No report can read a longer line, which exceeds a Java array."""
+_CHUNK_BYTES = 16 * MIB
+_OBJECT_START = re.compile(rb'(?:\xef\xbb\xbf)?\s*\{\s*"')
+_DAMAGED_LINE = "restore the file, or remove the line"
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,12 +84,9 @@ def read_summary(path: Path) -> Iterator[PackedRun]:
     number = 0
     try:
         with gzip.open(path) as lines:
-            while line := lines.readline(MAX_LINE_BYTES + 1):
+            while line := _read_line(lines, f"{path}:{number + 1}"):
                 number += 1
-                if len(line) > MAX_LINE_BYTES:
-                    what = f"this line is larger than the limit of {MAX_LINE_BYTES // MIB} MiB"
-                    raise UsageError(what, where=f"{path}:{number}", hint="restore the file, or remove the line")
-                if line.strip():
+                if not line.isspace():
                     yield _parse(line, f"{path}:{number}")
     except (OSError, EOFError, zlib.error):
         raise CorruptSummaryError(str(path)) from None
@@ -93,7 +94,21 @@ def read_summary(path: Path) -> Iterator[PackedRun]:
         raise CorruptSummaryError(str(path))
 
 
-def _parse(line: bytes, where: str) -> PackedRun:
+def _read_line(file: gzip.GzipFile, where: str) -> bytearray:
+    """Reads a long line to its end only if it can be a packed run."""
+    line = bytearray()
+    while not line.endswith(b"\n") and (chunk := file.readline(_CHUNK_BYTES)):
+        if line and not _OBJECT_START.match(line):
+            what = f"this line is larger than {_CHUNK_BYTES // MIB} MiB, and is not a packed run"
+            raise UsageError(what, where=where, hint=_DAMAGED_LINE)
+        line += chunk
+        if len(line) > MAX_LINE_BYTES:
+            what = f"this line is larger than the limit of {MAX_LINE_BYTES // MIB} MiB"
+            raise UsageError(what, where=where, hint=_DAMAGED_LINE)
+    return line
+
+
+def _parse(line: bytearray, where: str) -> PackedRun:
     match json_or_none(line):
         case {"format": int(number)} if number > FORMAT:
             what = f"has format {number}, but this version reads only up to format {FORMAT}"
@@ -101,4 +116,4 @@ def _parse(line: bytes, where: str) -> PackedRun:
         case {"format": 1, "directory": str(directory), "run": dict(run), "verdicts": dict(verdicts)}:
             return PackedRun(directory, run, verdicts)
         case _:
-            raise UsageError("this line is not a packed run", where=where, hint="restore the file, or remove the line")
+            raise UsageError("this line is not a packed run", where=where, hint=_DAMAGED_LINE)

@@ -107,14 +107,22 @@ def _write(found: ScanResult, example: RunLocation | None, new: Path, out: Path)
                 _copy(place, new / name)
                 copied += 1
         for file in found.summaries:
-            for run in read_summary(file):
-                summary.add(_unique(run.directory, names), run.run, run.verdicts)
+            _merge(file, summary, names)
     for number, comparison in enumerate(found.comparisons, start=1):
         folder = new / f"comparison-{number}"
         folder.mkdir(exist_ok=True)
         storage.write_comparison(comparison, folder)
     written = out / _name_by_content(summary.path).name if summary.count else None
     return Packed(written, summary.count, copied, len(found.comparisons), found.remarks)
+
+
+def _merge(file: Path, summary: SummaryWriter, names: set[str]) -> None:
+    try:
+        for run in read_summary(file):
+            summary.add(_unique(run.directory, names), run.run, run.verdicts)
+    except MemoryError:
+        what = "a line of this shard summary is too large for the available memory"
+        raise UsageError(what, where=str(file), hint="restore the file, or pack it with more memory") from None
 
 
 def _unique(name: str, used: set[str]) -> str:

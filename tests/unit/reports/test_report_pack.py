@@ -5,11 +5,14 @@ from __future__ import annotations
 import gzip
 import json
 import shutil
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos.history import shard_summary
 from kcontroller_chaos.history.shard_summary import SUFFIX, SummaryWriter, read_summary
 from kcontroller_reports.inputs.pack import pack
 from kcontroller_reports.inputs.scan import find_runs
@@ -103,7 +106,7 @@ def test_upgrades_the_verdicts_of_the_oldest_release(tmp_path: Path) -> None:
         (gzip.compress(FORMAT_1.encode(), mtime=0)[:-9], "truncated, corrupt"),
         (gzip.compress(FORMAT_1.encode() + b"[]\n", mtime=0), ":2: this line is not a packed run"),
         (gzip.compress(b'{"format":2}\n', mtime=0), "has format 2"),
-        (gzip.compress(b" " * 2**20, mtime=0) * 65, ":1: this line is larger than the limit of 64 MiB"),
+        (gzip.compress(b" " * 2**20, mtime=0) * 4096, ":1: this line is larger than 16 MiB, and is not a packed run"),
     ],
     ids=["empty", "truncated", "line", "newer", "oversized"],
 )
@@ -111,6 +114,40 @@ def test_damaged_summary_leaves_no_output(tmp_path: Path, content: bytes, what: 
     (file := tmp_path / f"a{SUFFIX}").write_bytes(content)
     with pytest.raises(UsageError, match=what):
         pack([file], tmp_path / "out")
+    assert list(tmp_path.iterdir()) == [file]
+
+
+def long_summary(directory: Path, mib: int) -> Path:
+    """Returns a summary of two runs. The first has a note of this size."""
+    start = gzip.compress(b'{"format":1,"directory":"c/long","run":{},"verdicts":{"notes":["')
+    end = gzip.compress(b'"]}}\n' + FORMAT_1.encode())
+    file = directory / f"a{SUFFIX}"
+    file.write_bytes(start + gzip.compress(b"x" * 2**20) * mib + end)
+    return file
+
+
+@pytest.mark.slow
+def test_a_long_line_opens_whole(tmp_path: Path) -> None:
+    long, _ = read_summary(long_summary(tmp_path, 65))
+    assert len(long.verdicts["notes"][0]) == 65 * 2**20
+
+
+def test_rejects_a_line_over_the_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shard_summary, "MAX_LINE_BYTES", 2**20)
+    with pytest.raises(UsageError, match=":1: this line is larger than the limit of 1 MiB"):
+        pack([long_summary(tmp_path, 1)], tmp_path / "out")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="needs a limit on memory")
+def test_rejects_a_line_that_does_not_fit_into_memory(tmp_path: Path) -> None:
+    file = long_summary(tmp_path, 1024)
+    program = "from pytest_kcontroller.cli import main; raise SystemExit(main())"
+    limited = ["sh", "-c", 'ulimit -d 250000 && exec "$@"', "sh"]
+    command = [sys.executable, "-c", program, "pack", str(file), "-o", str(tmp_path / "out")]
+    result = subprocess.run([*limited, *command], capture_output=True, text=True, check=False)
+    assert "too large for the available memory" in result.stderr
+    assert "Traceback" not in result.stderr
     assert list(tmp_path.iterdir()) == [file]
 
 
