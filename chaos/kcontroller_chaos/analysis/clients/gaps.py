@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from operator import attrgetter
 
 from kcontroller_chaos.analysis.clients.availability import Send, Wait
-from kcontroller_chaos.analysis.clients.downtime import Sender, without_downtime
+from kcontroller_chaos.analysis.clients.downtime import downtimes, without_downtime
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span
 from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
 from kcontroller_chaos.history.read import History
@@ -61,33 +61,36 @@ class Gap(Period):
 class _Backlog:
     """Selects the sends that decide each gap. A producer can have thousands under way during thousands of gaps.
 
-    `sends` are in the order of their starts, and the gaps must be asked for in order too.
+    `sends` are in the order of their starts, and the gaps must be asked for in order too. Senders with equal
+    downtime form one group, because a command can have thousands of threads.
     """
 
-    def __init__(self, sends: Sequence[Send]) -> None:
+    def __init__(self, history: History, sends: Sequence[Send]) -> None:
+        self._downtimes = downtimes(history)
         self._unsent = deque(sends)
-        self._under_way = defaultdict[Sender, deque[Send]](deque)
-        """Only the sends that outlast all later ones of their sender, so the first one ends last."""
+        self._under_way = defaultdict[tuple[Span, ...], deque[Send]](deque)
+        """Only the sends that outlast all later ones of their group, so the first one ends last."""
 
     def during(self, span: Span, served_us: int) -> list[Send]:
-        """Of the sends from `served_us` on, returns each sender's last to end, and those that start in the span."""
+        """Of the sends from `served_us` on, returns each group's last to end, and those that start in the span."""
         from_us, to_us = span
         self._start_until(from_us)
         earlier = []
-        for sender, sends in list(self._under_way.items()):
+        for downtime, sends in list(self._under_way.items()):
             while sends and sends[0].from_us < served_us:
                 sends.popleft()
             if sends and sends[0].to_us > from_us:
                 earlier.append(sends[0])
             else:
-                del self._under_way[sender]
+                del self._under_way[downtime]
         return earlier + self._start_until(to_us)
 
     def _start_until(self, t_us: int) -> list[Send]:
         started = []
         while self._unsent and self._unsent[0].from_us <= t_us:
             send = self._unsent.popleft()
-            sends = self._under_way[send.sender]
+            downtime = tuple(self._downtimes.get(send.sender, ()))
+            sends = self._under_way[downtime]
             while sends and sends[-1].to_us <= send.to_us:
                 sends.pop()
             sends.append(send)
@@ -98,7 +101,7 @@ class _Backlog:
 def find_gaps(history: History, partition: str, sends: Sequence[Send], period: Span) -> Iterator[Gap]:
     """Yields the gaps of one partition in `period`. The last one includes the sends that end after the period."""
     sends = sorted(_without_abandoned(sends), key=attrgetter("from_us"))
-    backlog = _Backlog(sends)
+    backlog = _Backlog(history, sends)
     errors = sorted((send for send in sends if send.failed), key=attrgetter("to_us"))
     errors_us = [send.to_us for send in errors]
     acks = sorted((send for send in sends if send.acknowledged), key=attrgetter("to_us"))
