@@ -38,6 +38,8 @@ def check_longest_outage(history: History, outages: PartitionOutages | None, lim
             "no producer waited for an acknowledgement: a `produce` workload needs `acks` other than 0 and a high "
             "enough `rate`, and a `command` must print an `invoke` before each `produce`"
         )
+    if not outages.gaps:
+        return Verdict.unknown("the producers sent only to deleted topics")
 
     limit_us = round(limit_s * 1e6)
     too_long = [outage for outage in outages.outages if _certain_us(history, outage, limit_us) > limit_us]
@@ -55,6 +57,20 @@ def check_longest_outage(history: History, outages: PartitionOutages | None, lim
         return Verdict.unknown(
             f"the producers stopped during an outage of {abridge(unfinished)}: let them run longer after the last healing"
         )
+    return _check_acks_all(outages, limit_us)
+
+
+def _check_acks_all(outages: PartitionOutages, limit_us: int) -> Verdict:
+    """A write with acks=1 ends an outage, but does not show that the partition could serve one with acks=all."""
+    for gap in sorted(outages.acks_all_gaps, key=attrgetter("length_us"), reverse=True):
+        is_unfinished = any(outage.unfinished for outage in gap.outages)
+        if gap.length_us > limit_us or is_unfinished:
+            length = f"at least {seconds(gap.length_us)}" if is_unfinished else seconds(gap.length_us)
+            hint = "use a separate topic for each value of `acks`" if gap.outages else _RAISE_RATE
+            return Verdict.unknown(
+                f"{gap.partition} acknowledged only writes with acks=1 for {length} "
+                f"from {seconds(gap.from_us)} on, and none with acks=all: {hint}"
+            )
     return Verdict.of(1)
 
 

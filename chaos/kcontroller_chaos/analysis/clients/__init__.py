@@ -1,7 +1,7 @@
 """Analyses the client operations of a data workload, once, for all record invariants and figures.
 
 Campaigns: `ledger` collects what clients wrote and read as `entries`, and `availability` how long producers waited.
-The `gaps` between acknowledgements give the `outages` of each partition.
+The `gaps` between acknowledgements give the `outages` of each partition, within the `lifetimes` of its topic.
 `causes` derives the leaders' `terms` from ZooKeeper's log, with the losses that the `settings` and the faults' `damage`
 allow. `final_logs` and `replicas` compare the two, with a `tally` for each invariant, and `analysis` sums them up.
 

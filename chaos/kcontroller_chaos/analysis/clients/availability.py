@@ -40,6 +40,8 @@ class Send(NamedTuple):
     to_us: int
     acknowledged: bool
     failed: bool
+    acks: int | None
+    """None if a command did not print it."""
 
     @property
     def workload(self) -> str:
@@ -92,7 +94,8 @@ class Availability:
             self._observed[sender].append((invoked_us, t_us))
             is_ok = step["type"] == OK
             failed = not is_ok and step.get("error") != STOPPED
-            self.sends[step["topic"]].append(Send(sender, step.get("partition"), invoked_us, t_us, is_ok, failed))
+            send = Send(sender, step.get("partition"), invoked_us, t_us, is_ok, failed, step.get("acks"))
+            self.sends[step["topic"]].append(send)
         if step["type"] == OK:
             self._latencies.append((t_us, t_us - invoked_us))
             if self._waits.pop(key).is_outage:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
 from operator import attrgetter
 from typing import TypedDict
 
 from kcontroller_chaos.analysis.clients.availability import Send
 from kcontroller_chaos.analysis.clients.gaps import Gap, Outage, find_gaps
+from kcontroller_chaos.analysis.clients.lifetimes import clip_sends, find_lifetimes
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
-from kcontroller_chaos.analysis.intervals import Span
+from kcontroller_chaos.analysis.intervals import ALWAYS, Span
 from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import AdminInvoke
@@ -50,6 +52,8 @@ class PartitionOutages:
         self.outages: list[Outage] = []
         self.by_workload = defaultdict[str, list[Outage]](list)
         """For partitions with several workloads: the outages that each would have measured alone."""
+        self.acks_all_gaps: list[Gap] = []
+        """For partitions with mixed `acks`: the gaps of the sends with acks=all alone."""
         self.undivided: list[str] = []
         """The topics whose producers did not report partitions, so that one partition's outage can go unnoticed."""
 
@@ -58,6 +62,8 @@ class PartitionOutages:
             partitions[change.name].update(change.partitions)
         self.without_producer = sorted(name for name in partitions if name not in sends and not name.startswith("__"))
         """Topics, and single partitions of the other topics."""
+        lifetimes = find_lifetimes(history)
+        self._lifetimes = {topic: lifetimes.get(topic, ALWAYS.spans) for topic in sends}
         for topic in sorted(sends):
             self._add_topic(topic, sends[topic], partitions[topic])
         self._idle = [span for gap in self.gaps for span in gap.idle]
@@ -97,7 +103,7 @@ class PartitionOutages:
         for name, periods in by_name.items():
             longest = _longest(during[name])
             entry = _entry(periods[0], longest)
-            if self._may_have_missed(periods, longest):
+            if self._may_have_missed(periods, longest) or not any(map(self._had_topic, periods)):
                 entry = _entry(periods[0], None)
                 entry["outage_us"] = None
             entries.append(entry)
@@ -126,9 +132,9 @@ class PartitionOutages:
                 by_partition[number].append(send)
 
         for number in sorted(by_partition):
-            self._add_gaps(f"{topic}-{number}", by_partition[number])
+            self._add_gaps(topic, f"{topic}-{number}", by_partition[number])
         if unplaced:  # they show only the outages of the topic as a whole
-            self._add_gaps(topic, sends)
+            self._add_gaps(topic, topic, sends)
 
         unused = sorted(partitions - by_partition.keys())
         if unplaced and (unused or not by_partition):
@@ -136,8 +142,8 @@ class PartitionOutages:
         else:
             self.without_producer += [f"{topic}-{number}" for number in unused]
 
-    def _add_gaps(self, name: str, sends: Sequence[Send]) -> None:
-        gaps = list(find_gaps(self._history, name, sends, self._period))
+    def _add_gaps(self, topic: str, name: str, sends: Sequence[Send]) -> None:
+        gaps = self._find_gaps(topic, name, sends)
         longest = max(gaps, key=attrgetter("length_us"), default=None)
         for gap in gaps:
             self.outages += gap.outages
@@ -148,13 +154,32 @@ class PartitionOutages:
         if len(workloads) > 1:
             for workload in workloads:
                 own = [send for send in sends if send.workload == workload]
-                for gap in find_gaps(self._history, name, own, self._period):
+                for gap in self._find_gaps(topic, name, own):
                     self.by_workload[workload] += gap.outages
+
+        with_acks_all = _with_acks_all(sends)
+        if 0 < len(with_acks_all) < len(sends):
+            self.acks_all_gaps += self._find_gaps(topic, name, with_acks_all)
+
+    def _find_gaps(self, topic: str, name: str, sends: Sequence[Send]) -> list[Gap]:
+        first_us, last_us = self._period
+        gaps: list[Gap] = []
+        for from_us, to_us in self._lifetimes[topic]:
+            if from_us <= last_us and first_us < to_us:
+                clipped = list(clip_sends(sends, (from_us, to_us)))
+                period = max(first_us, from_us), min(last_us, to_us)
+                gaps += find_gaps(self._history, name, clipped, period)
+        return gaps
+
+    def _had_topic(self, fault: FaultPeriod) -> bool:
+        """Whether any topic of the producers existed during the fault."""
+        lifetimes = chain.from_iterable(self._lifetimes.values())
+        return any(from_us <= fault.to_us and fault.asked_us < to_us for from_us, to_us in lifetimes)
 
     def _may_have_missed(self, faults: Iterable[FaultPeriod], longest: Outage | None) -> bool:
         """Whether the producers were idle during a fault for longer than they saw the outage `longest`."""
         seen_us = longest.length_us - longest.longest_idle_us if longest else 0
-        return bool(self.undivided) or any(self._was_idle(fault, seen_us) for fault in faults)
+        return not self.gaps or bool(self.undivided) or any(self._was_idle(fault, seen_us) for fault in faults)
 
     def _was_idle(self, fault: FaultPeriod, least_us: int) -> bool:
         """Whether an idle time of over `least_us` contains the fault, or covers that much of it."""
@@ -168,6 +193,18 @@ class PartitionOutages:
             if contains_fault or min(end, fault.to_us) - max(start, fault.applied_us) > least_us:
                 return True
         return False
+
+
+def _with_acks_all(sends: Sequence[Send]) -> list[Send]:
+    """A command may print `acks` only with its acknowledgements. If all of a sender's have 1, so have its errors."""
+    only_acks_1 = {send.sender for send in sends if send.acks == 1}
+    only_acks_1 -= {send.sender for send in sends if send.acknowledged and send.acks != 1}
+    selected = []
+    for send in sends:
+        has_acks_1 = send.sender in only_acks_1 if send.acks is None else send.acks == 1
+        if not has_acks_1:
+            selected.append(send)
+    return selected
 
 
 def _longest(outages: Sequence[Outage]) -> Outage | None:

@@ -112,7 +112,9 @@ def test_a_producer_without_acknowledgements_measures_nothing():
 
 
 def test_a_workload_that_waits_while_another_is_served_gets_a_note():
-    summary = run(producer(), producer(acks=1), on_leader("partition") + 'mode = "data"\n')
+    summary = run(producer(), producer(acks=1), on_leader("partition") + 'mode = "data"\n', max_longest_outage_s=2)
+    assert outage_limit(summary)["verdict"] == "unknown"
+    assert "acknowledged only writes with acks=1" in outage_limit(summary)["seen"]
     assert summary.details["figures"]["longest_outage_s"] < 1
     (note,) = summary.notes
     assert note.startswith("the workload produce-0 waited ")

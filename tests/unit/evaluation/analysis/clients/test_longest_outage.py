@@ -2,10 +2,13 @@
 
 from unittest.mock import patch
 
+import pytest
+
 from kcontroller_chaos.analysis.clients import gaps
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.operations import STOPPED
 from kcontroller_chaos.history.read import build_history
+from tests.tools.histories.cluster_invariants import create, delete, timing
 from tests.tools.histories.events import HELD, UNKNOWN, VIOLATED, S, at, fault, stall
 from tests.tools.named_rows import table
 
@@ -36,6 +39,24 @@ def evaluate(sends, events=(), *, limit_s=2, ended=True):
     return evaluate_history(history, None, (), run={"thresholds": {"max_longest_outage_s": limit_s}})
 
 
+def created(t_s, topic="t"):
+    return create(t_s, f"/brokers/topics/{topic}", {"version": 1, "partitions": {"0": [1]}})
+
+
+def deleted(t_s, topic="t"):
+    marker = f"/admin/delete_topics/{topic}"
+    return [create(t_s, marker), delete(t_s + 0.1, f"/brokers/topics/{topic}"), delete(t_s + 0.2, marker)]
+
+
+def creation_request(t_s, topic):
+    return at(t_s, "admin.invoke", op="admin-0", action="create_topic", arguments={"topic": topic})
+
+
+MARKER = "/admin/delete_topics/t"
+NO_DELETION = timing({"delete.topic.enable": False})
+FAILING = [*served(2, 7, outcome="fail"), send(7, 7.1)]
+LATE_TOPIC = [*served(2, 7), *served(0, 7, topic="u", outcome="fail"), send(7, 7.1, topic="u")]
+WITH_ACKS_1 = served(2, 7, process=1, acks=1)
 PAUSED_PRODUCER = fault(2.1, 6.9, node=None, target="workload:own")
 CASES = {
     "no outage": (served(2, 9), fault(3, 8), 0, HELD),
@@ -69,6 +90,32 @@ CASES = {
     "a stall at another time": ([send(2, 7)], [stall(10, 20)], 5, VIOLATED),
     "the producer is paused": ([send(2, 7)], PAUSED_PRODUCER, 0, UNKNOWN),
     "a wait outlasts the producer's pause": ([send(2, 9.9)], PAUSED_PRODUCER, 3, VIOLATED),
+    "only acks=1 is served": ([send(2, 7), *WITH_ACKS_1], [], 0, UNKNOWN),
+    "one sender mixes acks": ([send(2, 7), *served(2, 7, acks=1)], [], 0, UNKNOWN),
+    "acks=all waits within the limit": ([send(2, 3.5), *served(4, 7), *WITH_ACKS_1], [], 0, HELD),
+    "acks=all is sent too rarely": ([send(7, 7.1), *WITH_ACKS_1], [], 0, UNKNOWN),
+    "acks=all is never served again": ([*served(2, 6), send(6, 6.6, "info"), *WITH_ACKS_1], [], 0, UNKNOWN),
+    "acks=1 is sent rarely": ([*served(2, 7), send(6, 6.01, acks=1)], [], 0, HELD),
+    "errors omit acks=1": (
+        [send(0, 1, "fail", topic="u"), *served(1, 7, topic="u", acks=1), *served(2, 7)],
+        [],
+        1.01,
+        HELD,
+    ),
+    "the topic is deleted": (served(2, 9, outcome="fail"), deleted(1.9), 0, HELD),
+    "a send outlasts the topic": ([send(2, 9, "info")], deleted(2.1), 0, HELD),
+    "another topic is deleted": (FAILING, deleted(1.9, "u"), 5.1, VIOLATED),
+    "an outage precedes the deletion": ([send(2, 9, "info")], deleted(5), 3, VIOLATED),
+    "the deletion cuts an outage short": ([send(2, 9, "info")], deleted(3), 1, UNKNOWN),
+    "the topic returns": (FAILING, [*deleted(1.9), created(6)], 1.1, HELD),
+    "an outage follows the topic's return": (FAILING, [*deleted(1.9), created(4)], 3.1, VIOLATED),
+    "the deletion is withdrawn": (FAILING, [create(1.9, MARKER), delete(3, MARKER)], 4.1, VIOLATED),
+    "deletion is disabled": (FAILING, [NO_DELETION, create(1.9, MARKER)], 5.1, VIOLATED),
+    "the topic vanishes without a request": (FAILING, [delete(1.9, "/brokers/topics/t")], 5.1, VIOLATED),
+    "deleted before the first send": ([], deleted(0), None, UNKNOWN),
+    "the campaign creates the topic late": (LATE_TOPIC, [creation_request(6, "u"), created(6.5, "u")], 1.1, HELD),
+    "the creation is slow": (LATE_TOPIC, [creation_request(3, "u"), created(6.5, "u")], 4.1, VIOLATED),
+    "the requested topic existed": (LATE_TOPIC, [created(0, "u"), creation_request(6, "u")], 7.1, VIOLATED),
 }
 
 
@@ -100,14 +147,23 @@ def test_each_fault_gets_the_longest_outage_that_overlaps_it():
     assert limit["seen"].startswith("t-0 acknowledged no write for 4.000 s, during first (mine), second (mine);")
 
 
+def test_a_fault_after_the_last_topic_is_not_measured():
+    verdicts = evaluate(served(2, 9, outcome="fail"), [*deleted(1.9), *fault(3, 8)])
+    assert [row["outage_us"] for row in verdicts["outages"]["longest"]] == [None]
+
+
 def test_the_limit_does_not_hold_in_an_unfinished_run():
     (limit,) = evaluate([], ended=False)["invariants"]
     assert (limit["verdict"], limit["seen"]) == (UNKNOWN, "the run did not finish")
 
 
-def test_a_backlog_is_not_read_again_for_each_gap():
+@pytest.mark.parametrize("threads", [1, 200])
+def test_a_backlog_is_not_read_again_for_each_gap(threads):
     outcomes = ["fail", "ok"] * 100
-    burst = [send(2 + number / 1000, 7 + number / 1000, outcome) for number, outcome in enumerate(outcomes)]
+    burst = [
+        send(2 + number / 1000, 7 + number / 1000, outcome, process=number % threads)
+        for number, outcome in enumerate(outcomes)
+    ]
 
     with patch.object(gaps, "without_downtime", wraps=gaps.without_downtime) as read_send:
         verdicts = evaluate(burst)
