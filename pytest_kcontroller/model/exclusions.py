@@ -1,8 +1,8 @@
-"""The brokers that a RankingStrategy excluded. Its result carries them, so that no rule has to call it again."""
+"""The brokers that a RankingStrategy excluded. Its result carries them, for the rules that count brokers."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import cached_property
 
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
@@ -13,6 +13,9 @@ Exclusions = Mapping[int, Mapping[int, Collection[int]]]
 
 class RankedPlacement(dict[int, tuple[int, ...]]):
     """A placement with its `Exclusions`."""
+
+    finish_search: Callable[[], object] | None = None
+    """Set if the search for unusable brokers was too long for the strategy's call. It adds them to `excluded`."""
 
     @cached_property
     def excluded(self) -> dict[int, Mapping[int, Collection[int]]]:
@@ -27,6 +30,13 @@ class TooFewAllowedError(AssignmentError):
 
 def exclusions_of(result: object) -> Exclusions:
     return result.excluded if isinstance(result, RankedPlacement) else {}
+
+
+def complete_exclusions(result: object) -> Exclusions:
+    """Like `exclusions_of`, but may call the strategy's `allows`, for much longer than the placement did."""
+    if isinstance(result, RankedPlacement) and result.finish_search is not None:
+        result.finish_search()
+    return exclusions_of(result)
 
 
 def allowed_brokers(

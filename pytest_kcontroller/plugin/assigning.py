@@ -9,7 +9,6 @@ from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.allows_results import collecting_allows
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.config_input import needs_config
-from pytest_kcontroller.model.exclusions import Exclusions, exclusions_of
 from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.situations import REJECTED
@@ -81,12 +80,12 @@ class Assigner:
         judge = None if is_fallback else self._judge
         given = copy_request(request)
         replicas: dict[int, tuple[int, ...]] = {}
-        excluded: Exclusions = {}
+        returned: object = None
         problem = None
         traceback = ""
         allows_results: set[str] = set()
 
-        def call_strategy() -> tuple[dict[int, tuple[int, ...]], Exclusions, str | None]:
+        def call_strategy() -> tuple[dict[int, tuple[int, ...]], object, str | None]:
             with collecting_allows(allows_results):
                 return self._assign_and_validate(strategy, given, request)
 
@@ -94,9 +93,9 @@ class Assigner:
             self.record(StrategyCalled(plugin=strategy.name, topic=request.topic))
         try:
             if is_fallback:
-                replicas, excluded, problem = self._assign_and_validate(self._fallback, given, request)
+                replicas, returned, problem = self._assign_and_validate(self._fallback, given, request)
             else:
-                replicas, excluded, problem = call_with_timeout(self._limit_s, call_strategy)
+                replicas, returned, problem = call_with_timeout(self._limit_s, call_strategy)
         except AssignmentError as rejection:
             rejection.by = strategy.name
             if judge is not None:
@@ -115,7 +114,7 @@ class Assigner:
         if problem is not None:
             replicas, _, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
         elif judge is not None:
-            self._record_all(judge.placed(request, replicas, excluded))
+            self._record_all(judge.placed(request, replicas, returned, self._limit_s))
         return Assigned(replicas, strategy.name, problem, traceback)
 
     def _record_all(self, events: Iterable[HistoryEvent]) -> None:
@@ -124,10 +123,10 @@ class Assigner:
 
     def _assign_and_validate(
         self, strategy: AssignmentStrategy, given: AssignmentRequest, request: AssignmentRequest
-    ) -> tuple[dict[int, tuple[int, ...]], Exclusions, str | None]:
-        """Returns (replicas, exclusions, error). The strategy gets the copy `given`, so it cannot alter the check."""
+    ) -> tuple[dict[int, tuple[int, ...]], object, str | None]:
+        """Returns (replicas, raw result, error). The strategy gets the copy `given`, so it cannot alter the check."""
         returned = strategy.assign(given, self._draw)
         result = plain_placement(returned)
         if (problem := rejection_reason(result, request)) is not None:
-            return {}, {}, problem
-        return dict(sorted(result.items())), exclusions_of(returned), None
+            return {}, returned, problem
+        return dict(sorted(result.items())), returned, None

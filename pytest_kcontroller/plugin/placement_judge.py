@@ -4,20 +4,24 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator
+from functools import partial
 from itertools import islice
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model import placement_rules, policies, situations
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
-from pytest_kcontroller.model.exclusions import Exclusions
+from pytest_kcontroller.model.exclusions import complete_exclusions, exclusions_of
 from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginJudged, PluginRuleFailed
 from pytest_kcontroller.model.placement_rules import Placement
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
+from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
 
 MAX_SHOWN = 12
 """How many partitions of a placement a breach shows."""
+SEARCH_FACTOR = 10
+"""The time limit of the search for unusable brokers, as a multiple of the strategy's."""
 
 
 class PlacementJudge:
@@ -45,10 +49,12 @@ class PlacementJudge:
         if problem and policies.REJECTIONS not in self._waived:
             yield self._breach(policies.REJECTIONS, problem, request, f"AssignmentError: {safe_repr(error, str)}")
 
-    def placed(self, request: AssignmentRequest, placement: Placement, excluded: Exclusions) -> Iterator[HistoryEvent]:
+    def placed(
+        self, request: AssignmentRequest, placement: Placement, returned: object, limit_s: float
+    ) -> Iterator[HistoryEvent]:
+        """`placement` is the validated form of what the strategy `returned` within `limit_s`."""
         result = _abridged(placement)
-        problem = placement_rules.spread_problem(placement, request, excluded)
-        if problem and policies.SPREAD not in self._waived:
+        if policies.SPREAD not in self._waived and (problem := _check_spread(request, placement, returned, limit_s)):
             yield self._breach(policies.SPREAD, problem, request, result)
 
         if self._own_rule is not None:
@@ -79,6 +85,20 @@ class PlacementJudge:
             traceback=traceback,
             input=encode_request(request),
         )
+
+
+def _check_spread(request: AssignmentRequest, placement: Placement, returned: object, limit_s: float) -> str | None:
+    """Only a finished search excuses a broker without a replica."""
+    problem = placement_rules.spread_problem(placement, request, exclusions_of(returned))
+    if not problem:
+        return problem
+    try:
+        excluded = call_with_timeout(SEARCH_FACTOR * limit_s, partial(complete_exclusions, returned))
+    except CallTimeoutError as timeout:
+        return f"{problem}, and finding out whether allows() permits one needs a higher plugin_limit_s: {timeout}"
+    except (ContainedError, SystemExit):  # as for any other exception of `allows`
+        return problem
+    return placement_rules.spread_problem(placement, request, excluded)
 
 
 def _abridged(placement: Placement) -> str:

@@ -13,7 +13,7 @@ from pytest_kcontroller.model import placement_rules, policies
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.cluster_view import Input, were_topics_read
 from pytest_kcontroller.model.config_input import UNDECLARED
-from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers, exclusions_of
+from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers, complete_exclusions
 from pytest_kcontroller.model.placement_rules import Placement
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.runtime.own_rule import OWN_RULE
@@ -107,7 +107,7 @@ class StrategyRules:
             result = results[len(before)] if len(results) == len(before) + 1 + len(after) else results
         else:
             result = plugin.assign(argument, draw)
-        excluded = exclusions_of(result)
+        excluded = complete_exclusions(result)
         result = plain_placement(result)
         if isinstance(result, Mapping):
             result = {key: result[key] for key in sorted(result, key=lambda key: (len(str(key)), str(key)))}

@@ -4,9 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from kcontroller_plugins import RankingStrategy
+from kcontroller_plugins import RankingStrategy, builtin_strategy
 from pytest_kcontroller.model.assignment import InvalidReplicationFactorError
-from pytest_kcontroller.model.exclusions import TooFewAllowedError
+from pytest_kcontroller.model.exclusions import TooFewAllowedError, complete_exclusions
+from pytest_kcontroller.model.history import PluginBreach
+from pytest_kcontroller.plugin.assigning import Assigner
+from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.testing import assignment_request, check_strategy_call, seeded_draw
 
 
@@ -102,11 +105,43 @@ def test_the_search_for_unusable_brokers_costs_about_as_much_as_the_placement():
     racks = dict(enumerate("aabbbccddeeffgg"))
     placement = place(strategy, 15, racks=racks, partitions=300, replication_factor=3)
     assert strategy.calls < 2.1 * 15 * 300 * 3
-    assert placement.excluded[299][0] == set(racks) - {2, 3, 4}
+    assert complete_exclusions(placement)[299][0] == set(racks) - {2, 3, 4}
 
 
-@pytest.mark.parametrize(("partitions", "exempt"), [(100, [55]), (1000, range(990, 1000))], ids=["all", "sample"])
+@pytest.mark.parametrize(("partitions", "exempt"), [(100, [55]), (1000, [987])], ids=["in the call", "after it"])
 def test_a_rack_that_only_some_partitions_can_use_breaks_spread(partitions, exempt):
     request = TWO_RACKS | {"partitions": partitions}
     with pytest.raises(AssertionError, match=r"brokers \[0, 1\] get no replica"):
         check_strategy_call(CountsCalls(exempt), **request, replication_factor=3)
+
+
+def test_the_search_ends_in_the_call_if_allows_ignores_the_partition():
+    placement = place(InOneRack("a"), 5, racks=TWO_RACKS["racks"], partitions=1000, replication_factor=3)
+    assert placement.finish_search is None
+    assert placement.excluded[999][0] == {0, 1}
+
+
+LARGE = assignment_request(**TWO_RACKS | {"partitions": 1000}, replication_factor=3)
+
+
+@pytest.mark.parametrize(("exempt", "problems"), [([], []), ([987], ["brokers [0, 1] get no replica"])])
+def test_a_run_finishes_the_search(exempt, problems):
+    judge = PlacementJudge(CountsCalls(exempt))
+    assigner = Assigner(CountsCalls(exempt), builtin_strategy("striped"), seeded_draw(), limit_s=60, judge=judge)
+    events = []
+    assigner.record = events.append
+    assert assigner.assign(LARGE).bad_answer is None
+    assert [event.why for event in events if isinstance(event, PluginBreach)] == problems
+
+
+def test_a_search_that_times_out_excuses_no_broker():
+    def hang(slot, broker):
+        while True:
+            strategy.calls += 1
+
+    strategy = CountsCalls()
+    placement = strategy.assign(LARGE, seeded_draw())
+    strategy.allows = hang
+    (breach,) = PlacementJudge(strategy).placed(LARGE, placement, placement, limit_s=0.001)
+    assert breach.rule == "spread"
+    assert "needs a higher plugin_limit_s" in breach.why
