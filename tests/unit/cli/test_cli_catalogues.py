@@ -199,6 +199,15 @@ def test_user_plugin_is_listed_with_its_options(
     assert "limit (required), weight (default 0.3)" in capsys.readouterr().out
 
 
+def test_example_keeps_the_default_of_a_users_take_turns(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "turns_plugin.py").write_text(PLUGIN.replace("weight: float = 0.3", "take_turns=False"))
+    monkeypatch.syspath_prepend(str(tmp_path))
+    listed = entries(capsys, "selectors", "--plugin", "turns_plugin")
+    assert "take_turns = false" in listed["rack-sticky"]["example"]
+
+
 def test_missing_plugin_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
     for command in ("selectors", "assignments"):
         assert main([command, "--plugin", "no_such_plugin"]) == 2
