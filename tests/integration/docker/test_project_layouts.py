@@ -46,6 +46,7 @@ class Last(RankingSelector):
     def rank(self, partition, broker):
         from {module}.order import SIGN
         pathlib.Path(shop.__file__).with_name("weight.txt").open("{mode}").close()
+        pathlib.Path(__file__).with_name("cordoned.txt").open("{named_mode}").close()
         cordoned = pathlib.Path(__file__).with_name("cordoned.txt").read_text()
         return str(broker) in cordoned, SIGN * shop.WEIGHT * broker
 
@@ -123,13 +124,14 @@ def create_project(cell, project, python):
         settings.append(f"kc_plugins = {module}.hooks")
     entry_point = f'entry-points.kcontroller.shop = "{module}.hooks"' if way == "entry" else ""
     version = "" if install == "absent" else "VERSION = importlib.metadata.version('kct-shop')"
+    named_mode = "r" if way == "conftest" else "a"
     files = {
         "pyproject.toml": PYPROJECT.format(module=module, mapping=mapping, entry_point=entry_point),
         "pytest.ini": "\n".join(settings),
         f"{package}/__init__.py": PACKAGE + version,
         f"{package}/order.py": "SIGN = -1",
         f"{package}/weight.txt": "2",
-        hooks: HOOKS.format(module=module, mode="r" if install == "installed" else "a"),
+        hooks: HOOKS.format(module=module, mode="r" if install == "installed" else "a", named_mode=named_mode),
         cordoned: "",
         "tests/test_leader.py": TEST.format(cordoned=named),
     }

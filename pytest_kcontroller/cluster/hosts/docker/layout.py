@@ -53,6 +53,8 @@ def plan_layout(plugins: Sequence[str]) -> Layout:
     _keep_module_links(layout, modules)
     for path in dict.fromkeys([*named, *_link_targets(named, modules)]):
         _mount_named(layout, path, named, modules)
+    for source, _ in layout.read_only.items() & layout.writable.items():  # a path in a node has only one mount
+        del layout.read_only[source]
     _link_aliases(layout, named)
     _link_shared_objects(layout)
     return layout
@@ -144,8 +146,8 @@ def _link_targets(named: Sequence[Path], modules: Sequence[Path]) -> Iterator[Pa
                 yield target
 
 
-def _is_near_plugin(directory: Path, modules: Sequence[Path]) -> bool:
-    return any(directory.parent == module.parent or module in directory.parents for module in modules)
+def _is_near_plugin(path: Path, modules: Sequence[Path]) -> bool:
+    return any(path.parent == module.parent or module in path.parents for module in modules)
 
 
 def _is_in_project(path: Path) -> bool:
@@ -162,16 +164,12 @@ def _mount_named(layout: Layout, path: Path, named: Sequence[Path], modules: Seq
     for name, source in layout.libraries.items():
         if source == path:
             layout.links[f"{INSTALL_DIR}/{name}"] = str(path)
-    real = path.resolve()
-    in_named_directory = _is_within(path.parent, named)
-    if in_named_directory and path.is_file() and (real == path or _is_in_project(real)):
-        return
-    if path.is_file() and _is_in_project(real) and real.parent in named:  # a directory has only one mount
-        layout.links[str(path)] = str(real)
-    elif path.is_file() and _is_in_project(real):
-        # A mount of the file itself would keep the old content after a rename.
-        layout.read_only[str(real.parent)] = f"{LINKED_DIR}/named{real.parent}"
-        layout.links[str(path)] = f"{LINKED_DIR}/named{real}"
+    if path.is_file():
+        is_in_moved_package = any(
+            name.startswith(f"{INSTALL_DIR}/") and target == str(path) for name, target in layout.links.items()
+        )
+        belongs_to_plugin = is_in_moved_package or _is_near_plugin(path, modules)
+        _mount_file(layout, path, named, writable=belongs_to_plugin and path in named)
     elif path.is_dir() and _is_near_plugin(path, modules):
         layout.writable[str(path)] = str(path)  # a plugin may write to it through `__file__`
     else:
@@ -179,6 +177,27 @@ def _mount_named(layout: Layout, path: Path, named: Sequence[Path], modules: Seq
         layout.writable |= {
             str(module): str(module) for module in modules if path in module.parents and module.is_dir()
         }
+
+
+def _mount_file(layout: Layout, path: Path, named: Sequence[Path], *, writable: bool) -> None:
+    """Prefers the file's directory, because a mount of the file itself keeps the old content after a rename."""
+    mounts = layout.writable if writable else layout.read_only
+    real = path.resolve()
+    directory = str(real.parent)
+    in_project = _is_in_project(real)
+    is_mounted = _is_within(path.parent, named) and (real == path or in_project)
+    is_target_mounted = _is_within(real.parent, named)
+    if writable and is_target_mounted:
+        layout.writable[directory] = directory
+    if is_mounted:
+        return
+    if not in_project:
+        mounts[str(path)] = str(path)
+    elif is_target_mounted:  # a directory has only one mount
+        layout.links[str(path)] = str(real)
+    else:
+        mounts[directory] = f"{LINKED_DIR}/named{directory}"
+        layout.links[str(path)] = f"{LINKED_DIR}/named{real}"
 
 
 def _link_aliases(layout: Layout, named: Sequence[Path]) -> None:

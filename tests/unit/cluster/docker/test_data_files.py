@@ -95,6 +95,27 @@ def test_named_directory_is_writable_only_beside_or_in_a_plugin(package, tmp_pat
     assert list(layout.read_only) == [str(tmp_path / "etc/zones")]
 
 
+@pytest.mark.parametrize("name", ["calls.log", "kct_data/table.csv"])
+def test_named_file_is_writable_only_beside_or_in_a_plugin(name, package, tmp_path, monkeypatch):
+    file = tmp_path / name
+    file.touch()
+    Path("etc").mkdir()
+    Path("etc/zones").touch()
+    Path("etc/alias").symlink_to(file)
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, f"{name} etc/zones etc/alias")
+    layout = plan()
+    assert layout.links[str(file)] == f"{layout.writable[str(file.parent)]}/{file.name}"
+    assert list(layout.read_only) == [str(tmp_path / "etc")]
+
+
+def test_named_file_beside_a_plugin_is_writable_in_a_named_directory(package, tmp_path, monkeypatch):
+    Path("calls.log").touch()
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "calls.log .")
+    layout = plan()
+    assert layout.writable[str(tmp_path)] == str(tmp_path)
+    assert layout.read_only == {}
+
+
 def test_named_link_into_a_named_directory_leaves_the_directory_mounted(package, tmp_path, monkeypatch):
     zones = tmp_path / "etc/zones"
     zones.mkdir(parents=True)
@@ -102,7 +123,8 @@ def test_named_link_into_a_named_directory_leaves_the_directory_mounted(package,
     Path("zone").symlink_to("etc/zones/east")
     monkeypatch.setenv(REQUIREMENTS_VARIABLE, "etc/zones zone")
     layout = plan()
-    assert layout.read_only == {str(zones): str(zones)}
+    assert layout.writable == {str(zones): str(zones)}
+    assert layout.read_only == {}
     assert layout.links[str(tmp_path / "zone")] == str(zones / "east")
 
 
