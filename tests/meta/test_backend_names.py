@@ -58,6 +58,7 @@ OTHER_MEANINGS = {
             "analysis/clients/exited_consumers",
             "analysis/clients/ledger",
             "analysis/clients/rejoining",
+            "analysis/clients/restarts",
             "analysis/clients/writes",
             "workloads/process",
         )

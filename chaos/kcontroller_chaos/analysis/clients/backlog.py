@@ -69,7 +69,7 @@ class Backlog:
         for t_us, _, record in messages.processed(consumer):
             if record is not None:
                 positions[record.partition].append((t_us, record.offset))
-        passed = {number: restart.passed_over(positions[number]) for number in topic.logs}
+        passed = {number: restart.passed_over(positions[number]) for number in sorted(topic.logs)}
         unreached = {}
         for message in messages.missing(consumer):
             if any(not passed[record.partition](record.offset) for record in message.copies):
