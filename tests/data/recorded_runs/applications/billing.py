@@ -5,11 +5,17 @@ static: it is a static member of its group.
 early: it commits first, which is a bug.
 stall: the first process hangs before its third invoice, so that a kill finds it there.
 report: it prints `consume` steps.
+slow: an order takes 0.2 s.
+copy-time: an invoice has the timestamp of its order.
+long-session: its session lasts 90 s.
+hang: a restarted process hangs at once, which is a bug.
+hang-later: it hangs at the fifth order, which is a bug.
 """
 
 import json
 import signal
 import sys
+import time
 from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -20,13 +26,22 @@ common = {"bootstrap.servers": servers, "enable.metrics.push": False}
 group = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
 if "static" in flags:
     group["group.instance.id"] = "only"
+if "long-session" in flags:
+    group["session.timeout.ms"] = 90_000
+if "hang" in flags and marker.exists():
+    signal.pause()
 consumer = Consumer(common | group)
 producer = Producer(common)
 
 
 def bill(order):
+    if "slow" in flags:
+        time.sleep(0.2)
+    if "hang-later" in flags and order.offset() == 4:
+        signal.pause()
     errors = []
-    producer.produce("invoices", order.value(), on_delivery=lambda error, _: errors.append(error))
+    timestamp = order.timestamp()[1] if "copy-time" in flags else 0
+    producer.produce("invoices", order.value(), timestamp=timestamp, on_delivery=lambda error, _: errors.append(error))
     producer.flush()
     assert errors == [None]
     if "report" in flags:

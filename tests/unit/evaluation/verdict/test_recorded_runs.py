@@ -28,3 +28,13 @@ def test_every_archive_has_a_campaign_and_an_explained_verdict():
 
 def test_the_archives_stay_small():
     assert 0 < sum(file.stat().st_size for file in DATA.glob("*/*.tar.xz")) < 3_000_000
+
+
+@pytest.mark.parametrize(
+    ("name", "reason"),
+    [("backlog-copied-times", "was still advancing"), ("long-session-late-commit", "may still have been rejoining")],
+)
+def test_the_outputs_show_what_a_consumer_without_steps_was_doing(name, reason, tmp_path):
+    verdicts = evaluate_run(unpack(f"applications/{name}", tmp_path))
+    [entry] = [entry for entry in verdicts["invariants"] if entry["name"] == "expected-messages-arrive"]
+    assert reason in str(entry)
