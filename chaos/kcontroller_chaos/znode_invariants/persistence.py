@@ -248,7 +248,7 @@ class _Absence:
         """Whether a replacement that was created at this time would have missed the limit."""
         lost_us, _ = self.obligation.span
         back_us = max(created_us, lost_us)
-        return decide(self.obligation._replace(span=(lost_us, back_us)), back_us).missed
+        return decide(self.obligation._replace(span=(lost_us, back_us)), back_us).missed is not None
 
 
 def _late_znode(history: History, checks: int, absence: _Absence) -> Verdict:
