@@ -21,6 +21,11 @@ class RankedPlacement(dict[int, tuple[int, ...]]):
     def excluded(self) -> dict[int, Mapping[int, Collection[int]]]:
         return {}
 
+    def __getstate__(self) -> dict[str, object]:
+        """Finishes the search before a copy, because it refers to the strategy, which may not be copyable."""
+        complete_exclusions(self)
+        return vars(self)
+
 
 class TooFewAllowedError(AssignmentError):
     """The base class found no allowed placement for `request`. One may exist, because its search is limited."""

@@ -1,5 +1,7 @@
 """How a RankingStrategy searches for the replicas of a partition, and what it blames if it finds none."""
 
+import copy
+import threading
 from dataclasses import replace
 
 import pytest
@@ -132,6 +134,16 @@ def test_a_run_finishes_the_search(exempt, problems):
     assigner.record = events.append
     assert assigner.assign(LARGE).bad_answer is None
     assert [event.why for event in events if isinstance(event, PluginBreach)] == problems
+
+
+def test_a_placement_can_be_copied_without_its_strategy():
+    strategy = CountsCalls()
+    strategy.lock = threading.Lock()
+    placement = strategy.assign(LARGE, seeded_draw())
+    assert placement.finish_search is not None
+    copied = copy.deepcopy(placement)
+    assert copied == placement
+    assert copied.excluded[999][0] == {0, 1}
 
 
 def test_a_search_that_times_out_excuses_no_broker():
