@@ -129,10 +129,13 @@ class Arrivals:
                 yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {topic.name!r}")
 
         unreached = self._backlog.unwritten(entry, expected)
+        stalled = self._backlog.stalled(entry, expected)
         checks = []
         for topic in route(topics):
             check = TopicCheck(topic, self._history)
-            yield from self._check_topic(entry, topic, check, unreached)
+            for finding in self._check_topic(entry, topic, check, unreached):
+                hint = None if finding.is_doubt else stalled.get(finding.absent)
+                yield finding._replace(text=f"{finding.text}; {hint}") if hint else finding
             checks.append(check)
         if any(log.doubt for topic in topics for log in topic.logs.values()):
             return  # the findings say so, and the unread records may have keys

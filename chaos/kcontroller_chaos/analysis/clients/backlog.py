@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import NamedTuple
@@ -26,7 +26,7 @@ class _Output(NamedTuple):
 
 
 class Backlog:
-    """Each result maps the identity of a message to the reason why its absence proves no loss."""
+    """Each result maps the identity of a message to an explanation of its absence."""
 
     def __init__(self, history: History, logs: Logs, entries: Sequence[Expectation]) -> None:
         self._history = history
@@ -34,14 +34,29 @@ class Backlog:
         self._entries = [entry for entry in entries if all(logs.get(topic) for topic in entry.topics)]
         self._applications = applications(history)
         self._behind: dict[str, tuple[Restart, str]] = {}
+        self._stalled: dict[str, tuple[Restart, str]] = {}
         for name in self._applications:
             restart = last_restart(history, name)
-            if restart is not None and (why := self._why_behind(name, restart)):
+            if restart is None:
+                continue
+            if why := self._why_behind(name, restart):
                 self._behind[name] = restart, why
+            else:
+                hint = f"the consumer {name} had stopped advancing; if it is only slow, increase `catch_up_s`"
+                self._stalled[name] = restart, hint
 
     def unwritten(self, entry: Expectation, expected: Sequence[Hashable]) -> dict[Hashable, str]:
         """Returns the messages that a killed writer of the entry's topic may still have delivered."""
-        writers = [self._behind[name] for name in self._writers(entry) if name in self._behind]
+        return self._unreached(entry, expected, self._behind)
+
+    def stalled(self, entry: Expectation, expected: Sequence[Hashable]) -> dict[Hashable, str]:
+        """Returns the messages before which a killed writer stopped advancing. A long batch looks the same."""
+        return self._unreached(entry, expected, self._stalled)
+
+    def _unreached(
+        self, entry: Expectation, expected: Sequence[Hashable], consumers: Mapping[str, tuple[Restart, str]]
+    ) -> dict[Hashable, str]:
+        writers = [consumers[name] for name in self._writers(entry) if name in consumers]
         if not writers:
             return {}
         restart, why = max(writers, key=lambda writer: writer[0].since_us)
@@ -59,7 +74,7 @@ class Backlog:
         return {identity: why for identity in expected if identity not in settled}
 
     def unprocessed(self, topic: Topic, consumer: str) -> dict[Hashable, str]:
-        """Returns the messages in the topic that this consumer, if it was killed, may still have processed."""
+        """Returns the messages in the topic that this consumer may still have processed after a kill."""
         if consumer not in self._behind:
             return {}
         restart, why = self._behind[consumer]

@@ -12,7 +12,7 @@ See docs/2-other-uses/service-workloads.md (Killed consumers).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cached_property
 from itertools import pairwise
 
@@ -38,22 +38,35 @@ Position = tuple[int, int]
 
 
 def last_restart(history: History, name: str) -> Restart | None:
-    """Returns None unless a fault ended this consumer, and it was alive when the run stopped it."""
-    kills = kills_of(history, name)
+    """Returns None unless a fault ended this consumer or one that feeds it, and it was alive when the run stopped it."""
+    kills = kills_of(history, name) or _upstream_kills(history, name)
     for stopping in history.of(WorkloadStopping):
         is_alive = len(stopping["exited_copies"]) < stopping["copies"]
         if kills and stopping["workload"] == name and is_alive:
-            return Restart(history, name, kills[-1], stopping["t_us"])
+            return Restart(history, name, kills, stopping["t_us"])
     return None
 
 
-class Restart:
-    """A consumer between its last kill and the end of `catch_up_s`. What it did after `since_us` is progress."""
+def _upstream_kills(history: History, name: str) -> list[FaultPeriod]:
+    """In a pipeline, a killed consumer passes its backlog on to the later stages."""
+    commands = applications(history)
+    stages = [name]
+    for stage in stages:  # the list grows
+        for writer, application in commands.items():
+            if writer not in stages and commands[stage].input_topics.intersection(application.outputs):
+                stages.append(writer)
+    kills = [kill for stage in stages for kill in kills_of(history, stage)]
+    return sorted(kills, key=exited_us)
 
-    def __init__(self, history: History, name: str, kill: FaultPeriod, stopped_us: int) -> None:
+
+class Restart:
+    """A consumer between the last kill and the end of `catch_up_s`. What it did after `since_us` is progress."""
+
+    def __init__(self, history: History, name: str, kills: Sequence[FaultPeriod], stopped_us: int) -> None:
         self._history = history
         self._name = name
-        self._kill = kill
+        self._kills = kills
+        self._kill = kills[-1]
         self._stopped_us = stopped_us
         self._step_us = step_us(history)
 
@@ -62,10 +75,7 @@ class Restart:
         idle_s = min(application.catch_up_s / 2, MAX_IDLE_S)
         scale = self._step_us / STEP_US
         self._idle_us = max(self._step_us, round(idle_s * scale * 1e6))
-
-        self.since_us = exited_us(kill)
-        if history.schema < _EXACT_EXIT_SCHEMA:
-            self.since_us = min(kill.end_us, self.since_us + self._step_us)
+        self.since_us = self._last_line_us(self._kill)
 
     def why_behind(self, outputs_us: Collection[int] = (), *, is_only_writer: bool = True) -> str:
         """Explains that the consumer was still catching up. Empty if it was not.
@@ -76,13 +86,15 @@ class Restart:
         if self._is_advancing([*outputs_us, *(line["t_us"] for line in self._lines)]):
             cause = f": {GROUP_WAIT}" if has_groups(self._history) else ""
             return f"{ended} was still advancing after {self._kill.name}{cause}; increase `catch_up_s`"
+        if not has_groups(self._history) or not any(map(self._was_killed, range(self._copies))):
+            return ""
 
         # Other members may go on for a moment, and then wait for the same rebalance.
         owns_outputs = is_only_writer and all(map(self._was_killed, range(self._copies)))
         has_printed = any(self._was_killed(line["process"] % self._copies) for line in self._lines)
         has_rejoined = has_printed or (owns_outputs and bool(outputs_us))
         silence_s = (self._stopped_us - exited_us(self._kill)) / 1e6
-        if has_rejoined or silence_s >= MAX_SILENCE_S or not has_groups(self._history):
+        if has_rejoined or silence_s >= MAX_SILENCE_S:
             return ""
         return (
             f"{ended} may still have been rejoining its group, {silence_s:.0f} s after {self._kill.name}: "
@@ -93,7 +105,7 @@ class Restart:
         """Returns a test of whether the restarted consumer has left an offset of one partition behind.
 
         The record may still have been in flight at the stop. A consumer that was seen to finish records out of order,
-        as a thread pool does, gets more time for it.
+        as a thread pool does, gets more time for it. So does a process that was killed in its turn.
         """
         reached_before = _highest(positions, self.since_us)
         recent = sorted(position for position in positions if position[0] > self.since_us)
@@ -101,12 +113,22 @@ class Restart:
         is_in_order = offsets == sorted(offsets)
         reached = _highest(recent, self._stopped_us - self._step_us)
         reached_early = _highest(recent, self._stopped_us - self._idle_us)
+        for kill, next_kill in pairwise(self._kills):
+            since_us = self._last_line_us(kill)
+            between = (position for position in positions if position[0] > since_us)
+            reached_early = max(reached_early, _highest(between, next_kill.asked_us - self._idle_us))
 
         def is_passed(offset: int) -> bool:
             may_return = offset < reached_before or not is_in_order
             return offset < (reached_early if may_return else reached)
 
         return is_passed
+
+    def _last_line_us(self, kill: FaultPeriod) -> int:
+        """Returns the latest time that a step of the killed process can have."""
+        if self._history.schema < _EXACT_EXIT_SCHEMA:
+            return min(kill.end_us, exited_us(kill) + self._step_us)
+        return exited_us(kill)
 
     @cached_property
     def _lines(self) -> list[Operation]:

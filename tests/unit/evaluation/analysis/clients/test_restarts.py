@@ -29,7 +29,7 @@ from tests.tools.named_rows import table
 LISTED = {"topic": "out", "messages": ["a", "b"]}
 KILL_OF_COPY = fault(10, target="workload:own/1")
 SECOND_WRITER = [started() | {"workload": "other"}]
-SINK = [started(expect=[], consumes=["out"]) | {"workload": "sink"}]
+SINK = [started(expect=[], consumes=["out"]) | {"workload": "sink"}, stopping(90) | {"workload": "sink"}]
 
 
 def findings(end_s=90, events=KILL, steps=(), inputs="a b", outputs="a", written_s=(), exited=(), schema=16, **keys):
@@ -83,6 +83,12 @@ BORDERS = {
     "repeated line": ({}, {"steps": consumed(9) + consumed(89)}, {"steps": consumed(55) + consumed(89)}),
     "passed over": ({"written_s": [80]}, {"inputs": "b / a"}, {"inputs": "b a"}),
     "passed before the kill": ({"inputs": "b a"}, {"written_s": [9]}, {"written_s": [80]}),
+    "passed between two kills": (
+        {"inputs": "b a", "events": KILL + fault(70)},
+        {"written_s": [56]},
+        {"written_s": [55]},
+    ),
+    "passed before two kills": ({"inputs": "b a", "events": KILL + fault(70)}, {"written_s": [9]}, {"written_s": [11]}),
     "in flight at the stop": ({"inputs": "b a"}, {"written_s": [89]}, {"written_s": [88]}),
     "pool passes it again": (
         {"inputs": "b a c", "outputs": "a a c"},
@@ -105,8 +111,18 @@ BORDERS = {
         {"written_s": [8, 89]},
         {"written_s": [8, 9]},
     ),
+    "sink with the writer's backlog": (
+        {"events": KILL + SINK, "outputs": "a b", "written_s": [55, 55]},
+        {"steps": consumed(76, topic="out", workload="sink")},
+        {"steps": consumed(75, topic="out", workload="sink")},
+    ),
+    "sink of another writer": (
+        {"outputs": "a b", "steps": consumed(89, topic="out", workload="sink")},
+        {"events": KILL + SINK},
+        {"events": KILL + SINK + SECOND_WRITER, "expect": [], "consumes": ["t"]},
+    ),
     "sink that skips": (
-        {"events": KILL + SINK, "written_s": [88, 89], "steps": consumed(89, topic="out", workload="sink")},
+        {"events": KILL + SINK, "written_s": [80, 81], "steps": consumed(82, topic="out", workload="sink")},
         {"outputs": "a b"},
         {"outputs": "b a"},
     ),
@@ -132,6 +148,13 @@ def test_a_backlog_on_built_in_brokers_does_not_name_the_session():
     [doubt] = findings(events=BUILT_IN + KILL, written_s=[89])
     assert doubt.is_doubt
     assert SETTING not in doubt.text
+
+
+def test_a_loss_has_a_hint_only_if_the_consumer_stopped_before_it():
+    passed, unreached = findings(inputs="b a c", written_s=[55])
+    assert not passed.is_doubt and not unreached.is_doubt
+    assert "`catch_up_s`" not in passed.text
+    assert "had stopped advancing; if it is only slow, increase `catch_up_s`" in unreached.text
 
 
 def test_only_the_passed_message_of_a_backlog_is_lost():
