@@ -55,6 +55,7 @@ def plan_layout(plugins: Sequence[str]) -> Layout:
         _mount_named(layout, path, named, modules)
     for source, _ in layout.read_only.items() & layout.writable.items():  # a path in a node has only one mount
         del layout.read_only[source]
+    _link_neighbours(layout, named)
     _link_aliases(layout, named)
     _link_shared_objects(layout)
     return layout
@@ -198,6 +199,15 @@ def _mount_file(layout: Layout, path: Path, named: Sequence[Path], *, writable: 
     else:
         mounts[directory] = f"{LINKED_DIR}/named{directory}"
         layout.links[str(path)] = f"{LINKED_DIR}/named{real}"
+
+
+def _link_neighbours(layout: Layout, named: Sequence[Path]) -> None:
+    """Lets a relative path lead from a resolved named file, which is below LINKED_DIR, to the other named paths."""
+    mounts = layout.read_only | layout.writable
+    moved = [Path(source) for source, target in mounts.items() if source != target]
+    for path in named:
+        if moved and not _is_within(path.parent, [*moved, *named]):
+            layout.links[f"{LINKED_DIR}/named{path}"] = str(path)
 
 
 def _link_aliases(layout: Layout, named: Sequence[Path]) -> None:

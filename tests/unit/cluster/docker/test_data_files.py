@@ -116,6 +116,18 @@ def test_named_file_beside_a_plugin_is_writable_in_a_named_directory(package, tm
     assert layout.read_only == {}
 
 
+def test_resolved_named_file_keeps_its_named_neighbours(package, tmp_path, monkeypatch):
+    Path("conf").mkdir()
+    Path("conf/policy").touch()
+    Path("zones/east").mkdir(parents=True)
+    monkeypatch.setenv(REQUIREMENTS_VARIABLE, "conf/policy ./zones zones/east")
+    links = plan().links
+    resolved = Path(links[str(tmp_path / "conf/policy")])
+    assert links[str(resolved.parents[1] / "zones")] == str(tmp_path / "zones")
+    assert str(resolved.parents[1] / "zones/east") not in links
+    assert str(resolved) not in links
+
+
 def test_named_link_into_a_named_directory_leaves_the_directory_mounted(package, tmp_path, monkeypatch):
     zones = tmp_path / "etc/zones"
     zones.mkdir(parents=True)
