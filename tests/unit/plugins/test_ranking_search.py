@@ -146,6 +146,16 @@ def test_a_placement_can_be_copied_without_its_strategy():
     assert copied.excluded[999][0] == {0, 1}
 
 
+def test_allows_is_not_called_after_an_overridden_assign():
+    class WithState(CountsCalls):
+        def assign(self, request, draw):
+            placement = super().assign(request, draw)
+            del self.exempt
+            return placement
+
+    assert complete_exclusions(WithState().assign(LARGE, seeded_draw()))[999][0] == {0, 1}
+
+
 def test_a_search_that_times_out_excuses_no_broker():
     def hang(slot, broker):
         while True:
