@@ -28,7 +28,7 @@ def _before_creation(history: History) -> Iterator[tuple[str, Span]]:
     requested_us: dict[str, int] = {}
     for event in history.of(AdminInvoke):
         if event["action"] == "create_topic":
-            requested_us.setdefault(event["arguments"].get("topic", ""), event["t_us"])
+            requested_us.setdefault(event.get("topic", ""), event["t_us"])
     for topic, t_us in requested_us.items():
         yield topic, (-FOREVER, min(t_us, created_us.get(topic, FOREVER)))
 

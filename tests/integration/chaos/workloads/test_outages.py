@@ -124,3 +124,10 @@ def test_topics_without_a_producer_are_named():
     idle = table("[[topics]]", name="idle", replicas=[[1]])
     summary = run(idle, producer(topic="orders"), on_leader("graceful_stop"))
     assert summary.notes == ["no producer measured the outages of idle"]
+
+
+def test_creating_and_deleting_another_topic_excuses_no_outage():
+    creation = table("[[workload]]", kind="admin", action="create_topic", topic="late", at_s=2)
+    deletion = table("[[workload]]", kind="admin", action="delete_topic", topic="late", at_s=4)
+    summary = run(producer(topic="orders"), creation, deletion, on_leader("pause"), max_longest_outage_s=1)
+    assert outage_limit(summary)["verdict"] == "violated"

@@ -49,7 +49,7 @@ def deleted(t_s, topic="t"):
 
 
 def creation_request(t_s, topic):
-    return at(t_s, "admin.invoke", op="admin-0", action="create_topic", arguments={"topic": topic})
+    return at(t_s, "admin.invoke", op="admin-0", action="create_topic", topic=topic)
 
 
 MARKER = "/admin/delete_topics/t"
