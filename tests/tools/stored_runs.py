@@ -38,6 +38,7 @@ RELEASED_SCHEMAS = {
     "0.8.0": 13,
     "0.9.0": 14,
     "1.0.0": 14,
+    "1.1.0": 16,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
