@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pytest_kcontroller.broker.clients.configs import check_topic_config, topic_entries
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import RejectedError
-from pytest_kcontroller.broker.clients.znodes import change, create
+from pytest_kcontroller.broker.clients.znodes import change, create_topic
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, Load
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
 from pytest_kcontroller.model.config_input import UNDECLARED, config_input
@@ -172,7 +172,7 @@ async def _write(store: Store, plan: _Plan) -> None:
     """Creates a topic, its config first so that every reader finds it. As in Kafka, these are separate writes."""
     name = plan.topic.name
     await change(store, config_path(TOPIC_CONFIGS, name), lambda _: encode_config(plan.config))
-    if not await create(store, topic_path(name), encode_topic(plan.topic)):
+    if not await create_topic(store, name, encode_topic(plan.topic)):
         raise RejectedError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
 
 

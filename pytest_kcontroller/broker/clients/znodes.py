@@ -1,6 +1,6 @@
 """ZooKeeper writes for client requests. As in Kafka (ZkAdminManager), the controller epoch does not fence them.
 
-Each write is retried after a connection loss, until it succeeds or raises SessionExpiredError.
+Each write is retried after a connection loss, until it succeeds, is outdated or raises SessionExpiredError.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from contextlib import suppress
 
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,
     ConnectionLossError,
@@ -25,8 +26,13 @@ from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import delete_topic_path, topic_path
 
 
-async def create(store: Store, path: str, data: bytes = b"") -> bool:
-    """Creates a znode; returns False if it existed. After a connection loss, one with this `data` counts as created."""
+async def create_topic(store: Store, topic: str, data: bytes) -> bool:
+    """Creates the znode of a topic whose config znode exists. Returns False if another client has created it.
+
+    Raises RejectedError if the topic was deleted while a response was lost. Another attempt would bring it back, with the
+    deleted topic's id and without its config.
+    """
+    path = topic_path(topic)
     lost = False
     while True:
         try:
@@ -34,10 +40,22 @@ async def create(store: Store, path: str, data: bytes = b"") -> bool:
         except ConnectionLossError:
             lost = True
         except NodeExistsError:
-            znode = await store.get(path) if lost else None
-            return znode is not None and znode.data == data
+            if not lost:
+                return False
         else:
             return True
+
+        if (znode := await store.get(path)) is not None:
+            return znode.data == data
+        if await _was_deleted(store, topic):
+            raise RejectedError(ErrorCode.REQUEST_TIMED_OUT, f"the topic {topic!r} was deleted during its creation")
+
+
+async def _was_deleted(store: Store, topic: str) -> bool:
+    """A deletion removes the topic znode, then the config, and then the marker. So the marker is read first."""
+    if await store.exists(delete_topic_path(topic)) is not None:
+        return True
+    return await store.exists(config_path(TOPIC_CONFIGS, topic)) is None
 
 
 async def mark_for_deletion(store: Store, topic: str, czxid: int) -> None:

@@ -11,7 +11,8 @@ import pytest
 
 from kcontroller_chaos.mutants.kafka_6082 import MUTANT
 from pytest_kcontroller import seams
-from pytest_kcontroller.broker.clients.znodes import mark_for_deletion
+from pytest_kcontroller.broker.clients.errors import RejectedError
+from pytest_kcontroller.broker.clients.znodes import create_topic, mark_for_deletion
 from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
@@ -49,6 +50,9 @@ TIMEOUT_MS = 30_000
 """Long enough that a busy machine does not cost the session or its connection."""
 CREATE, EXISTS, GET_DATA, GET_CHILDREN, MULTI, MULTI_READ = 1, 3, 4, 12, 14, 22
 SUSPENDED, CONNECTED = StateEvent(SessionState.SUSPENDED), StateEvent(SessionState.CONNECTED)
+TOPIC = "/brokers/topics/t"
+CONFIG = "/config/topics/t"
+MARKER = "/admin/delete_topics/t"
 VALID_FENCE, STALE_FENCE = Fence(0), Fence(7)
 
 
@@ -266,12 +270,43 @@ def test_a_recursive_deletion_spares_a_recreated_tree(run_scenario: Any) -> None
 @pytest.mark.parametrize("recreated", [False, True])
 def test_a_lost_deletion_marker_is_repeated_only_for_the_same_topic(run_scenario: Any, recreated: bool) -> None:
     async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
-        topic = "/brokers/topics/t"
-        await other.ensure_paths([topic, "/admin/delete_topics"])
-        stat = await store.exists(topic)
-        meanwhile = [Delete(topic), Create(topic)] if recreated else [SetData(topic, b"changed")]
+        await other.ensure_paths([TOPIC, "/admin/delete_topics"])
+        stat = await store.exists(TOPIC)
+        meanwhile = [Delete(TOPIC), Create(TOPIC)] if recreated else [SetData(TOPIC, b"changed")]
         await lose_write(mark_for_deletion(store, "t", stat.czxid), proxy, "request", other, meanwhile)
-        assert (await other.exists("/admin/delete_topics/t") is None) == recreated
+        assert (await other.exists(MARKER) is None) == recreated
+
+    run_scenario(scenario)
+
+
+@pytest.mark.parametrize(
+    ("phase", "meanwhile", "data"),
+    [
+        ("request", Check(CONFIG, 0), b"ours"),
+        ("reply", Check(TOPIC, 0), b"ours"),
+        ("request", Create(TOPIC, b"theirs"), b"theirs"),
+    ],
+    ids=["lost request", "lost response", "created by another client"],
+)
+def test_a_lost_topic_creation_is_resolved(run_scenario: Any, phase: str, meanwhile: WriteOp, data: bytes) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+        await other.ensure_paths(["/brokers/topics", CONFIG])
+        created = await lose_write(create_topic(store, "t", b"ours"), proxy, phase, other, [meanwhile])
+        assert created == (data == b"ours")
+        assert (await other.get(TOPIC)).data == data
+
+    run_scenario(scenario)
+
+
+@pytest.mark.parametrize(
+    "deletion", [[Create(MARKER), Delete(TOPIC)], [Delete(TOPIC), Delete(CONFIG)]], ids=["in progress", "complete"]
+)
+def test_a_lost_topic_creation_is_not_repeated_after_a_deletion(run_scenario: Any, deletion: list[WriteOp]) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+        await other.ensure_paths(["/brokers/topics", "/admin/delete_topics", CONFIG])
+        with pytest.raises(RejectedError, match="deleted during its creation"):
+            await lose_write(create_topic(store, "t", b"ours"), proxy, "reply", other, deletion)
+        assert await other.exists(TOPIC) is None
 
     run_scenario(scenario)
 
