@@ -17,7 +17,7 @@ from functools import cached_property
 from itertools import pairwise
 
 from kcontroller_chaos.analysis.clients.applications import applications
-from kcontroller_chaos.analysis.clients.rejoining import GROUP_WAIT, exited_us, has_groups, kills_of
+from kcontroller_chaos.analysis.clients.rejoining import GROUP_WAIT, blocking_kill, exited_us, has_groups, kills_of
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.tolerances import STEP_US
@@ -86,6 +86,11 @@ class Restart:
         if self._is_advancing([*outputs_us, *(line["t_us"] for line in self._lines)]):
             cause = f": {GROUP_WAIT}" if has_groups(self._history) else ""
             return f"{ended} was still advancing after {self._kill.name}{cause}; increase `catch_up_s`"
+        if self._may_be_in_batch(outputs_us):
+            return (
+                f"{ended} had paused for less time than its first output took after {self._kill.name}, "
+                "so it may have been working on a batch; increase `catch_up_s`"
+            )
         if not has_groups(self._history) or not any(map(self._was_killed, range(self._copies))):
             return ""
 
@@ -146,6 +151,16 @@ class Restart:
             return False
         longest_gap_us = max((later - earlier for earlier, later in pairwise(sorted(progress_us))), default=0)
         return self._stopped_us - max(progress_us) < max(self._idle_us, 2 * longest_gap_us)
+
+    def _may_be_in_batch(self, outputs_us: Collection[int]) -> bool:
+        """Whether the last pause is shorter than the wait for the first output, which is all that shows a batch's length.
+
+        Once a default session has ended, that wait may have been for the group, and would excuse a hang.
+        """
+        if not outputs_us or blocking_kill(self._history, self._name, self._stopped_us) is None:
+            return False
+        first_batch_us = min(outputs_us) - self.since_us
+        return self._stopped_us - max(outputs_us) < first_batch_us
 
     def _was_killed(self, copy: int) -> bool:
         return self._kill.target in targets_of_copy(self._name, copy)

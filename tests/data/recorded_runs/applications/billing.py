@@ -6,6 +6,7 @@ early: it commits first, which is a bug.
 stall: the first process hangs before its third invoice, so that a kill finds it there.
 report: it prints `consume` steps.
 slow: an order takes 0.2 s.
+batches: from the third order on, it prepares for 20 s before every fourth.
 copy-time: an invoice has the timestamp of its order.
 long-session: its session lasts 90 s.
 hang: a restarted process hangs at once, which is a bug.
@@ -37,6 +38,8 @@ producer = Producer(common)
 def bill(order):
     if "slow" in flags:
         time.sleep(0.2)
+    if "batches" in flags and order.offset() % 4 == 2:
+        time.sleep(20)
     if "hang-later" in flags and order.offset() == 4:
         signal.pause()
     errors = []

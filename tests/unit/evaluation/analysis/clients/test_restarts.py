@@ -138,6 +138,23 @@ def test_a_missing_message_is_unknown_only_while_the_consumer_catches_up(shared,
     assert not all(finding.is_doubt for finding in findings(**shared, **violated))
 
 
+BATCH_BORDERS = {
+    "pause as long as the first batch": ({"written_s": [30]}, {"end_s": 49}, {"end_s": 50}),
+    "end of the session": ({"written_s": [40]}, {"end_s": 59}, {"end_s": 60}),
+    "passed over": ({"written_s": [30], "end_s": 49}, {}, {"inputs": "b a"}),
+    "line of a static member": ({"written_s": [30], "end_s": 49}, {}, {"steps": consumed(30)}),
+}
+
+
+@table("shared,unknown,violated", BATCH_BORDERS)
+def test_a_second_batch_may_take_as_long_as_the_first(shared, unknown, violated):
+    [doubt] = findings(**shared, **unknown)
+    assert doubt.is_doubt
+    assert "working on a batch; increase `catch_up_s`" in doubt.text
+    [loss] = findings(**shared, **violated)
+    assert not loss.is_doubt
+
+
 def test_the_message_states_the_limit_of_silence():
     [doubt] = findings()
     assert "80 s after" in doubt.text
