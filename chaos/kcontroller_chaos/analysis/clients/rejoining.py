@@ -41,7 +41,7 @@ def aborted_while_rejoining(history: History) -> str:
         aborted_us = max((event["t_us"] for event in history.of(FaultNotHealed)), default=aborted_us)
     stopped = {event["workload"] for event in history.of(WorkloadStopping)}
     for name in applications(history):
-        kill = blocking_kill(history, name, aborted_us)
+        kill = _blocking_kill(history, name, aborted_us)
         if kill is None or name in stopped:
             continue
         if limit == "overtime_s" or (limit == "ready_s" and failure["workload"] == name):
@@ -64,7 +64,7 @@ def kills_of(history: History, name: str) -> list[FaultPeriod]:
     return sorted(kills, key=exited_us)
 
 
-def blocking_kill(history: History, name: str, t_us: int) -> FaultPeriod | None:
+def _blocking_kill(history: History, name: str, t_us: int) -> FaultPeriod | None:
     """Returns the consumer's last kill, if its group may still have been blocked at this time."""
     kills = kills_of(history, name)
     if not kills or not has_groups(history) or t_us >= _expiry_us(history, kills) + _REBALANCE_US:

@@ -17,7 +17,7 @@ from functools import cached_property
 from itertools import pairwise
 
 from kcontroller_chaos.analysis.clients.applications import applications
-from kcontroller_chaos.analysis.clients.rejoining import GROUP_WAIT, blocking_kill, exited_us, has_groups, kills_of
+from kcontroller_chaos.analysis.clients.rejoining import GROUP_WAIT, exited_us, has_groups, kills_of
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.tolerances import STEP_US
@@ -30,6 +30,8 @@ MAX_SILENCE_S = 300
 """The default of `max.poll.interval.ms`, after which Kafka completes a rebalance without a missing member."""
 MAX_IDLE_S = 15
 """Caps the time for which a consumer counts as advancing, so that a longer `catch_up_s` settles the verdict."""
+_MAX_BATCH_EXCUSE_US = 50_000_000
+"""Any later after a kill, the wait for the first output may have been for a default session, and would excuse a hang."""
 _EXACT_EXIT_SCHEMA = 16
 """Before this schema, the last lines of a killed process could be dated after its exit."""
 
@@ -86,11 +88,6 @@ class Restart:
         if self._is_advancing([*outputs_us, *(line["t_us"] for line in self._lines)]):
             cause = f": {GROUP_WAIT}" if has_groups(self._history) else ""
             return f"{ended} was still advancing after {self._kill.name}{cause}; increase `catch_up_s`"
-        if self._may_be_in_batch(outputs_us):
-            return (
-                f"{ended} had paused for less time than its first output took after {self._kill.name}, "
-                "so it may have been working on a batch; increase `catch_up_s`"
-            )
         if not has_groups(self._history) or not any(map(self._was_killed, range(self._copies))):
             return ""
 
@@ -99,6 +96,11 @@ class Restart:
         has_printed = any(self._was_killed(line["process"] % self._copies) for line in self._lines)
         has_rejoined = has_printed or (owns_outputs and bool(outputs_us))
         silence_s = (self._stopped_us - exited_us(self._kill)) / 1e6
+        if has_rejoined and not has_printed and self._may_be_in_batch(outputs_us):
+            return (
+                f"{ended} had paused for less time than its first output took after {self._kill.name}; "
+                "if it works in batches, increase `catch_up_s`"
+            )
         if has_rejoined or silence_s >= MAX_SILENCE_S:
             return ""
         return (
@@ -153,13 +155,10 @@ class Restart:
         return self._stopped_us - max(progress_us) < max(self._idle_us, 2 * longest_gap_us)
 
     def _may_be_in_batch(self, outputs_us: Collection[int]) -> bool:
-        """Whether the last pause is shorter than the wait for the first output, which is all that shows a batch's length.
-
-        Once a default session has ended, that wait may have been for the group, and would excuse a hang.
-        """
-        if not outputs_us or blocking_kill(self._history, self._name, self._stopped_us) is None:
+        """After one batch, only the time from the restart to the first output shows the consumer's pace."""
+        if self._stopped_us - exited_us(self._kill) >= _MAX_BATCH_EXCUSE_US:
             return False
-        first_batch_us = min(outputs_us) - self.since_us
+        first_batch_us = min(outputs_us) - self._kill.to_us
         return self._stopped_us - max(outputs_us) < first_batch_us
 
     def _was_killed(self, copy: int) -> bool:

@@ -138,11 +138,14 @@ def test_a_missing_message_is_unknown_only_while_the_consumer_catches_up(shared,
     assert not all(finding.is_doubt for finding in findings(**shared, **violated))
 
 
+LONG_KILL = [*KILL[:-1], KILL[-1] | {"t_us": 29 * S}]
 BATCH_BORDERS = {
-    "pause as long as the first batch": ({"written_s": [30]}, {"end_s": 49}, {"end_s": 50}),
-    "end of the session": ({"written_s": [40]}, {"end_s": 59}, {"end_s": 60}),
-    "passed over": ({"written_s": [30], "end_s": 49}, {}, {"inputs": "b a"}),
-    "line of a static member": ({"written_s": [30], "end_s": 49}, {}, {"steps": consumed(30)}),
+    "pause as long as the first batch": ({"written_s": [30]}, {"end_s": 48}, {"end_s": 49}),
+    "downtime": ({"written_s": [30], "end_s": 48}, {}, {"events": LONG_KILL}),
+    "50 s after the kill": ({"written_s": [40]}, {"end_s": 59}, {"end_s": 60}),
+    "50 s after two kills": ({"written_s": [40], "events": fault(5) + KILL}, {"end_s": 59}, {"end_s": 60}),
+    "passed over": ({"written_s": [30], "end_s": 48}, {}, {"inputs": "b a"}),
+    "line": ({"written_s": [30], "end_s": 48}, {}, {"steps": consumed(30)}),
 }
 
 
@@ -150,7 +153,7 @@ BATCH_BORDERS = {
 def test_a_second_batch_may_take_as_long_as_the_first(shared, unknown, violated):
     [doubt] = findings(**shared, **unknown)
     assert doubt.is_doubt
-    assert "working on a batch; increase `catch_up_s`" in doubt.text
+    assert "if it works in batches, increase `catch_up_s`" in doubt.text
     [loss] = findings(**shared, **violated)
     assert not loss.is_doubt
 
