@@ -55,7 +55,7 @@ async def _create(context: ClientContext, names: Sequence[str]) -> dict[str, Err
         try:
             await create_with_defaults(context, name, load)
         except RejectedError as error:
-            if error.error != ErrorCode.TOPIC_ALREADY_EXISTS:
+            if error.error not in (ErrorCode.TOPIC_ALREADY_EXISTS, ErrorCode.REQUEST_TIMED_OUT):
                 errors[name] = error.error
                 context.state.refusals.add(f"cannot create the topic {name!r} automatically: {error}")
     return errors

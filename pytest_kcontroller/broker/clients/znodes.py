@@ -27,12 +27,13 @@ from pytest_kcontroller.zookeeper.znodes import delete_topic_path, topic_path
 
 
 async def create_topic(store: Store, topic: str, data: bytes) -> bool:
-    """Creates the znode of a topic whose config znode exists. Returns False if another client has created it.
+    """Creates the znode of a topic whose config the session has written. Returns False if the topic existed.
 
     Raises RejectedError if the topic was deleted while a response was lost. Another attempt would bring it back, with the
     deleted topic's id and without its config.
     """
     path = topic_path(topic)
+    seen_zxid = store.session.last_zxid
     lost = False
     while True:
         try:
@@ -47,15 +48,16 @@ async def create_topic(store: Store, topic: str, data: bytes) -> bool:
 
         if (znode := await store.get(path)) is not None:
             return znode.data == data
-        if await _was_deleted(store, topic):
-            raise RejectedError(ErrorCode.REQUEST_TIMED_OUT, f"the topic {topic!r} was deleted during its creation")
+        if await _was_deleted(store, topic, seen_zxid):
+            raise RejectedError(ErrorCode.REQUEST_TIMED_OUT, f"the topic {topic!r} was marked for deletion meanwhile")
 
 
-async def _was_deleted(store: Store, topic: str) -> bool:
+async def _was_deleted(store: Store, topic: str, seen_zxid: int) -> bool:
     """A deletion removes the topic znode, then the config, and then the marker. So the marker is read first."""
     if await store.exists(delete_topic_path(topic)) is not None:
         return True
-    return await store.exists(config_path(TOPIC_CONFIGS, topic)) is None
+    config = await store.exists(config_path(TOPIC_CONFIGS, topic))
+    return config is None or config.czxid > seen_zxid
 
 
 async def mark_for_deletion(store: Store, topic: str, czxid: int) -> None:

@@ -290,7 +290,7 @@ def test_a_lost_deletion_marker_is_repeated_only_for_the_same_topic(run_scenario
 )
 def test_a_lost_topic_creation_is_resolved(run_scenario: Any, phase: str, meanwhile: WriteOp, data: bytes) -> None:
     async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
-        await other.ensure_paths(["/brokers/topics", CONFIG])
+        await store.ensure_paths(["/brokers/topics", CONFIG])
         created = await lose_write(create_topic(store, "t", b"ours"), proxy, phase, other, [meanwhile])
         assert created == (data == b"ours")
         assert (await other.get(TOPIC)).data == data
@@ -299,12 +299,14 @@ def test_a_lost_topic_creation_is_resolved(run_scenario: Any, phase: str, meanwh
 
 
 @pytest.mark.parametrize(
-    "deletion", [[Create(MARKER), Delete(TOPIC)], [Delete(TOPIC), Delete(CONFIG)]], ids=["in progress", "complete"]
+    "deletion",
+    [[Create(MARKER), Delete(TOPIC)], [Delete(TOPIC), Delete(CONFIG)], [Delete(TOPIC), Delete(CONFIG), Create(CONFIG)]],
+    ids=["in progress", "complete", "another creation has begun"],
 )
 def test_a_lost_topic_creation_is_not_repeated_after_a_deletion(run_scenario: Any, deletion: list[WriteOp]) -> None:
     async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
-        await other.ensure_paths(["/brokers/topics", "/admin/delete_topics", CONFIG])
-        with pytest.raises(RejectedError, match="deleted during its creation"):
+        await store.ensure_paths(["/brokers/topics", "/admin/delete_topics", CONFIG])
+        with pytest.raises(RejectedError, match="marked for deletion meanwhile"):
             await lose_write(create_topic(store, "t", b"ours"), proxy, "reply", other, deletion)
         assert await other.exists(TOPIC) is None
 
