@@ -121,7 +121,7 @@ jobs:
           kcontroller hunt builtin:explore $SIM_PLUGINS --from-seed $((GITHUB_RUN_NUMBER * 100000)) \
             --max-seconds $HUNT_SECONDS --jobs "$(nproc)" --out finds || status=$?
           case $status in
-            4 | 6) echo "::warning::The hunt found no violation, but some runs were inconclusive (status $status)." ;;
+            4 | 6) echo "::warning::The hunt had inconclusive runs (status $status), and may have stopped early. See its log." ;;
             *) exit $status ;;
           esac
       - uses: actions/upload-artifact@v7 # the runs that did not hold; a violation has its regression test

@@ -54,7 +54,10 @@ class Hunt:
     counts: Counter[str] = field(default_factory=Counter)
     """Runs by verdict. `known` counts `[[expected]]` failures, and `nothing tested` runs below their thresholds."""
     failures: list[RunSummary] = field(default_factory=list)
-    """The runs that did not hold, with the violation first. They have no run directory."""
+    """The runs that did not hold, with the violation first. They have no run directory.
+
+    Once it has ten runs, those that fail before their schedule starts are only counted.
+    """
     kept: list[RunSummary] = field(default_factory=list)
     """The reruns of the hunt's `failures`, with run directories."""
     untested: dict[str, tuple[str, int]] = field(default_factory=dict)
@@ -132,7 +135,7 @@ class Hunt:
                 for run in runs:
                     self._count(run)
                     on_run(run)
-                    if run.unexpected == Outcome.VIOLATED or len(self.failures) == MAX_FAILURES:
+                    if run.unexpected == Outcome.VIOLATED or has_too_many_failures(self):
                         return
         finally:
             self.seconds = elapsed_s()
@@ -154,6 +157,8 @@ class Hunt:
             self.counts[run.verdict if run.verdict == Outcome.HELD else KNOWN] += 1
         else:
             self.counts[run.unexpected] += 1
+            if _failed_in_setup(run) and len(self.failures) >= MAX_FAILURES:
+                return
             # The violation goes first, so that a problem with another rerun cannot hide it.
             self.failures.insert(0 if run.unexpected == Outcome.VIOLATED else len(self.failures), run)
 
@@ -201,6 +206,20 @@ def hunt(
         result.search(chosen, max_seconds=max_seconds, max_runs=max_runs, on_run=on_run)
         list(result.keep_failures(chosen))
     return result
+
+
+def has_too_many_failures(result: Hunt) -> bool:
+    """A failed setup does not count once another seed has held: a strategy may reject only the small clusters' topics."""
+    failures = result.failures
+    if result.counts[Outcome.HELD] or result.counts[KNOWN]:
+        failures = [run for run in failures if not _failed_in_setup(run)]
+    return len(failures) >= MAX_FAILURES
+
+
+def _failed_in_setup(run: RunSummary) -> bool:
+    if run.unexpected != Outcome.ENVIRONMENT or not run.details:
+        return False
+    return not run.details["faults"] and not run.details["operations"]
 
 
 def fingerprint(run: RunSummary) -> str:

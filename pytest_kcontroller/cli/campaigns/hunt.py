@@ -148,11 +148,11 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
     from kcontroller_chaos.catalogue.loading import MUTANTS
     from kcontroller_chaos.invariants.no_internal_errors import NoInternalErrors
     from kcontroller_chaos.search.describe import ALL_RUNS, plugin_lines
-    from kcontroller_chaos.search.hunting import MAX_FAILURES, MutantResult
+    from kcontroller_chaos.search.hunting import MAX_FAILURES, MutantResult, has_too_many_failures
     from kcontroller_chaos.search.spec import implied_reasons_of
     from pytest_kcontroller.plugin.manager import load_plugins
 
-    if len(hunt.failures) == MAX_FAILURES:
+    if has_too_many_failures(hunt):
         screen.print(f"stopped: {MAX_FAILURES} runs did not hold")
         if hunt.counts["environment"]:
             screen.print("  -> if a generated fault can prevent a fault in the file, give that one if_possible = true")

@@ -98,6 +98,40 @@ target = "controller"
 when = "epoch.changed"
 """
 
+CORDON = """
+from kcontroller_plugins import RankingStrategy
+from pytest_kcontroller.hookspecs import hookimpl
+
+class Cordon(RankingStrategy):
+    name = "cordon"
+
+    def allows(self, slot, broker):
+        return broker.id != 0
+
+@hookimpl
+def kcontroller_assignment_strategies():
+    return [Cordon]
+"""
+TWO_SIZES = """
+[campaign]
+name = "sizes"
+duration_s = 2
+
+[[topics]]
+name = "t"
+replication_factor = 2
+
+[[faults]]
+kind = "kill"
+target = "controller"
+at_s = 0.5
+duration_s = 0.5
+
+[vary.size]
+small.cluster.nodes = 2
+large.cluster.nodes = {most_nodes}
+"""
+
 FAILS_FIRST_TIME = """
 import os
 import signal
@@ -275,6 +309,19 @@ def test_ten_environment_failures_stop_the_hunt(tmp_path: Path) -> None:
     assert len(list(tmp_path.glob("waits/*"))) == 10
     assert "epoch.changed did not happen in 1 s" in done.stdout
     assert "no violation was found (10 environment)" in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("most_nodes", "schedules"), [(2, 10), (3, 30)], ids=["every seed", "some seeds"])
+def test_rejected_topics_stop_the_hunt_only_if_no_seed_holds(tmp_path: Path, most_nodes: int, schedules: int) -> None:
+    (tmp_path / "cordon.py").write_text(CORDON)
+    (tmp_path / "sizes.toml").write_text(TWO_SIZES.format(most_nodes=most_nodes))
+    options = ["--plugin", "cordon", "--assignment", "cordon", "--max-runs", "30", "--max-seconds", scaled(120)]
+    done = hunt(tmp_path, tmp_path / "sizes.toml", *options)
+    assert done.returncode == 6, done.stdout + done.stderr
+    assert f"{schedules} schedules, " in done.stdout
+    assert ("stopped: " in done.stdout) == (schedules == 10)
+    assert len(list(tmp_path.glob("sizes/*"))) == 10
 
 
 @pytest.mark.slow
