@@ -9,7 +9,8 @@ from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import ADMIN_CLIENT, ADMIN_REQUEST, FILE_NAME, INVOKE, Operation
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import WIPE
-from pytest_kcontroller.model.history import WorkloadStarted
+from pytest_kcontroller.model.history import PluginJudged, StrategyCalled, WorkloadStarted
+from pytest_kcontroller.model.situations import REJECTED
 from pytest_kcontroller.wire.errors import ErrorCode
 
 EXPECTED = "an admin request gets the response that follows from the client's earlier requests"
@@ -29,6 +30,7 @@ def check_admin_responses(history: History, checks: int) -> Verdict:
     has_client = any(event["name"] == ADMIN_CLIENT for event in history.of(WorkloadStarted))
     if not has_client or any(txn["type"] == WIPE for txn in history.txns):
         return Verdict.of(checks)
+    rejected = _rejected_topics(history)
     sent_us: dict[int, int] = {}
     for step in history.operations():
         if step["f"] != ADMIN_REQUEST:
@@ -37,6 +39,8 @@ def check_admin_responses(history: History, checks: int) -> Verdict:
             sent_us[step["id"]] = step["t_us"]
         elif step.get("responded"):
             checks += 1
+            if step.get("error") and step["topic"] in rejected:
+                continue
             if problem := _problem(step, step["t_us"] - sent_us[step["id"]]):
                 seen = (
                     f"node {step['node']} responded to the request to {step['what']} ({step['topic']}) with {problem}"
@@ -45,6 +49,21 @@ def check_admin_responses(history: History, checks: int) -> Verdict:
                 where = f"{FILE_NAME}, operation {step['id']}"
                 return replace(Verdict.violated(checks, seen=seen, where=where, witness=witness), expected=EXPECTED)
     return Verdict.of(checks)
+
+
+def _rejected_topics(history: History) -> set[str]:
+    """Returns the topics for which the assignment strategy rejected a request. The strategy chooses the error code.
+
+    The client leaves a topic after its first unexpected error, so that error belongs to the rejected request.
+    """
+    rejected = set()
+    last_topics: dict[str, str] = {}
+    for event in history.of(StrategyCalled, PluginJudged):
+        if event["kind"] == StrategyCalled.kind:
+            last_topics[event["writer"]] = event["topic"]
+        elif REJECTED in event["situations"] and event["writer"] in last_topics:
+            rejected.add(last_topics[event["writer"]])
+    return rejected
 
 
 def _problem(step: Operation, took_us: int) -> str | None:

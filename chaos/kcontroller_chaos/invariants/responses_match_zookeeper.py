@@ -1,7 +1,8 @@
 """Every successful response matches a write in ZooKeeper, both for ISR changes and for admin requests.
 
 A leader whose ISR differs from the stored one relies on replicas that cannot be elected, and ignores some that can.
-The responses to an `admin_client` workload must also be those that its earlier requests imply.
+The responses to an `admin_client` workload must also be those that its earlier requests imply, unless the assignment
+strategy has rejected the request.
 """
 
 from __future__ import annotations

@@ -7,6 +7,7 @@ import json
 import os
 import pty
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -19,6 +20,7 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.rng import MAX_SEED
+from tests.tools import cordon
 from tests.tools.programs import run_kcontroller
 from tests.tools.tiers import exhaustive
 
@@ -98,20 +100,6 @@ target = "controller"
 when = "epoch.changed"
 """
 
-CORDON = """
-from kcontroller_plugins import RankingStrategy
-from pytest_kcontroller.hookspecs import hookimpl
-
-class Cordon(RankingStrategy):
-    name = "cordon"
-
-    def allows(self, slot, broker):
-        return broker.id != 0
-
-@hookimpl
-def kcontroller_assignment_strategies():
-    return [Cordon]
-"""
 TWO_SIZES = """
 [campaign]
 name = "sizes"
@@ -314,7 +302,7 @@ def test_ten_environment_failures_stop_the_hunt(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("most_nodes", "schedules"), [(2, 10), (3, 30)], ids=["every seed", "some seeds"])
 def test_rejected_topics_stop_the_hunt_only_if_no_seed_holds(tmp_path: Path, most_nodes: int, schedules: int) -> None:
-    (tmp_path / "cordon.py").write_text(CORDON)
+    shutil.copy(cordon.__file__, tmp_path)
     (tmp_path / "sizes.toml").write_text(TWO_SIZES.format(most_nodes=most_nodes))
     options = ["--plugin", "cordon", "--assignment", "cordon", "--max-runs", "30", "--max-seconds", scaled(120)]
     done = hunt(tmp_path, tmp_path / "sizes.toml", *options)

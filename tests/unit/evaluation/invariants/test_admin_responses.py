@@ -43,6 +43,32 @@ def test_a_response_is_the_expected_one(steps, problem):
     assert verdict.checks == 1
 
 
+def strategy_call(topic, situation, at_s=10, node=1):
+    return [
+        of_node(at_s, node, "strategy.called", plugin="own", topic=topic),
+        of_node(at_s + 0.001, node, "plugin.judged", plugin="own", reason=None, situations={situation: 1}),
+    ]
+
+
+FAILED = request(error="UNKNOWN_SERVER_ERROR")
+STRATEGY_CALLS = {
+    "rejected": (strategy_call("t", "rejected"), FAILED, HELD),
+    "accepted": (strategy_call("t", "new-topic"), FAILED, VIOLATED),
+    "another topic": (strategy_call("t", "new-topic") + strategy_call("u", "rejected", 11), FAILED, VIOLATED),
+    "another node's call": (
+        strategy_call("u", "rejected", 9.9995, 2) + strategy_call("t", "new-topic"),
+        FAILED,
+        VIOLATED,
+    ),
+    "an earlier wrong value": (strategy_call("t", "rejected", 11), request(value=2, expected_value=3), VIOLATED),
+}
+
+
+@pytest.mark.parametrize(("events", "steps", "verdict"), STRATEGY_CALLS.values(), ids=STRATEGY_CALLS)
+def test_only_a_rejection_by_the_strategy_explains_an_error(events, steps, verdict):
+    assert check(NAME, [CLIENT, *events], operation_source=steps).verdict == verdict
+
+
 SKIPPED = {
     "no response": ([CLIENT], request(error=EXISTS, responded=False)),
     "another operation": ([CLIENT], request(error=EXISTS, f="produce")),
