@@ -14,6 +14,8 @@ from kcontroller_chaos.search.describe import detail_lines
 
 pytestmark = pytest.mark.simulated
 
+PLUGINS = ("tests.tools.cordon", "docs.examples.demote.demote")
+
 
 @pytest.mark.parametrize("file", sorted(Path(__file__).parent.glob("*.toml")), ids=lambda file: file.stem)
 def test_fixed_bug_stays_fixed(file: Path) -> None:
@@ -25,7 +27,7 @@ def test_fixed_bug_stays_fixed(file: Path) -> None:
 @pytest.mark.parametrize("file", sorted(Path(__file__).parent.glob("schedules/*.toml")), ids=lambda file: file.stem)
 def test_shrunk_schedule_holds(file: Path) -> None:
     """These finds depend on exact times, so each campaign has its actions in a JSON Lines file of the same name."""
-    spec = search.RunSpec.from_file(file, backend="sim", keep=False, plugins=["tests.tools.cordon"])
+    spec = search.RunSpec.from_file(file, backend="sim", keep=False, plugins=PLUGINS)
     lines = file.with_suffix(".jsonl").read_text(encoding="utf-8").splitlines()
     schedule = search.StoredSchedule(spec.seed, tuple(map(json.loads, lines)))
     (run,) = search.run(replace(spec, schedule=schedule), [spec.seed], executor=search.InProcessExecutor())

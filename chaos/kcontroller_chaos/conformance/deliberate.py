@@ -128,6 +128,11 @@ DELIBERATE = (
         "Rejects it and increments the leader epoch, so the leader learns its replicas",
     ),
     Deliberate(
+        "A delayed AlterPartition adds a replica whose log directory has failed",
+        "Accepts it, so an offline replica is in the ISR",
+        "Returns `INELIGIBLE_REPLICA`",
+    ),
+    Deliberate(
         "AllocateProducerIds",
         "Checks the znode version",
         "Also checks the controller epoch, so a deposed controller allocates no ids",

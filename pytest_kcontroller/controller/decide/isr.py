@@ -47,9 +47,14 @@ def check(context: Context, tp: TopicPartition, item: AlterPartitionItem) -> Err
         return ErrorCode.INVALID_REQUEST
     if not item.isr or not all(may_be_in_sync(context, replica) for replica in item.isr):
         return ErrorCode.INELIGIBLE_REPLICA
-    if any(member not in current.isr and not is_assigned(context, tp, member) for member in item.isr):
+    if any(member not in current.isr and not _may_join(context, tp, member) for member in item.isr):
         return ErrorCode.INELIGIBLE_REPLICA
     return replace(current, isr=item.isr, recovering=item.recovering, controller_epoch=context.epoch)
+
+
+def _may_join(context: Context, tp: TopicPartition, replica: int) -> bool:
+    """A delayed request can name a replica whose log directory has failed since. Kafka checks only its broker."""
+    return is_assigned(context, tp, replica) and tp not in context.failed_on(replica)
 
 
 @seam("controller.may-be-in-sync")

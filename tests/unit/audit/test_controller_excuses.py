@@ -96,6 +96,22 @@ def test_a_change_excuses_only_the_rules_that_depend_on_it(rule, change, excused
     assert script.unchecked(MESSAGES).partition(", or")[0] == (unchecked if rule in excused else "")
 
 
+@pytest.mark.parametrize(
+    ("partition", "error", "violated"),
+    [(0, E.KAFKA_STORAGE_ERROR, False), (1, E.KAFKA_STORAGE_ERROR, True), (0, E.NONE, True)],
+)
+def test_only_a_replica_that_reported_a_storage_error_is_ineligible(partition, error, violated):
+    script = Script()
+    write_state(script)
+    update_metadata(script, 1, broker_epoch=1)
+    result = m.LeaderAndIsrPartitionError(partition_index=partition, error_code=error)
+    topics = [m.LeaderAndIsrTopicError(topic_id=TOPIC_ID, partition_errors=[result])]
+    script.leader_and_isr(2, partitions=[partition]).respond(m.LeaderAndIsrResponse(error_code=0, topics=topics))
+    script.at(2)
+    reject_eligible_replicas(script)
+    assert script.breaks(MESSAGES, "alter-partition") == violated
+
+
 @pytest.mark.parametrize(("broker_epoch", "error"), [(0, E.NONE), (2, E.STALE_BROKER_EPOCH)])
 def test_broker_epochs_are_compared(broker_epoch, error):
     script = Script()

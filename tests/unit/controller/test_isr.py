@@ -49,6 +49,13 @@ def test_shutting_down_broker_cannot_join_isr() -> None:
     assert check(context, TP, item()) == ErrorCode.INELIGIBLE_REPLICA
 
 
+@pytest.mark.parametrize(("failed", "is_rejected"), [(TP, True), (TopicPartition("t", 1), False)])
+def test_replica_in_a_failed_log_directory_cannot_join_isr(failed: TopicPartition, is_rejected: bool) -> None:
+    context = term()
+    context.set_on_failed_disk(4, [failed], failed=True)
+    assert (check(context, TP, item()) == ErrorCode.INELIGIBLE_REPLICA) == is_rejected
+
+
 def test_accepted_state_keeps_leader_epoch_and_gets_current_controller_epoch() -> None:
     state = check(term(), TP, item())
     assert state == LeaderAndIsr(leader=1, leader_epoch=5, isr=(1, 2, 4), controller_epoch=9, partition_epoch=7)

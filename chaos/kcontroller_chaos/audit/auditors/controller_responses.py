@@ -46,6 +46,8 @@ class _Term:
     """The latest partition epoch that it has sent each replica."""
     choices: dict[TopicPartition, Event] = field(default_factory=dict)
     """Each partition's latest row of `selector.preferred`."""
+    failed: dict[tuple[int | None, TopicPartition], int] = field(default_factory=dict)
+    """The replicas that have reported a storage error to it, each with its broker epoch at the time."""
 
     def preferred_leader(self, tp: TopicPartition, first_replica: int, exchange: Exchange) -> int:
         """Returns the selector's choice during this request, or else the first replica."""
@@ -138,6 +140,8 @@ class ControllerResponses(Auditor):
             self._stopping[broker] = self._znodes.latest_broker_epochs.get(broker, 0)
 
     def answered(self, exchange: Exchange) -> None:
+        if exchange.api == ApiKey.LEADER_AND_ISR:
+            self._note_storage_errors(exchange)
         if hasattr(exchange.request, "controller_epoch") or exchange.response is None:
             return
         self._found.checks += 1
@@ -152,6 +156,17 @@ class ControllerResponses(Auditor):
             if exchange.response.error_code == ErrorCode.NONE:
                 is_shutdown = exchange.api == ApiKey.CONTROLLED_SHUTDOWN
                 (self._check_shutdown if is_shutdown else self._check_isr_changes)(term, exchange)
+
+    def _note_storage_errors(self, exchange: Exchange) -> None:
+        term = self._terms.get(exchange.client)
+        if term is None or exchange.response is None:
+            return
+        names = {topic.topic_id: topic.topic_name for topic in exchange.request.topic_states}
+        for topic in exchange.response.topics:
+            for result in topic.partition_errors:
+                if result.error_code == ErrorCode.KAFKA_STORAGE_ERROR:
+                    tp = TopicPartition(names.get(topic.topic_id, ""), result.partition_index)
+                    term.failed[exchange.server, tp] = exchange.request.broker_epoch
 
     def _add(self, rule: str, exchange: Exchange, error: int, why: str, tp: TopicPartition | None = None) -> None:
         sender = "" if exchange.client is None else f" of node {exchange.client}"
@@ -220,7 +235,8 @@ class ControllerResponses(Auditor):
     def _is_eligible(self, term: _Term, exchange: Exchange, tp: TopicPartition, broker: int) -> bool:
         epoch = self._znodes.broker_epoch(broker)
         is_live = epoch is not None and epoch == term.known_epoch(broker, exchange) != self._stopping.get(broker)
-        return is_live and broker in self._replicas(tp)
+        has_failed = term.failed.get((broker, tp)) == epoch
+        return is_live and not has_failed and broker in self._replicas(tp)
 
     def _unchanged_leader(self, term: _Term, exchange: Exchange, tp: TopicPartition) -> int | None:
         """Returns the leader if the controller must know it: it has no successor, and the state predates the request."""
