@@ -271,6 +271,20 @@ def test_a_stricter_flush_config_applies_once_the_broker_could_read_it(cut, appe
     assert script.breaks(FLUSHES, "flush.messages") == violated
 
 
+@pytest.mark.parametrize(
+    ("paused_s", "flushed_s", "violated"), [(1.5, 5.001, False), (1.5, 5.002, True), (2.1, 5.001, True)]
+)
+def test_a_pause_also_delays_the_flush_of_an_older_config(paused_s, flushed_s, violated):
+    script = following(config={"log.flush.interval.ms": 1000})
+    script.configure({"flush.ms": "0"})
+    script.append(1, batch())
+    script.at(paused_s)
+    during(script, 1, Pause(), 5)
+    script.at(flushed_s)
+    script.disk(1, "flush", f"t-0/{SEGMENT}")
+    assert script.breaks(FLUSHES, "flush.ms") == violated
+
+
 @pytest.mark.parametrize(("config", "violated"), [("corrupt", False), ({}, True)])
 def test_no_flush_is_due_with_a_corrupt_config(config, violated):
     script = following(config={"log.flush.interval.messages": 1})

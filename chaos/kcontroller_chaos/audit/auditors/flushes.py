@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.health.impairments import Part
-from kcontroller_chaos.analysis.intervals import FOREVER, Span, seconds
+from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches, seconds
 from kcontroller_chaos.audit.auditor import Findings, Observed, Skip
 from kcontroller_chaos.audit.auditors._deadlines import Deadlines
 from kcontroller_chaos.audit.auditors._storage import StorageAuditor, log_dir_of
@@ -159,21 +159,26 @@ class Flushes(StorageAuditor):
         for log, due, until_us in self._overdue:
             running = self._deadlines.working(Part.PROCESS, node=log.node)
             t_us = self._deadlines.missed(running, (due.appended_us, until_us), due.deadline_us, TIMER_US)
-            if t_us is not None and self._knew_config(log, due, until_us):
+            if t_us is not None and self._knew_config(log, due, until_us, running):
                 left = f"{due.records} records" if due.key == "flush.messages" else "an append"
                 duration = seconds(until_us - due.appended_us)
                 seen = f"broker {log.node} left {left} of {log.tp} unflushed for {duration}, with {due.key}={due.limit}"
                 self.report.add(due.key, seen, log.node, log.tp, t_us=t_us)
 
-    def _knew_config(self, log: StoredLog, due: _Due, until_us: int) -> bool:
+    def _knew_config(self, log: StoredLog, due: _Due, until_us: int, running: Stretches) -> bool:
         """Whether every config that the broker can have had at the append required the flush."""
         node = log.node
         topic = log.tp.topic
-        needed = due.records if due.key == "flush.messages" else (until_us - due.appended_us - 1) // 1000
+
+        def permits(limit: int) -> bool:
+            if due.key == "flush.messages":
+                return due.records < limit
+            return running.overdue(due.appended_us, until_us, limit * 1000, TIMER_US) is None
+
         changes = sorted(
             t_us for versions in self._configs.versions(node, topic) for t_us, _ in versions if t_us <= due.appended_us
         )
-        stricter = [t_us for t_us in changes if self._limit_at(node, topic, due.key, t_us - 1) > needed]
+        stricter = [t_us for t_us in changes if permits(self._limit_at(node, topic, due.key, t_us - 1))]
         if not stricter:
             return True
         connected = self._deadlines.working(Part.PROCESS, Part.ZOOKEEPER, node=node)
