@@ -2,7 +2,8 @@
 
 A request is a write to /admin/reassign_partitions by a client other than a controller, or a request that a controller
 recorded and started. It does not count if the controller rejected it or the topic was deleted since. A reassignment may
-wait for a target broker that is down, or for a selector that declined and waives `reassigned-election`.
+wait for a target broker that is down, or for a selector that declined and waives `reassigned-election`. It may also
+wait for a broker that rejects the partition, because it still has a replica of an earlier topic with that name.
 A partition may end on any replicas if a tool has withdrawn its entry, or has
 rewritten its topic without the reassignment, because the controller may or may not have started it.
 """
@@ -21,7 +22,7 @@ from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.invariants._hosting import with_replaced_ids
+from kcontroller_chaos.invariants._hosting import orphaned_replicas, with_replaced_ids
 from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
 
@@ -48,6 +49,7 @@ class ReassignmentsComplete(Invariant):
         requested = tree.get("requested", {})
         checks = 0
         replaced = with_replaced_ids(history)
+        orphans = orphaned_replicas(history)
         selectors = Selectors(history)
         found: list[Verdict] = []
         waived: list[str] = []
@@ -58,6 +60,9 @@ class ReassignmentsComplete(Invariant):
                 continue
             if in_progress and selectors.holds_up_move(partition, tree["t_us"]):
                 waived.append(f"{name}, {HELD_UP}")
+                continue
+            if in_progress and any((node, name) in orphans for node in _awaited_brokers(partition)):
+                waived.append(f"{name}, which waits for a broker that has the topic under another id")
                 continue
             checks += 1
             seen = _problem(partition, targets.get(name), in_progress, tree["brokers"])
@@ -70,6 +75,13 @@ class ReassignmentsComplete(Invariant):
                 }
                 found.append(Verdict.violated(checks, seen=f"{name} {seen}", where=name, witness=witness))
         return first_of(found, checks).except_for(waived)
+
+
+def _awaited_brokers(partition: Event) -> list[int]:
+    """Returns the target replicas that are not in sync, and the leader that must add them to the ISR."""
+    target = [replica for replica in partition["replicas"] if replica not in partition["removing"]]
+    behind = [replica for replica in target if replica not in (partition["isr"] or ())]
+    return [*behind, partition["leader"]] if behind else []
 
 
 def _problem(partition: Event, target: list[int] | None, in_progress: bool, live: list[int]) -> str | None:

@@ -190,5 +190,22 @@ def test_a_replica_that_its_broker_rejects_is_listed_as_unchecked(events, why):
     assert f"t-0 on node 2, {why}" in verdict.unchecked
 
 
+MOVES_WITH_A_LEFTOVER = {
+    "on the leader": ({"leader": 2, "isr": [2], "adding": [1]}, IDLE),
+    "on the new replica": ({"leader": 1, "isr": [1], "adding": [2]}, IDLE),
+    "on a removed follower": ({"leader": 1, "isr": [1], "removing": [2]}, VIOLATED),
+    "all are in sync": ({"leader": 2, "isr": [2, 1], "adding": [1]}, VIOLATED),
+}
+
+
+@pytest.mark.parametrize(("state", "verdict"), MOVES_WITH_A_LEFTOVER.values(), ids=MOVES_WITH_A_LEFTOVER)
+def test_a_leftover_excuses_only_a_move_that_waits_for_it(state, verdict):
+    events = [STALE, *ORPHAN_ON_2, tree(partitions=[partition(**state)])]
+    result = check("reassignments-end-in-target", events)
+    assert result.verdict == verdict
+    assert bool(result.unchecked) == (verdict == IDLE)
+    assert check("reassignments-end-in-target", [*events, role(7, 2)]).verdict == VIOLATED
+
+
 def test_the_witness_has_the_hosted_leader_epoch():
     assert check(HOSTED, [status(2), role(2, 2, leader_epoch=4)]).witness["hosted"] == 4
