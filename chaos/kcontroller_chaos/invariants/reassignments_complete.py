@@ -3,7 +3,8 @@
 A request is a write to /admin/reassign_partitions by a client other than a controller, or a request that a controller
 recorded and started. It does not count if the controller rejected it or the topic was deleted since. A reassignment may
 wait for a target broker that is down, or for a selector that declined and waives `reassigned-election`. It may also
-wait for a broker that rejects the partition, because it still has a replica of an earlier topic with that name.
+wait for a built-in broker that rejects the partition because it has a replica of an earlier topic with that name.
+Kafka's brokers do that too, but a run cannot see their replicas, so such a wait is a violation there.
 A partition may end on any replicas if a tool has withdrawn its entry, or has
 rewritten its topic without the reassignment, because the controller may or may not have started it.
 """
