@@ -234,6 +234,16 @@ def test_an_unread_config_explains_no_acknowledgement_after_a_lost_leadership(re
     assert script.breaks(RESPONSES, "acks-all") == resigned
 
 
+@pytest.mark.parametrize(("max_timestamp", "violated"), [(1, False), (7, True)])
+def test_an_append_is_compared_with_the_request_that_has_its_records(max_timestamp, violated):
+    script = leading()
+    produce(script, batch(value=b"a", delays_ms=[1]))
+    produce(script, batch(value=b"b", delays_ms=[7]))
+    stored = batch(0, 1, value=b"a", delays_ms=[1])
+    script.append(1, with_max_timestamp(stored, max_timestamp, log_append_time=False))
+    assert script.breaks(RESPONSES, "append") == violated
+
+
 @pytest.mark.parametrize(("node", "violated"), [(1, False), (2, True)])
 def test_a_clock_jump_excuses_the_append_times_of_its_broker(node, violated):
     script = leading()

@@ -33,7 +33,13 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.simulated import WALL_START_MS
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import PartitionProduceResponse
-from pytest_kcontroller.wire.records import BatchHeader, InvalidBatchError, validate_produced
+from pytest_kcontroller.wire.records import (
+    BatchHeader,
+    InvalidBatchError,
+    read_header,
+    validate_produced,
+    with_max_timestamp,
+)
 
 _FIRST_VERSION_WITH_APPEND_TIME = 2
 _CONFIG_WAIT_US = 1_000_000
@@ -150,7 +156,8 @@ class ProduceRules(Rules):
         if not (waiting := self._unappended.get(key := (broker, tp, fingerprint(stored)))):
             self.report.add(RESPONSES, "unrequested-append", f"{seen} that no request contained", broker, tp)
         else:
-            batch = waiting.pop()
+            batch = _source_of(stored, waiting)
+            waiting.remove(batch)
             if not waiting:  # no other request has an equal batch, so the write belongs to this one
                 del self._unappended[key]
                 if batch.led is led:
@@ -285,6 +292,18 @@ class ProduceRules(Rules):
         led.reported = max(led.reported, stored.next_offset)
         led.floor = max(led.floor, led.reported)
         led.ceiling = max(led.ceiling, led.reported)
+
+
+def _source_of(stored: BatchHeader, waiting: list[_Batch]) -> _Batch:
+    """Returns the latest batch with the stored records, or else the latest. Different records can share a fingerprint."""
+    if len(waiting) > 1:
+        for batch in reversed(waiting):
+            stamped = with_max_timestamp(
+                batch.records, stored.max_timestamp, log_append_time=stored.has_log_append_time
+            )
+            if read_header(stamped).crc == stored.crc:
+                return batch
+    return waiting[-1]
 
 
 def _misplaced(led: Led, stored: BatchHeader) -> str:
