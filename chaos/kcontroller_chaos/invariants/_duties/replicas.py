@@ -129,9 +129,12 @@ def controlled_shutdowns(facts: Facts) -> Iterator[Due]:
 
 def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bool:
     """Whether a shutdown had no interruption and one controller, which was healthy or was the stopping node itself."""
-    for event in facts.history.of(*INTERRUPTIONS):
-        if began_us < event["t_us"] <= ended_us and not is_workload_target(event.get("target")):
-            return False
+    events = [event for event in facts.history.of(*INTERRUPTIONS) if not is_workload_target(event.get("target"))]
+    if any(began_us < event["t_us"] <= ended_us for event in events):
+        return False
+    simultaneous = {event.get("fault") or event["seq"] for event in events if event["t_us"] == began_us}
+    if len(simultaneous) > 1:  # one of them is the stop itself
+        return False
     for term in facts.health.terms:
         if term.start_us <= began_us and ended_us <= term.end_us:
             if term.node == node:

@@ -132,6 +132,7 @@ SHUTDOWNS = {
     "healthy for one bound before": ([*FAILS, *cut(1, "control", to_s=19)], [20]),
     "healthy for less": ([*FAILS, *cut(1, "control", to_s=19.1)], []),
     "the fault that stops it": ([*FAILS, *fault(20, 30)], [20]),
+    "another fault as it begins": ([*FAILS, *fault(20, 30), *cut(0, "control", from_s=20)], []),
     "a fault before it ends": ([*FAILS, *paused(2, from_s=22)], []),
     "a later fault": ([*FAILS, *paused(2, from_s=22.1)], [20]),
     "controller exits meanwhile": ([*FAILS, at(21, "process.exited", node=0, status=1)], []),
