@@ -23,6 +23,15 @@ CIRCUMSTANTIAL = frozenset(
     }
 )
 """The errors that depend on the controller, the live brokers or the settings, which the client does not know."""
+REJECTIONS = frozenset(
+    {
+        ErrorCode.UNKNOWN_SERVER_ERROR.name,
+        ErrorCode.INVALID_PARTITIONS.name,
+        ErrorCode.INVALID_REPLICA_ASSIGNMENT.name,
+        ErrorCode.INVALID_TOPIC_EXCEPTION.name,
+    }
+)
+"""The further errors that an assignment strategy's `AssignmentError` can become."""
 
 
 def check_admin_responses(history: History, checks: int) -> Verdict:
@@ -39,7 +48,7 @@ def check_admin_responses(history: History, checks: int) -> Verdict:
             sent_us[step["id"]] = step["t_us"]
         elif step.get("responded"):
             checks += 1
-            if step.get("error") and step["topic"] in rejected:
+            if step.get("error") in REJECTIONS and step["topic"] in rejected:
                 continue
             if problem := _problem(step, step["t_us"] - sent_us[step["id"]]):
                 seen = (
@@ -52,7 +61,7 @@ def check_admin_responses(history: History, checks: int) -> Verdict:
 
 
 def _rejected_topics(history: History) -> set[str]:
-    """Returns the topics for which the assignment strategy rejected a request. The strategy chooses the error code.
+    """Returns the topics for which the assignment strategy rejected a request.
 
     The client leaves a topic after its first unexpected error, so that error belongs to the rejected request.
     """

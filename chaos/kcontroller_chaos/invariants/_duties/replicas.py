@@ -7,6 +7,7 @@ from functools import cache
 
 from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
 from kcontroller_chaos.checking import node_of
+from kcontroller_chaos.history.read import Event
 from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model.cluster import NO_LEADER
@@ -132,12 +133,18 @@ def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bo
     events = [event for event in facts.history.of(*INTERRUPTIONS) if not is_workload_target(event.get("target"))]
     if any(began_us < event["t_us"] <= ended_us for event in events):
         return False
-    simultaneous = {event.get("fault") or event["seq"] for event in events if event["t_us"] == began_us}
-    if len(simultaneous) > 1:  # one of them is the stop itself
-        return False
+    simultaneous = [event for event in events if event["t_us"] == began_us]
     for term in facts.health.terms:
         if term.start_us <= began_us and ended_us <= term.end_us:
+            if _count_affecting(simultaneous, {node, term.node}) > 1:  # one of them is the stop itself
+                return False
             if term.node == node:
                 return not any(wait.reaches(began_us, ended_us) for wait in facts.health.waits(node))
             return contains(facts.health.controller, began_us, ended_us)
     return False
+
+
+def _count_affecting(interruptions: list[Event], nodes: set[int | None]) -> int:
+    """An interruption that names no nodes may affect any. The events of one fault count once."""
+    affecting = [event for event in interruptions if nodes.intersection(event.get("nodes") or nodes)]
+    return len({event.get("fault") or event["seq"] for event in affecting})

@@ -53,6 +53,7 @@ def strategy_call(topic, situation, at_s=10, node=1):
 FAILED = request(error="UNKNOWN_SERVER_ERROR")
 STRATEGY_CALLS = {
     "rejected": (strategy_call("t", "rejected"), FAILED, HELD),
+    "another error": (strategy_call("t", "rejected"), request(error=EXISTS), VIOLATED),
     "accepted": (strategy_call("t", "new-topic"), FAILED, VIOLATED),
     "another topic": (strategy_call("t", "new-topic") + strategy_call("u", "rejected", 11), FAILED, VIOLATED),
     "another node's call": (
