@@ -133,6 +133,11 @@ DELIBERATE = (
         "Returns `INELIGIBLE_REPLICA`",
     ),
     Deliberate(
+        "A storage error is still queued when its broker has registered again",
+        "Takes the replica offline",
+        "Ignores the response of the earlier registration",
+    ),
+    Deliberate(
         "AllocateProducerIds",
         "Checks the znode version",
         "Also checks the controller epoch, so a deposed controller allocates no ids",
