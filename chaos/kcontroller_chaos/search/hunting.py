@@ -209,7 +209,10 @@ def hunt(
 
 
 def has_too_many_failures(result: Hunt) -> bool:
-    """A failed setup does not count once another seed has held: a strategy may reject only the small clusters' topics."""
+    """Whether the hunt should stop without a violation.
+
+    A failed setup does not count once another seed has held: a strategy may reject only the small clusters' topics.
+    """
     failures = result.failures
     if result.counts[Outcome.HELD] or result.counts[KNOWN]:
         failures = [run for run in failures if not _failed_in_setup(run)]

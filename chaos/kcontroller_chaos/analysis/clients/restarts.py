@@ -31,7 +31,7 @@ MAX_SILENCE_S = 300
 MAX_IDLE_S = 15
 """Caps the time for which a consumer counts as advancing, so that a longer `catch_up_s` settles the verdict."""
 _MAX_BATCH_EXCUSE_US = 50_000_000
-"""Any later after a kill, the wait for the first output may have been for a default session, and would excuse a hang."""
+"""A default session and its rebalance. Past this time, the wait for the group could pass for a batch and excuse a hang."""
 _EXACT_EXIT_SCHEMA = 16
 """Before this schema, the last lines of a killed process could be dated after its exit."""
 

@@ -145,6 +145,6 @@ def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bo
 
 
 def _count_affecting(interruptions: list[Event], nodes: set[int | None]) -> int:
-    """An interruption that names no nodes may affect any. The events of one fault count once."""
+    """Counts the distinct interruptions that name one of these nodes, or name none and so may affect any."""
     affecting = [event for event in interruptions if nodes.intersection(event.get("nodes") or nodes)]
     return len({event.get("fault") or event["seq"] for event in affecting})

@@ -193,14 +193,17 @@ def test_a_replica_that_its_broker_rejects_is_listed_as_unchecked(events, why):
 MOVES_WITH_A_LEFTOVER = {
     "on the leader": ({"leader": 2, "isr": [2], "adding": [1]}, IDLE),
     "on the new replica": ({"leader": 1, "isr": [1], "adding": [2]}, IDLE),
-    "on a removed follower": ({"leader": 1, "isr": [1], "removing": [2]}, VIOLATED),
+    "on a removed follower": (
+        {"replicas": [1, 2, 3], "leader": 1, "isr": [1], "adding": [3], "removing": [2]},
+        VIOLATED,
+    ),
     "all are in sync": ({"leader": 2, "isr": [2, 1], "adding": [1]}, VIOLATED),
 }
 
 
 @pytest.mark.parametrize(("state", "verdict"), MOVES_WITH_A_LEFTOVER.values(), ids=MOVES_WITH_A_LEFTOVER)
 def test_a_leftover_excuses_only_a_move_that_waits_for_it(state, verdict):
-    events = [STALE, *ORPHAN_ON_2, tree(partitions=[partition(**state)])]
+    events = [STALE, *ORPHAN_ON_2, tree(brokers=[1, 2, 3], partitions=[partition(**state)])]
     result = check("reassignments-end-in-target", events)
     assert result.verdict == verdict
     assert bool(result.unchecked) == (verdict == IDLE)
