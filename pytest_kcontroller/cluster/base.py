@@ -477,7 +477,7 @@ class BaseCluster(Cluster):
         if not self._assigner.needs_config:
             request = replace(request, config=UNDECLARED)
         assigned = self._assigner.assign(request)
-        return assigned.replicas, assigned.failure_event(request)
+        return assigned.replicas, assigned.bad_answer
 
     # --- waiting
 

@@ -326,8 +326,8 @@ class Coordination(Protocol):
         """Creates a topic as Kafka's tools do. Without `assignment`, the configured strategy places the replicas.
 
         With `topic_id=False`, the controller assigns the id, as it does for tools older than Kafka 2.8. If the
-        strategy's result was invalid and the built-in strategy was used, returns an event that the caller should
-        record. Raises AssignmentError if the strategy rejects the request, and UsageError if the topic exists.
+        strategy's result was invalid and the built-in strategy was used, returns the event that was recorded for it.
+        Raises AssignmentError if the strategy rejects the request, and UsageError if the topic exists.
         """
         ...
 

@@ -139,19 +139,15 @@ class Node:
     def _client_context(self, plugins: Plugins) -> ClientContext:
         settings = self._settings
         rng = self._runtime.rng
-        record = self._runtime.record
         draw = rng.stream("assignment").randrange
         limit_s = settings.plugin_limit_s
         racks = settings.rack is not None or settings.controller_only
         where = "setting `assignment`"
         assigner = assigner_for(plugins, settings.assignment, draw, racks=racks, limit_s=limit_s, where=where)
-        assigner.record = record
+        assigner.record = self._runtime.record
 
         def assign(topic: str, request: AssignmentRequest) -> Mapping[int, tuple[int, ...]]:
-            assigned = assigner.assign(request)
-            if (failure := assigned.failure_event(request)) is not None:
-                record(failure)
-            return assigned.replicas
+            return assigner.assign(request).replicas
 
         return ClientContext(
             state=self._broker.state,

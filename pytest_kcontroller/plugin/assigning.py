@@ -24,25 +24,13 @@ DEFAULT_STRATEGY = "striped"
 
 @dataclass(frozen=True, slots=True)
 class Assigned:
-    """The replicas of each partition. If the fallback placed them, `bad_answer` says why the chosen strategy failed."""
+    """The replicas of each partition."""
 
     replicas: dict[int, tuple[int, ...]]
     by: str
     """The name of the strategy that was chosen."""
-    bad_answer: str | None = None
-    traceback: str = ""
-
-    def failure_event(self, request: AssignmentRequest) -> StrategyBadAnswer | None:
-        """Returns the event to record if the chosen strategy failed for `request`."""
-        if self.bad_answer is None:
-            return None
-        return StrategyBadAnswer(
-            plugin=self.by,
-            topic=request.topic,
-            why=self.bad_answer,
-            traceback=self.traceback,
-            input=encode_request(request),
-        )
+    bad_answer: StrategyBadAnswer | None = None
+    """The recorded failure of the chosen strategy, if the fallback placed the replicas."""
 
 
 class Assigner:
@@ -111,11 +99,18 @@ class Assigner:
             traceback = format_traceback(error)
         if judge is not None:
             self.record(judge.called(request))
-        if problem is not None:
-            replicas, _, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
-        elif judge is not None:
-            self._record_all(judge.placed(request, replicas, returned, self._limit_s))
-        return Assigned(replicas, strategy.name, problem, traceback)
+        if problem is None:
+            if judge is not None:
+                self._record_all(judge.placed(request, replicas, returned, self._limit_s))
+            return Assigned(replicas, strategy.name)
+
+        # The failure is recorded first, because the fallback or the write of the topic may still raise.
+        failure = StrategyBadAnswer(
+            plugin=strategy.name, topic=request.topic, why=problem, traceback=traceback, input=encode_request(request)
+        )
+        self.record(failure)
+        replicas, _, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
+        return Assigned(replicas, strategy.name, failure)
 
     def _record_all(self, events: Iterable[HistoryEvent]) -> None:
         for event in events:

@@ -28,8 +28,8 @@ class AddPartitions(AdminAction):
     partitions: int = parameter(1, "number of partitions to add", least=1, most=10_000)
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        invalid_result = await cluster.add_partitions(self.topic, partitions=self.partitions)
-        return () if invalid_result is None else (invalid_result,)
+        await cluster.add_partitions(self.topic, partitions=self.partitions)
+        return ()
 
     def pending_reason(self, tree: Tree) -> str | None:
         return tree.leaderless(self.topic)

@@ -38,13 +38,13 @@ class CreateTopic(AdminAction):
     )
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        invalid_result = await cluster.create_topic(
+        await cluster.create_topic(
             self.topic,
             partitions=self.partitions,
             replication_factor=self.replication_factor,
             topic_id=self.topic_id,
         )
-        return () if invalid_result is None else (invalid_result,)
+        return ()
 
     def pending_reason(self, tree: Tree) -> str | None:
         return tree.leaderless(self.topic)

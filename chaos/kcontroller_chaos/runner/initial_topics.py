@@ -13,7 +13,6 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, Load
 from pytest_kcontroller.model.config_input import config_input
-from pytest_kcontroller.model.history import Record
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.rng import NamedRng
 
@@ -23,35 +22,33 @@ BATCH_SIZE = 500
 Replicas = Mapping[int, Sequence[int]]
 
 
-async def create_initial_topics(cluster: Cluster, schedule: Schedule, record: Record) -> None:
+async def create_initial_topics(cluster: Cluster, schedule: Schedule) -> None:
     """Raises EnvironmentFailure if a topic is rejected, because the seed cannot run without it."""
     if schedule.topics and schedule.concurrent_topics:
-        await _create_concurrently(cluster, schedule, record)
+        await _create_concurrently(cluster, schedule)
         return
     for topic in schedule.topics:
-        await _create(cluster, topic, schedule.seed, record)
+        await _create(cluster, topic, schedule.seed)
 
 
-async def _create(cluster: Cluster, topic: TopicSpec, seed: int, record: Record) -> None:
+async def _create(cluster: Cluster, topic: TopicSpec, seed: int) -> None:
     assignment = dict(enumerate(topic.replicas))
     if len({len(replicas) for replicas in topic.replicas}) > 1:  # valid for an existing topic, not for a new one
         await _write(cluster, topic, assignment, seed, check_collision=True)
         return
     with _reporting_rejection(topic):
-        invalid_result = await cluster.create_topic(
+        await cluster.create_topic(
             topic.name,
             partitions=topic.partitions,
             replication_factor=topic.replication_factor,
             assignment=assignment or None,
             config=topic.config,
         )
-    if invalid_result is not None:
-        record(invalid_result)
 
 
-async def _create_concurrently(cluster: Cluster, schedule: Schedule, record: Record) -> None:
+async def _create_concurrently(cluster: Cluster, schedule: Schedule) -> None:
     """The controller finds many new topics in one event, and sends each broker one request for all of them."""
-    assignments = await _place(cluster, schedule.topics, record)
+    assignments = await _place(cluster, schedule.topics)
     for start in range(0, len(schedule.topics), BATCH_SIZE):
         async with Nursery() as tasks:
             writes = []
@@ -63,7 +60,7 @@ async def _create_concurrently(cluster: Cluster, schedule: Schedule, record: Rec
                 await task
 
 
-async def _place(cluster: Cluster, topics: Sequence[TopicSpec], record: Record) -> dict[str, Replicas]:
+async def _place(cluster: Cluster, topics: Sequence[TopicSpec]) -> dict[str, Replicas]:
     """Returns the replicas of each topic. The strategy sees the load of the earlier topics, as if they existed."""
     registered = (await cluster.tree()).brokers
     brokers = {node: broker for node, broker in registered.items() if node not in cluster.controllers}
@@ -81,9 +78,7 @@ async def _place(cluster: Cluster, topics: Sequence[TopicSpec], record: Record) 
                 topics=load.topics(),
             )
             with _reporting_rejection(topic):
-                assignment, invalid_result = cluster.assign_replicas(request)
-            if invalid_result is not None:
-                record(invalid_result)
+                assignment, _ = cluster.assign_replicas(request)
         load.add_new(topic.name, assignment)
         assignments[topic.name] = assignment
     return assignments

@@ -119,3 +119,18 @@ def test_assignment_error_rejects_the_topic(
     message = "the campaign's topic 't' was rejected by the assignment strategy mine: not on a Sunday"
     assert message in output.out
     assert f"environment in {verdicts.count('environment')} of 4 runs: {message}" in output.out
+
+
+def test_an_exception_is_a_violation_although_the_topic_is_then_rejected(tmp_path, monkeypatch):
+    again = '[[workload]]\nkind = "admin"\naction = "create_topic"\nat_s = 1\ntopic = "t"\n'
+    monkeypatch.setattr(sys.modules[__name__], "CAMPAIGN", f"{CAMPAIGN}{again}[thresholds]\noperations_ok = 0\n")
+    body = "return {}['boom'] if 't' in request.topics else dict.fromkeys(range(6), (0, 1, 2))"
+
+    assert run_campaign(tmp_path, monkeypatch, "kct_raising_again", body) == 1
+
+    (path,) = tmp_path.glob("runs/placed/*/verdicts.json")
+    verdicts = json.loads(path.read_text())
+    assert [operation["status"] for operation in verdicts["operations"]] == ["fail"]
+    (violation,) = [entry for entry in verdicts["invariants"] if entry["verdict"] == "violated"]
+    assert violation["seen"].startswith("mine gave 1 invalid result")
+    assert violation["seen"].endswith("the strategy raised KeyError: 'boom'")
