@@ -81,7 +81,10 @@ def declines(history: History) -> Iterator[Choice]:
 
 @lru_cache(maxsize=1)  # each violated invariant asks
 def choices_by_partition(history: History) -> Mapping[TopicPartition, Sequence[Choice]]:
-    """One call can appear several times. An invalid result is no choice, because the fallback replaced it."""
+    """Returns the selectors' declines, breaches and differing choices for each partition.
+
+    One call can appear several times. An invalid result is no choice, because the fallback replaced it.
+    """
     found: defaultdict[TopicPartition, list[Choice]] = defaultdict(list)
     for choice in (*declines(history), *_breaches(history), *_differences(history)):
         found[choice.tp].append(choice)
@@ -112,7 +115,10 @@ def _breaches(history: History) -> Iterator[Choice]:
 
 
 def _differences(history: History) -> Iterator[Choice]:
-    """A waived breach is recorded only as a difference from the built-in selector."""
+    """Yields the differing choices that may be breaches.
+
+    A waived breach is recorded only as a difference from the built-in selector.
+    """
     for row in history.rows(SelectorDiffered):
         tp = _partition(row)
         reason = ElectionReason(row["reason"])
@@ -169,7 +175,10 @@ class _States:
         return any(tenure.start_us <= t_us < tenure.end_us for tenure in tenures)
 
     def _next_led_us(self, tp: TopicPartition, t_us: int) -> int:
-        """A decline can leave a dead leader in the state, which leads again if its broker returns."""
+        """Returns when the partition next had a registered leader or was deleted, or FOREVER.
+
+        A decline can leave a dead leader in the state, which leads again if its broker returns.
+        """
         first, later = self._split(tp, t_us)
         steps = [(t_us, first), *((change.write.t_us, change.state) for change in later), (self._end_us, None)]
         for (since_us, state), (until_us, _) in pairwise(steps):

@@ -77,7 +77,10 @@ def call_lines(witness: Any, *, local: bool = True) -> list[str]:
 
 
 def _hint_for(traceback: list[str]) -> str:
-    """Reads every line, because a message may have several, and a plugin may wrap the exception in its own."""
+    """Returns the hint for an exception in the traceback, or an empty string.
+
+    It reads every line, because a message may have several, and a plugin may wrap the exception in its own.
+    """
     for line in reversed(traceback):
         if hint := _HINTS.get(line.partition(":")[0]):
             return hint
@@ -85,6 +88,6 @@ def _hint_for(traceback: list[str]) -> str:
 
 
 def _call_of(witness: Any) -> Mapping[str, Any]:
-    """A user's invariant may have a witness of any shape."""
+    """Returns the witness's failed call, or an empty mapping. A user's invariant may have a witness of any shape."""
     call = witness.get(WITNESS_KEY) if isinstance(witness, Mapping) else None
     return call if isinstance(call, Mapping) and "input" in call else {}

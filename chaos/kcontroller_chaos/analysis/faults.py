@@ -266,7 +266,10 @@ def _as_observed(effects: Sequence[Effect], evidence: Mapping[str, Any]) -> Iter
 
 
 def _effects(request: Event) -> Sequence[Effect] | None:
-    """Runs before schema 5 store no effects. Their built-in faults get those that they declare today."""
+    """Returns the effects of a requested fault, or None if they are unknown.
+
+    Runs before schema 5 store no effects. Their built-in faults get those that they declare today.
+    """
     if "effects" in request:
         return None if request["effects"] is None else [decode_effect(entry) for entry in request["effects"]]
     from kcontroller_chaos.faults import kcontroller_faults  # a higher layer

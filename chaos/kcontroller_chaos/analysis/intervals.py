@@ -222,7 +222,10 @@ class Stretches:
                 yield max(start, since_us), min(end, until_us)
 
     def _deadline(self, start_us: int, bound_us: int) -> int:
-        """While slowdowns are active, work advances as if its bound were longer by their `extra_us`."""
+        """Returns when work that starts at `start_us` has used up its bound.
+
+        While slowdowns are active, work advances as if its bound were longer by their `extra_us`.
+        """
         edges_us: set[int] = set()
         for slowdown in self.slowdowns:
             edges_us.update((slowdown.start_us, slowdown.end_us))

@@ -54,7 +54,7 @@ _UNDECIDED = Ruling(UNDECIDED, enforced=False)
 
 
 def decide(obligation: Obligation, end_us: int = FOREVER) -> Ruling:
-    """`end_us` is when the observation ended.
+    """Returns the ruling on one obligation. `end_us` is when the observation ended.
 
     Work that outlasted its bound is waived if a fault interrupted or slowed what it needs. It is undecided if the run
     ended first, or if it could not be done for another reason.

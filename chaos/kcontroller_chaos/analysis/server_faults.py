@@ -57,7 +57,7 @@ def lag_may_expire(history: History, fault: FaultPeriod, node: int) -> bool:
 
 
 def _own_server(fault: FaultPeriod, servers: Sequence[int]) -> int | None:
-    """The `servers` of a lag include those of other lags."""
+    """Returns the one server that the fault targets, or None. The `servers` of a lag include those of other lags."""
     if fault.has(ZooKeeperLag) and fault.evidence is not None and "server" in fault.evidence:
         return int(fault.evidence["server"])
     stops_quorum = any(down.servers == "all" for down in fault.effects_of(ZooKeeperDown))

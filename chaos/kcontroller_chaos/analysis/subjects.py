@@ -14,7 +14,7 @@ _TOPIC_PATH = re.compile(r"/(?:brokers/topics|admin/delete_topics|config/topics)
 
 
 class Subject(NamedTuple):
-    """None and empty values are not named by the violation."""
+    """What a violation is about. None and empty values are not named by the violation."""
 
     topic: str | None = None
     partition: int | None = None
@@ -70,7 +70,10 @@ def _partitions_in_witness(witness: Mapping[str, Any]) -> list[tuple[str, int]]:
 
 
 def _partitions_in_text(text: str) -> list[tuple[str, int]]:
-    """`node-1` looks like a partition, but is none."""
+    """Returns the topic and the number of each partition that the text names.
+
+    `node-1` looks like a partition, but is none.
+    """
     return [(topic, int(number)) for topic, number in _PARTITION.findall(text) if topic != "node"]
 
 

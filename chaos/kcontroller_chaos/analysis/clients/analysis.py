@@ -152,7 +152,7 @@ class Analysis:
     def _count(
         self, history: History, ledger: Ledger, causes: Causes, logs: FinalLogs, produced: list[Produced]
     ) -> RecordCounts:
-        """A count is None if the run could not measure it."""
+        """Returns the run's counts of records. A count is None if the run could not measure it."""
         outcomes = Counter(message.outcome for message in produced)
         measured = outcomes[OK] > 0 and not self.survival.undecided
         has_reads = any(partition.reads for partition in logs.partitions.values())

@@ -229,7 +229,10 @@ class Arrivals:
         return ""
 
     def _why_truncated(self, source: str) -> str:
-        """An application may have processed a record that the brokers lost afterwards."""
+        """Explains that the source has lost acknowledged records, if it has.
+
+        An application may have processed a record that the brokers lost afterwards.
+        """
         stored = {record.value for record in records_of(self._logs[source])}
         is_whole = stored.issuperset(map(as_bytes, self._acknowledged[source]))
         return "" if is_whole else f"{source!r} has lost acknowledged records"

@@ -62,7 +62,10 @@ class Wait:
         return self.failed or self.to_us - self.from_us > SLOW_ACK_US
 
     def outages(self, history: History) -> list[Wait]:
-        """A fault on the producer splits the wait, and may have caused its error. Only long parts count then."""
+        """Returns the outages in this wait.
+
+        A fault on the producer splits the wait, and may have caused its error. Only long parts count then.
+        """
         span = self.from_us, self.to_us
         parts = without_downtime(history, span, self.senders)
         waits = [self] if parts == [span] else [Wait(*part) for part in parts]
@@ -84,7 +87,10 @@ class Availability:
         """By topic."""
 
     def add(self, step: Operation, invoked_us: int, *, by_command: bool = False) -> None:
-        """A command has one wait for each topic, because it may learn the partition only from the acknowledgement."""
+        """Adds a step of a send to its wait.
+
+        A command has one wait for each topic, because it may learn the partition only from the acknowledgement.
+        """
         sender = step["workload"], step["process"]
         key = (*sender, step["topic"], -1 if by_command else step["partition"])
         t_us = step["t_us"]

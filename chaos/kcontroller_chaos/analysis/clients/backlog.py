@@ -26,7 +26,10 @@ class _Output(NamedTuple):
 
 
 class Backlog:
-    """Each result maps the identity of a message to an explanation of its absence."""
+    """The expected messages that killed consumers had not reached again.
+
+    Each result maps the identity of a message to an explanation of its absence.
+    """
 
     def __init__(self, history: History, logs: Logs, entries: Sequence[Expectation]) -> None:
         self._history = history

@@ -283,7 +283,10 @@ class _Partition:
         return LAST_REPLICA_LOST_DATA if isr == (broker,) else replica.in_isr_by
 
     def _join(self, replica: _Replica, t_us: int) -> None:
-        """A replica that joins has caught up, unless the leader's request is older than its loss of data (KIP-903)."""
+        """Notes that the replica has joined the ISR.
+
+        A replica that joins has caught up, unless the leader's request is older than its loss of data (KIP-903).
+        """
         replica.joined_us = t_us
         replica.damages = [damage for damage in replica.damages if self._may_predate(damage.loss, t_us)]
         replica.in_isr_by = DELAYED_ISR_REQUEST if replica.damages else None
@@ -372,7 +375,10 @@ class Causes:
                     self._partitions[tp].assign(change.partitions[tp.partition].replicas)
 
     def _register(self, broker: int, write: Write) -> None:
-        """A broker is damaged at its first registration after the fault began, and at each one until it is healed."""
+        """Applies a broker's losses of data when it registers.
+
+        A broker is damaged at its first registration after the fault began, and at each one until it is healed.
+        """
         for loss in self._losses:
             if loss.node != broker or write.zxid <= loss.fault.request["zxid"]:
                 continue

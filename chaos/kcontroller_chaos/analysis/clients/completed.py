@@ -23,7 +23,10 @@ _CHECKS = (FINAL_READ, READ_REPLICA, CATCH_UP, TOPIC_READ, EXPECT)
 
 
 class Completed:
-    """A consumer counts records, not polls, and processing a record again does not count."""
+    """Counts the completed operations.
+
+    A consumer counts records, not polls, and processing a record again does not count.
+    """
 
     def __init__(self) -> None:
         self.counts = Counter[str]()

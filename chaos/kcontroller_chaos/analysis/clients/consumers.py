@@ -21,7 +21,10 @@ from pytest_kcontroller.model.wording import abridge
 
 
 class Consumers:
-    """`skipped` and `reprocessed` are sums over the consumers, and None if they are not known."""
+    """Checks what each consumer processed.
+
+    `skipped` and `reprocessed` are sums over the consumers, and None if they are not known.
+    """
 
     def __init__(self, history: History, ledger: Ledger, causes: Causes) -> None:
         self.tally = Tally()
@@ -69,7 +72,10 @@ class Consumers:
         log: list[Record],
         spread: set[str | None],
     ) -> None:
-        """Any copy of a message counts. Tombstones and the values `spread` over partitions show no position."""
+        """Checks that the consumer processed each acknowledged message of the partition.
+
+        Any copy of a message counts. Tombstones and the values `spread` over partitions show no position.
+        """
         first_offsets = {record.value: record.offset for record in reversed(log) if record.value is not None}
         last_offsets = {record.value: record.offset for record in log}
         processed_us = {value: application.processed.get((tp.topic, value), ()) for value in first_offsets}
@@ -119,7 +125,10 @@ class Consumers:
             )
 
     def _is_final(self, skip: Skip, application: Application) -> bool:
-        """A consumer with several threads may finish a record after later ones, so it gets time for that."""
+        """Whether the consumer can no longer return to the skipped record.
+
+        A consumer with several threads may finish a record after later ones, so it gets time for that.
+        """
         began, ended = application.catch_up
         scale = self._step_us / STEP_US
         limit_us = round(application.catch_up_s * scale * 1e6)  # the wait is longer after a kill

@@ -36,7 +36,7 @@ class DiskLoss:
     """When other faults may have kept the broker from flushing on time."""
 
     def affects(self, tp: TopicPartition) -> bool:
-        """A fault on several nodes has the evidence of only one."""
+        """Whether the loss may include this partition. A fault on several nodes has the evidence of only one."""
         evidence = self.fault.evidence or {}
         if evidence.get("node", self.node) != self.node:
             return True
@@ -49,7 +49,10 @@ class DiskLoss:
 
 
 def disk_losses(history: History) -> list[DiskLoss]:
-    """Includes a fault whose injection failed, which may have had a part of its effect."""
+    """Returns a loss for each node of each fault that destroys data.
+
+    That includes a fault whose injection failed, which may have had a part of its effect.
+    """
     faults = [fault for fault in attempts(history) if fault.has(DataLoss)]
     return [_disk_loss(history, fault, node) for fault in faults for node in fault.nodes]
 
@@ -100,7 +103,10 @@ class Damage:
         return self.loss.spares_flushed and (messages == 1 or wait_us == 0)
 
     def can_have_destroyed(self, seen: Sighting) -> bool:
-        """`seen` must prove that the replica had the record, if it was in the ISR."""
+        """Whether the loss can have destroyed the record.
+
+        `seen` must prove that the replica had the record, if it was in the ISR.
+        """
         return seen.sent_us <= self.loss.until_us and not (self.loss.spares_flushed and self._was_flushed(seen))
 
     def _was_flushed(self, seen: Sighting) -> bool:

@@ -112,7 +112,7 @@ class Produced:
 
     @property
     def first_acknowledged_us(self) -> int:
-        """Meaningful only if the outcome is `ok`."""
+        """The time of the first acknowledgement. It is meaningful only if the outcome is `ok`."""
         if not self.oks:
             return self.t_us
         ack, _ = self.oks[0]

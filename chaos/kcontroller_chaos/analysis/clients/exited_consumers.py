@@ -100,7 +100,10 @@ def _sends(history: History, topics: Collection[str]) -> list[Operation]:
 
 
 def _has_later_record(sends: Collection[Operation], t_us: int) -> bool:
-    """An implied invoke does not show when its record was sent."""
+    """Whether an acknowledged record may have been sent after `t_us`.
+
+    An implied invoke does not show when its record was sent.
+    """
     earlier = {send["id"] for send in sends if send["type"] == INVOKE and send["t_us"] <= t_us}
     acks = [send for send in sends if send["type"] == OK and send["t_us"] > t_us]
     return any(ack.get("implied") or ack["id"] not in earlier for ack in acks)

@@ -22,7 +22,10 @@ Logs = Mapping[str, Mapping[int, Log]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expectation:
-    """The fields are the entry's keys. Without `source` and `messages`, the clients print the messages."""
+    """One entry of `expect`, whose keys are the fields.
+
+    Without `source` and `messages`, the clients print the messages.
+    """
 
     topic: str
     alternatives: Sequence[str] = ()
@@ -104,13 +107,19 @@ def records_of(logs: Mapping[int, Log]) -> list[ConsumedRecord]:
 
 
 def as_bytes(value: object) -> bytes:
-    """Identities are compared as text, so that the number 17 in a JSON field equals the key `17`."""
+    """Returns a string's bytes, or the JSON of any other value.
+
+    Identities are compared as text, so that the number 17 in a JSON field equals the key `17`.
+    """
     text = value if isinstance(value, str) else json.dumps(value, sort_keys=True)
     return text.encode(errors="surrogatepass")
 
 
 def identify(identity: str, record: ConsumedRecord) -> bytes | None:
-    """Returns None for a tombstone without the identity. Raises UsageError for any other record without it."""
+    """Returns the record's identity, or None for a tombstone without it.
+
+    Raises UsageError for any other record without it.
+    """
     kind, _, name = identity.partition(":")
     if kind == "header":
         found = dict(record.headers).get(name)

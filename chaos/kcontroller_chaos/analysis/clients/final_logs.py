@@ -125,7 +125,10 @@ class FinalLogs:
         log: list[Record],
         topic_leaders: dict[int, Leadership] | None,
     ) -> None:
-        """A command's record may be in any partition, so `topic_leaders` has the leaders of each, if all were read."""
+        """Checks that the final log has each acknowledged record, at its offset.
+
+        A command's record may be in any partition, so `topic_leaders` has the leaders of each, if all were read.
+        """
         offsets = {record.value: record.offset for record in log}
         for value, produced in partition.produced.items():
             if produced.outcome != OK:
@@ -204,7 +207,10 @@ class FinalLogs:
     def _check_duplicates(
         self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership, log: list[Record]
     ) -> None:
-        """Uses the final log alone: after a truncation, a retry may rightly give a record a second offset."""
+        """Checks that no record has more copies than its sends allow.
+
+        It uses the final log alone: after a truncation, a retry may rightly give a record a second offset.
+        """
         copies: dict[str, list[Record]] = {}
         for record in log:
             if record.value is not None and record.value in partition.produced:
@@ -244,7 +250,7 @@ class FinalLogs:
         *,
         may_have_unprinted: bool,
     ) -> None:
-        """Every value that was read must have been sent. `siblings` has all partitions of the topic."""
+        """Checks that every value that was read had been sent. `siblings` has all partitions of the topic."""
         final = partition.final
         reads = {(record.offset, record.value): Read(record, final.t_us, final.node) for record in final.records}
         reads |= partition.reads
@@ -300,7 +306,10 @@ def _explain_last_ack(
 
 
 def _unexplained_earlier_ack(produced: Produced, topic_leaders: dict[int, Leadership]) -> Sighting | None:
-    """If a command's record was acknowledged several times, the loss of each copy needs a cause."""
+    """Returns the first acknowledgement before the last whose loss has no cause, or None.
+
+    If a command's record was acknowledged several times, the loss of each copy needs a cause.
+    """
     for ack, partition in produced.oks[:-1]:
         if _explain(ack, partition, topic_leaders) == UNEXPLAINED:
             return ack

@@ -72,7 +72,10 @@ class _Backlog:
         """Only the sends that outlast all later ones of their group, so the first one ends last."""
 
     def during(self, span: Span, served_us: int) -> list[Send]:
-        """Of the sends from `served_us` on, returns each group's last to end, and those that start in the span."""
+        """Returns each group's last send to end, and the sends that start in the span.
+
+        Only the sends from `served_us` on count.
+        """
         from_us, to_us = span
         self._start_until(from_us)
         earlier = []
@@ -125,7 +128,10 @@ def find_gaps(history: History, partition: str, sends: Sequence[Send], period: S
 
 
 def _without_abandoned(sends: Sequence[Send]) -> list[Send]:
-    """A send that got no result was abandoned, and did not hang, if a later one was acknowledged."""
+    """Returns the sends that were not abandoned.
+
+    A send that got no result was abandoned, and did not hang, if a later one was acknowledged.
+    """
     last_served_us = max((send.from_us for send in sends if send.acknowledged), default=-FOREVER)
     return [send for send in sends if send.acknowledged or send.failed or send.from_us >= last_served_us]
 

@@ -10,7 +10,10 @@ from kcontroller_chaos.history.read import History
 
 
 def late_start_notes(history: History, commands: Mapping[str, Application], empty: Collection[str]) -> Iterator[str]:
-    """`empty` has the topics that had no record at that time."""
+    """Yields a note for each command that may have started only after the last healing.
+
+    `empty` has the topics that had no record at that time.
+    """
     faults = [*applied_faults(history), *workload_faults(history)]
     healed_us = max((fault.to_us for fault in faults), default=None)
     if healed_us is None:

@@ -96,7 +96,10 @@ class Ledger:
             self._place(topic)
 
     def _add_command_send(self, step: Operation) -> None:
-        """All sends of a value are one message, which has failed only if each send has. A tombstone is no message."""
+        """Adds a step of a command's send to its message.
+
+        All sends of a value are one message, which has failed only if each send has. A tombstone is no message.
+        """
         if step["type"] == INVOKE:
             invoked_us = step["t_us"]
             self._invoked_us[step["id"]] = invoked_us
@@ -192,7 +195,10 @@ class Ledger:
             partition.reads.setdefault((record.offset, record.value), read)
 
     def _check_response(self, tp: TopicPartition, records: list[Record], step: Operation) -> None:
-        """Without compaction and transactions, a log has no gaps."""
+        """Checks the offsets and the high watermark of a fetch response.
+
+        Without compaction and transactions, a log has no gaps.
+        """
         node = step.get("node")
         high_watermark = step.get("high_watermark")
         witness = {"t_us": step["t_us"], "node": node, "operation": step["id"]}
@@ -215,7 +221,10 @@ class Ledger:
                 self.partitions[tp].has_gaps = True
 
     def _check_committed(self, tp: TopicPartition, step: Operation, high_watermark: int) -> None:
-        """Kafka's high watermark can be older than the records, so there the next response must confirm it."""
+        """Checks that the response has only records below the high watermark.
+
+        Kafka's high watermark can be older than the records, so there the next response must confirm it.
+        """
         tally = self.high_watermark
         consumer = (tp, step["workload"], step["process"])
         earlier = self._ahead.pop(consumer, None)
@@ -276,7 +285,7 @@ def _fail_read(partition: PartitionLedger, step: Operation) -> None:
 
 
 def _extend(log: LogRead, records: list[Record], step: Operation, known: list[Record]) -> None:
-    """Adds a chunk. Records that equal those in `known` are shared with it."""
+    """Adds a chunk of records to the log. Records that equal those in `known` are shared with it."""
     if step["offset"] == 0:
         log.records = []
     end = len(log.records)

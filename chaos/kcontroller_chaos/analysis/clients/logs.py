@@ -50,7 +50,10 @@ class Baseline:
     ends: Mapping[TopicPartition, LogEnd] = field(default_factory=dict)
 
     def end_of(self, partition: TopicPartition, log: Log) -> LogEnd:
-        """A partition that was created or recreated since then starts at zero."""
+        """Returns where the partition's log ended at the baseline.
+
+        A partition that was created or recreated since then starts at zero.
+        """
         end = self.ends.get(partition)
         if end is None or end.created_zxid != log.created_zxid:
             return LogEnd(created_zxid=log.created_zxid, leader_epoch=-1, offset=0)

@@ -75,7 +75,10 @@ class Losses:
         return next((log.doubt for log in logs.values() if log.doubt), "")
 
     def cause(self, sent: Sent) -> str:
-        """If the test does not report `acks`, a loss that only acks=1 explains suggests that setting."""
+        """Returns why the record may be lost, or `UNEXPLAINED`.
+
+        If the test does not report `acks`, a loss that only acks=1 explains suggests that setting.
+        """
         found = self.found_at(sent)
         produced = _produced(sent)
         leaderships = [self._causes.of(tp) for tp in self._topic.logs_of(sent)]

@@ -25,7 +25,7 @@ from pytest_kcontroller.model.text import safe_repr
 
 @dataclass(slots=True, eq=False)
 class Message:
-    """`copies` are its committed records, and `sends` the producers' reports on it."""
+    """One message of a topic. `copies` are its committed records, and `sends` the producers' reports on it."""
 
     identity: Hashable = None
     copies: list[ConsumedRecord] = field(default_factory=list)
@@ -38,7 +38,7 @@ class Message:
 
     @property
     def first(self) -> Mention | ConsumedRecord:
-        """Its first record, or else what is known of it."""
+        """The message's first record, or else what is known of it."""
         if self.copies:
             return self.copies[0]
         if self.sends:
@@ -107,7 +107,10 @@ class Messages:
         return [message for message in due if message not in processed]
 
     def processed(self, consumer: str) -> list[Processing]:
-        """Reports without an offset go to the tracked records first, and to those of earlier tests last."""
+        """Returns the message and the record of each of the consumer's reports.
+
+        Reports without an offset go to the tracked records first, and to those of earlier tests last.
+        """
         order = sorted(range(len(self._records)), key=lambda index: (index not in self._owners, index in self._foreign))
         candidates = [self._records[index] for index in order]
         for sent in self._absent:
@@ -265,7 +268,10 @@ class Messages:
         return absent
 
     def _group_records(self) -> dict[int, Message]:
-        """A record without an identity or a report is a copy of a reported one with the same key and value."""
+        """Returns the message of each stored record, by the record's index.
+
+        A record without an identity or a report is a copy of a reported one with the same key and value.
+        """
         result: dict[int, Message] = {}
         reported: dict[object, Message] = {}
         reported_first = sorted(range(len(self._stored)), key=lambda index: index not in self._owners)

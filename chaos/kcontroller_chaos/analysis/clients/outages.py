@@ -75,7 +75,7 @@ class PartitionOutages:
 
     @property
     def longest_s(self) -> float | None:
-        """None if the producers could have missed a longer outage."""
+        """The length of the longest outage, or None if the producers could have missed a longer one."""
         longest_us = self.longest.length_us if self.longest else 0
         on_cluster = [fault for fault in self._faults if not fault.on_workload]
         return None if self._may_have_missed(on_cluster, self.longest) else longest_us / 1e6
@@ -196,7 +196,10 @@ class PartitionOutages:
 
 
 def _with_acks_all(sends: Sequence[Send]) -> list[Send]:
-    """A command may print `acks` only with its acknowledgements. If all of a sender's have 1, so have its errors."""
+    """Returns the sends that are not known to have acks=1.
+
+    A command may print `acks` only with its acknowledgements. If all of a sender's have 1, so have its errors.
+    """
     only_acks_1 = {send.sender for send in sends if send.acks == 1}
     only_acks_1 -= {send.sender for send in sends if send.acknowledged and send.acks != 1}
     selected = []

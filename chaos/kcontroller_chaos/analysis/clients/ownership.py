@@ -14,7 +14,10 @@ def _matched(reports: Sequence[Mention], records: Sequence[Mention], reserved: C
 
 
 class Ownership:
-    """`identity` must not fail on another test's record. `mentions` prepares records for `match`."""
+    """Finds the records of one topic that belong to earlier tests.
+
+    `identity` must not fail on another test's record. `mentions` prepares records for `match`.
+    """
 
     def __init__(
         self, topic: Topic, identity: Identity, mentions: Callable[[Iterable[ConsumedRecord]], list[Mention]]
@@ -40,7 +43,10 @@ class Ownership:
         return older - {index for index, record in since_fixture.items() if record in of_fixtures}
 
     def _of_fixtures(self, records: Sequence[ConsumedRecord]) -> set[ConsumedRecord]:
-        """A fixture has the copies of its messages. If it expects messages, it also has what no test has claimed."""
+        """Returns the records that belong to a wider fixture.
+
+        A fixture has the copies of its messages. If it expects messages, it also has what no test has claimed.
+        """
         past = self._topic.past
         mentions = self._mentions(records)
         contents = [self._content(record) for record in records]
@@ -58,7 +64,10 @@ class Ownership:
         return result
 
     def _fixture_reports(self) -> list[Sent]:
-        """A wider fixture's producer may report a record only during the next test, which then appends no such record."""
+        """Returns the reports of records that a wider fixture sent before the test.
+
+        A wider fixture's producer may report a record only during the next test, which then appends no such record.
+        """
         topic = self._topic
         began_us = topic.baseline.t_us
         reports = [sent for sent in topic.sent if sent.sent_us <= began_us]

@@ -27,7 +27,10 @@ class Skip(NamedTuple):
 
 
 class Progress:
-    """`processed` has the time and the offset of each record that the consumer processed."""
+    """How far a consumer got in one partition.
+
+    `processed` has the time and the offset of each record that the consumer processed.
+    """
 
     def __init__(self, processed: Iterable[tuple[int, int]]) -> None:
         self._processed = sorted(processed, key=lambda step: step[0])

@@ -50,7 +50,7 @@ def aborted_while_rejoining(history: History) -> str:
 
 
 def has_groups(history: History) -> bool:
-    """Built-in brokers have no consumer groups."""
+    """Whether the run's brokers have consumer groups. Built-in brokers have none."""
     return bool(history.controllers) or not history.of(NodeStarted)
 
 
@@ -74,7 +74,10 @@ def _blocking_kill(history: History, name: str, t_us: int) -> FaultPeriod | None
 
 
 def _is_kill(fault: FaultPeriod) -> bool:
-    """A `graceful_stop` counts too, because a process can exit with status 0 without leaving its group."""
+    """Whether the fault ended a process.
+
+    A `graceful_stop` counts too, because a process can exit with status 0 without leaving its group.
+    """
     return bool((fault.evidence or {}).get("statuses"))
 
 
@@ -107,7 +110,10 @@ def _has_rejoined_early(history: History, name: str, copies: int, kill: FaultPer
 
 
 def _is_from_next_process(kill: FaultPeriod, t_us: int) -> bool:
-    """The last lines of the killed process may be read after its exit, but before the healing ends."""
+    """Whether a line at `t_us` is certainly from the restarted process.
+
+    The last lines of the killed process may be read after its exit, but before the healing ends.
+    """
     return t_us > kill.end_us
 
 

@@ -33,7 +33,10 @@ class Removals:
         return ""
 
     def _may_be_compacted(self, report: Mention, partition: int, offset: int) -> bool:
-        """Compaction needs a later record with the same key, unless that was a tombstone that has expired too."""
+        """Whether compaction may have removed the record.
+
+        Compaction needs a later record with the same key, unless that was a tombstone that has expired too.
+        """
         settings = self._settings
         if not settings.may_compact(self._topic.name):
             return False

@@ -23,7 +23,10 @@ _NO_RESPONSE = (ErrorCode.NETWORK_EXCEPTION.name, ErrorCode.BROKER_NOT_AVAILABLE
 
 
 class Replicas:
-    """`diverged` counts, by cause, the records of followers that differ from the leader's in a way that is allowed."""
+    """Compares the replicas of each partition.
+
+    `diverged` counts, by cause, the records of followers that differ from the leader's in a way that is allowed.
+    """
 
     def __init__(self, causes: Causes) -> None:
         self.tally = Tally()
@@ -33,7 +36,10 @@ class Replicas:
         self._states = causes.final_states
 
     def check(self, tp: TopicPartition, partition: PartitionLedger) -> None:
-        """If consumers cannot read the partition, the leader's replica is the reference."""
+        """Compares each live replica with the partition's final log.
+
+        If consumers cannot read the partition, the leader's replica is the reference.
+        """
         if (state := self._states.get(tp)) is None:
             self.tally.doubt(f"the final state of {tp} is missing")
             return
@@ -77,7 +83,10 @@ class Replicas:
             self.tally.checks += 1
 
     def _check_readable(self, tp: TopicPartition, partition: PartitionLedger, state: Event, leader: int) -> None:
-        """With all replicas live, every record must become readable. A change during the reads may delay that."""
+        """Checks that every record became readable, as it must with all replicas live.
+
+        A change during the reads may delay that.
+        """
         in_sync = set(state["isr"]).issuperset(state["replicas"])
         for node, read in [(leader, partition.final), *partition.replicas.items()]:
             if node not in state["replicas"] or self._causes.settled_us(tp) > read.t_us:

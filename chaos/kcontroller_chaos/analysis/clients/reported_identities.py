@@ -35,7 +35,10 @@ MAX_SAMPLES = 3
 
 
 def as_identity(value: object) -> Hashable:
-    """A string stands for its bytes, at any depth. Raises TypeError if the value is not hashable."""
+    """Returns the value in the form in which identities are compared.
+
+    A string stands for its bytes, at any depth. Raises TypeError if the value is not hashable.
+    """
     if isinstance(value, str):
         return value.encode(errors="surrogatepass")
     if isinstance(value, bytearray | memoryview):
@@ -97,7 +100,10 @@ class ReportedIdentities:
         return identity not in same and self._of(as_reported) not in same
 
     def _from_reported_fields(self, report: Mention) -> tuple[Hashable, str]:
-        """If the identity reads a field that the report lacks, the records that fit it decide. They must agree."""
+        """Returns the report's identity or None, and the exception if there was one.
+
+        If the identity reads a field that the report lacks, the records that fit it decide. They must agree.
+        """
         partial = SimpleNamespace(**self._unplaced, **_reported_fields(report))
         identity, error = self._apply(cast("ConsumedRecord", partial))
         if not error:

@@ -40,7 +40,10 @@ Position = tuple[int, int]
 
 
 def last_restart(history: History, name: str) -> Restart | None:
-    """Returns None unless a fault ended this consumer or one that feeds it, and it was alive when the run stopped it."""
+    """Returns the consumer's time since its last kill.
+
+    That is None unless a fault ended this consumer or one that feeds it, and it was alive when the run stopped it.
+    """
     kills = kills_of(history, name) or _upstream_kills(history, name)
     for stopping in history.of(WorkloadStopping):
         is_alive = len(stopping["exited_copies"]) < stopping["copies"]
@@ -50,7 +53,10 @@ def last_restart(history: History, name: str) -> Restart | None:
 
 
 def _upstream_kills(history: History, name: str) -> list[FaultPeriod]:
-    """In a pipeline, a killed consumer passes its backlog on to the later stages."""
+    """Returns the kills of the consumers that feed this one, in order.
+
+    In a pipeline, a killed consumer passes its backlog on to the later stages.
+    """
     commands = applications(history)
     stages = [name]
     for stage in stages:  # the list grows
@@ -148,14 +154,20 @@ class Restart:
         return list(first.values())
 
     def _is_advancing(self, progress_us: Collection[int]) -> bool:
-        """A slow consumer, or one that works in batches, is measured by its own pace."""
+        """Whether the consumer was still making progress when the run stopped it.
+
+        A slow consumer, or one that works in batches, is measured by its own pace.
+        """
         if not progress_us:
             return False
         longest_gap_us = max((later - earlier for earlier, later in pairwise(sorted(progress_us))), default=0)
         return self._stopped_us - max(progress_us) < max(self._idle_us, 2 * longest_gap_us)
 
     def _may_be_in_batch(self, outputs_us: Collection[int]) -> bool:
-        """After one batch, only the time from the restart to the first output shows the consumer's pace."""
+        """Whether the consumer may have been working on its next batch at the stop.
+
+        After one batch, only the time from the restart to the first output shows the consumer's pace.
+        """
         if self._stopped_us - exited_us(self._kill) >= _MAX_BATCH_EXCUSE_US:
             return False
         first_batch_us = min(outputs_us) - self._kill.to_us

@@ -55,7 +55,10 @@ class _Step(NamedTuple):
 
 
 class Settings:
-    """A node may go on using a value that was replaced, until it has had the time to read the new one."""
+    """The values that Kafka's settings may have had during a run.
+
+    A node may go on using a value that was replaced, until it has had the time to read the new one.
+    """
 
     def __init__(self, history: History) -> None:
         self._history = history
@@ -123,7 +126,10 @@ class Settings:
         yield (since_us, FOREVER), values
 
     def _steps(self, setting: KafkaSetting[Value], topic: str) -> Iterator[_Step]:
-        """A topic's config is read directly. The controller reads that of the brokers only after a notification."""
+        """Yields the values that the setting may have for the topic, at the start and after each change.
+
+        A topic's config is read directly. The controller reads that of the brokers only after a notification.
+        """
         own_path = config_path(TOPIC_CONFIGS, topic)
         own_name = _TOPIC_NAMES[setting.name]
         written: dict[str, Mapping[str, str]] = {}
@@ -185,7 +191,10 @@ class Settings:
 
 
 def can_delay(fault: FaultPeriod) -> bool:
-    """A node that is killed reads its configs again when it starts, and replication carries no config or request."""
+    """Whether the fault can delay a config or a request.
+
+    A node that is killed reads its configs again when it starts, and replication carries no config or request.
+    """
     return not fault.effects or not all(
         isinstance(effect, DataLoss | Halt | LogDirOffline)
         or (isinstance(effect, Exit) and not effect.graceful)

@@ -108,7 +108,10 @@ class Sink:
         return endings
 
     def _last_new(self) -> dict[bytes, list[Ending]]:
-        """A consumer may drop a repeated message at the end of the log, and so end on the last new one."""
+        """The ending of each key on its last new message.
+
+        A consumer may drop a repeated message at the end of the log, and so end on the last new one.
+        """
         stored = [message for message in self._messages.all if message.copies and message.identity is not None]
         endings = {}
         for message in sorted(stored, key=lambda message: message.copies[0].offset):
@@ -118,7 +121,10 @@ class Sink:
 
 
 def _ending(key: bytes, message: Message) -> Ending:
-    """An identity that is the key fits all records of that key, so then only the value counts."""
+    """Returns the value and the identity with which the key ends on this message.
+
+    An identity that is the key fits all records of that key, so then only the value counts.
+    """
     value = message.copies[-1].value if message.copies else message.identity
     return Ending(value, None if message.identity == key else message.identity)
 

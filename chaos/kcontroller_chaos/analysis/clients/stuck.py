@@ -145,7 +145,10 @@ def producer_outages(history: History) -> list[LastOutage]:
 
 
 def _outages_of_copy(history: History, who: str, sends: Sequence[Call], copies: int) -> list[LastOutage]:
-    """As in Jepsen, a new thread may replace one that has failed."""
+    """Returns the last outages of one copy of a command, and of its threads that were not replaced.
+
+    As in Jepsen, a new thread may replace one that has failed.
+    """
     whole = last_outage(history, who, sends, exit_gives_up=True)
     if whole is not None and whole.doubt:
         return [whole]

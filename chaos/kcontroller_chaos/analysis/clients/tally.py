@@ -40,7 +40,10 @@ class Tally:
             self.first = f"{tp}: {seen}", where, place | witness
 
     def verdict(self, idle: str) -> Verdict:
-        """A violation stands even if other checks could not be made. `idle` is the reason for having no checks."""
+        """Returns the verdict of the tallied checks.
+
+        A violation stands even if other checks could not be made. `idle` is the reason for having no checks.
+        """
         if self.first is None:
             return Verdict.unknown(self.undecided) if self.undecided else self._without_violation(idle)
         seen, where, witness = self.first
@@ -49,7 +52,10 @@ class Tally:
         return Verdict.violated(self.checks, seen=seen, where=where, witness=witness | {"count": self.violations})
 
     def _without_violation(self, idle: str) -> Verdict:
-        """An allowed difference must neither fail a correct system nor count as held."""
+        """Returns the verdict if nothing was violated or in doubt.
+
+        An allowed difference must neither fail a correct system nor count as held.
+        """
         if self.excused:
             seen = f"an allowed loss of data prevents the check: {abridge(self.excused, '; ')}"
             return Verdict(verdict=Outcome.NEVER_EXERCISED, seen=seen)

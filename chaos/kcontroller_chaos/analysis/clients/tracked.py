@@ -110,7 +110,10 @@ class TopicCheck:
         """How many keys `findings` has compared for their final value."""
 
     def findings(self) -> Iterator[Finding]:
-        """If it is unknown which records are the test's, nothing counts as a violation."""
+        """Yields the violations and doubts of all checks.
+
+        If it is unknown which records are the test's, nothing counts as a violation.
+        """
         doubts = list(self._check_baseline())
         yield from doubts
         for finding in self._check_messages():
@@ -133,7 +136,10 @@ class TopicCheck:
             yield from self._check_processed(consumer, processed)
 
     def _with_identity_error(self, findings: Iterable[Finding], reports: Iterable[Mention]) -> Iterator[Finding]:
-        """A message may only seem to be missing, because `identity` failed on its report."""
+        """Yields the findings, each with the first error of `identity` if there is one.
+
+        A message may only seem to be missing, because `identity` failed on its report.
+        """
         remark = ""
         for report in reports:
             if error := self._messages.identity_error(report):
@@ -143,7 +149,7 @@ class TopicCheck:
             yield finding._replace(text=finding.text + remark)
 
     def _check_idle(self) -> Iterator[Finding]:
-        """A check that has nothing to compare cannot hold."""
+        """Yields a doubt for each check that has nothing to compare, because such a check cannot hold."""
         topic = self._topic
         messages = self._messages
         if topic.expected is None and not topic.final and not any(message.must_arrive for message in messages.all):
@@ -283,7 +289,7 @@ class TopicCheck:
                     yield Finding(FINAL_VALUES, "stale", f"{what} it last processed {last}")
 
     def _check_last_expected(self) -> Iterator[Finding]:
-        """A key that is not in `expect_final` ends on its last expected message."""
+        """Checks that each key that is not in `expect_final` ends on its last expected message."""
         final = {}
         for message in self._messages.all:
             if not message.expected:
@@ -459,7 +465,10 @@ class TopicCheck:
                     yield self._out_of_order("written", text, first_record, second_record)
 
     def _out_of_order(self, kind: str, text: str, late: ConsumedRecord, early: ConsumedRecord) -> Finding:
-        """If a record before `early` was removed, that may have been the first copy of `late`."""
+        """Returns the finding for two records in the wrong order.
+
+        It is only a doubt if a record before `early` was removed, which may have been the first copy of `late`.
+        """
         gap = self._removals.first_gaps[early.partition]
         if late.partition == early.partition and gap is not None and gap < early.offset:
             removal = self._removals.describe(
@@ -536,7 +545,10 @@ class TopicCheck:
         return pairs
 
     def _check_aborted_reads(self, name: str, read: Sequence[ConsumedRecord]) -> Iterator[Finding]:
-        """`read` has the committed records that the consumer processed."""
+        """Yields the duplicates and unexpected messages that the consumer read from aborted transactions.
+
+        `read` has the committed records that the consumer processed.
+        """
         if not self._aborted:
             return
         committed = {(record.key, record.value): record for record in read}

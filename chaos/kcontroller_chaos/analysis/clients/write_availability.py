@@ -39,7 +39,7 @@ class WriteAvailability:
 
 
 def write_availability(history: History) -> WriteAvailability | None:
-    """Returns None if the run has no `write` operation."""
+    """Returns how long the clients waited for their writes, or None if the run has no `write` operation."""
     attempts = write_analysis(history).writes
     if not attempts:
         return None

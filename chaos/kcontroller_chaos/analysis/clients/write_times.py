@@ -13,7 +13,10 @@ from pytest_kcontroller.cluster.records import ConsumedRecord
 
 
 class WriteTimes:
-    """A timestamp alone is not enough, because a relay may copy that of its input, as Kafka Streams does."""
+    """Finds the earliest time at which an output can have been written.
+
+    A timestamp alone is not enough, because a relay may copy that of its input, as Kafka Streams does.
+    """
 
     def __init__(self, history: History) -> None:
         self._history = history
@@ -29,7 +32,10 @@ class WriteTimes:
                     self._seen_ends[step["topic"], partition].append((end, t_us))
 
     def earliest_us(self, output: ConsumedRecord, source: ConsumedRecord | None) -> int:
-        """`source` is the input that the record stands for. Returns 0 if nothing is known."""
+        """Returns the earliest time at which `output` can have been written, or 0 if nothing is known.
+
+        `source` is the input that the record stands for.
+        """
         sent_us = 0 if source is None else self._first_sent_us.get((source.topic, source.value), 0)
         return max(sent_us, self._absent_us(output), self._stamped_us(output))
 

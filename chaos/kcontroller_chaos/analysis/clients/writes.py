@@ -86,7 +86,10 @@ class WriteAnalysis:
                 self._find_in_other_reads(workload, reads)
 
     def _writes_and_final_reads(self, history: History) -> Iterator[Operation]:
-        """Also finds the shared processes, because the operations are too many to read twice."""
+        """Yields the steps of the writes and of the final reads.
+
+        It also finds the shared processes, because the operations are too many to read twice.
+        """
         for step in history.operations():
             if step.get("order") == OVERLAPS:
                 self._shared.add((step["workload"], step["process"]))
@@ -105,7 +108,10 @@ class WriteAnalysis:
         return tuple(sorted(self.missing, key=lambda write: write.end_us))
 
     def _find_in_other_reads(self, workload: str, reads: list[Call]) -> None:
-        """Another workload's final read can confirm a write. It cannot show a loss, because it may read another store."""
+        """Counts the workload's writes as compared if the other final reads have them all, or else adds a doubt.
+
+        Another workload's final read can confirm a write. It cannot show a loss, because it may read another store.
+        """
         due = [identity(write.value) for write in self.acknowledged if write.workload == workload]
         stored = [set(map(identity, read.value)) for read in _merged_by_node(reads)]
         if stored and all(values.issuperset(due) for values in stored):

@@ -99,19 +99,19 @@ class ClusterHealth(Health):
 
     @_cached
     def running(self, node: int) -> Stretches:
-        """The node has a process that is not stopping, paused or frozen."""
+        """Returns when the node has a process that is not stopping, paused or frozen."""
         lives = [(process.start_us, min(process.end_us, self.end_us)) for process in self.processes.get(node, ())]
         return self._working(Part.PROCESS, node).within(lives) & self.suspects(node, Part.LIFE)
 
     @_cached
     def connected(self, node: int) -> Stretches:
-        """The node runs, can reach ZooKeeper, and its event thread is not held."""
+        """Returns when the node runs, can reach ZooKeeper, and its event thread is not held."""
         working = self._working(Part.ZOOKEEPER, node) & self._working(Part.EVENTS, node)
         return self.running(node) & working & self._backlogs
 
     @_cached
     def registered(self, node: int) -> Stretches:
-        """The node's current session owns its registration."""
+        """Returns when the node's current session owns its registration."""
         return self._session_suspects(node).within(map(self.held, self.registrations.get(node, ())))
 
     @_cached
@@ -120,7 +120,10 @@ class ClusterHealth(Health):
 
     @_cached
     def eligible(self, node: int) -> Stretches:
-        """The controller may make the node a leader: it is registered, not shutting down, and has all log directories."""
+        """Returns when the controller may make the node a leader.
+
+        The node is then registered, not shutting down, and has all log directories.
+        """
         return self._not_shutting_down(node).without(self._without_a_log_dir(node).spans)
 
     def loses_log_dir(self, node: int) -> bool:
@@ -136,7 +139,10 @@ class ClusterHealth(Health):
         return self._not_shutting_down(node).without(failed.without(spared).spans)
 
     def _outside_failed_log_dirs(self, process: Process, tp: TopicPartition) -> list[Span]:
-        """The process had the replica when a directory first failed, and no failure has taken it offline."""
+        """Returns when the process's replica is known to be outside the failed log directories.
+
+        That is so if the process had the replica when a directory first failed, and no failure has taken it offline.
+        """
         failures = [event for event in self.history.of(BrokerLogDirOffline) if event["writer"] == process.writer]
         if not failures or any(str(tp) in failure["partitions"] for failure in failures):
             return []
@@ -185,7 +191,7 @@ class ClusterHealth(Health):
 
     @_cached
     def absent(self, broker: int) -> Stretches:
-        """The broker id has no registration, from a node or from any other client."""
+        """Returns when the broker id has no registration, from a node or from any other client."""
         return ALWAYS.without((tenure.start_us, tenure.end_us) for tenure in self.brokers.get(broker, ()))
 
     def held(self, tenure: Tenure) -> Span:
@@ -208,7 +214,7 @@ class ClusterHealth(Health):
 
     @cached_property
     def controller(self) -> Stretches:
-        """A connected node owns /controller. Each term has its own stretches."""
+        """The time in which a connected node owns /controller. Each term has its own stretches."""
         return self._per_term(lambda _: ALWAYS)
 
     def in_term(self, term: Tenure) -> Stretches:
@@ -219,7 +225,7 @@ class ClusterHealth(Health):
 
     @_cached
     def responsive(self, controller: int) -> Stretches:
-        """The node is connected, and its event thread does not wait for log ends."""
+        """Returns when the node is connected, and its event thread does not wait for log ends."""
         if self.selectors.is_unrecorded(*ElectionReason):
             return self._without_possible_waits(controller)
         return self.connected(controller).blocked(self.waits(controller))
@@ -235,7 +241,10 @@ class ClusterHealth(Health):
         return self.selectors.declines(tp, (tenure.start_us for tenure in tenures))
 
     def _without_possible_waits(self, controller: int) -> Stretches:
-        """For a run that recorded no waits: the node is connected, and every registered broker can respond."""
+        """Returns when the node is connected, and every registered broker can respond.
+
+        This is for a run that recorded no waits.
+        """
         stretches = self.connected(controller)
         for broker, registrations in self.brokers.items():
             answers = self._answering(broker) & self._working(Part.CONTROL, controller, broker)
@@ -257,7 +266,7 @@ class ClusterHealth(Health):
 
     @_cached
     def to_broker(self, node: int) -> Stretches:
-        """The controller is healthy, and the registered node receives and answers its requests."""
+        """Returns when the controller is healthy, and the registered node receives and answers its requests."""
 
         def link(controller: int) -> Stretches:
             return self._working(Part.CONTROL, controller, node) & self._working(Part.TO_BROKER, controller, node)
@@ -266,7 +275,7 @@ class ClusterHealth(Health):
 
     @_cached
     def from_broker(self, node: int) -> Stretches:
-        """The controller is healthy, and receives and answers the requests of the registered node."""
+        """Returns when the controller is healthy, and receives and answers the requests of the registered node."""
 
         def link(controller: int) -> Stretches:
             return self._working(Part.CONTROL, node, controller) & self._working(Part.TO_CONTROLLER, node, controller)
@@ -275,7 +284,7 @@ class ClusterHealth(Health):
 
     @_cached
     def electable(self, node: int) -> Stretches:
-        """The controller is healthy, and may elect the node."""
+        """Returns when the controller is healthy, and may elect the node."""
         return self.controller & self.eligible(node) if node in self.nodes else Stretches()
 
     def electable_for(self, node: int, tp: TopicPartition) -> Stretches:
@@ -293,7 +302,7 @@ class ClusterHealth(Health):
 
     @_cached
     def serving(self, *nodes: int) -> Stretches:
-        """The controller is healthy, and these nodes are eligible and in touch with it."""
+        """Returns when the controller is healthy, and these nodes are eligible and in touch with it."""
         stretches = self.controller
         for node in nodes:
             stretches &= self.electable(node) & self.to_broker(node) & self.from_broker(node)
@@ -301,12 +310,15 @@ class ClusterHealth(Health):
 
     @_cached
     def replication(self, follower: int, leader: int) -> Stretches:
-        """Both nodes run, and the follower's fetches reach the leader."""
+        """Returns when both nodes run, and the follower's fetches reach the leader."""
         return self.running(follower) & self.running(leader) & self._working(Part.DATA, follower, leader)
 
     @_cached
     def _answering(self, node: int) -> Stretches:
-        """The node runs and is registered. It needs ZooKeeper only until it has the response to its registration."""
+        """Returns when the node runs and is registered.
+
+        It needs ZooKeeper only until it has the response to its registration.
+        """
         zookeeper = self.running(node) & self._working(Part.ZOOKEEPER, node)
         parts = [self.registered(node).within([])]  # only for the causes of its gaps
         for start_us, end_us in self.registered(node).spans:
@@ -317,7 +329,7 @@ class ClusterHealth(Health):
 
     @_cached
     def catching_up(self, follower: int, leader: int) -> Stretches:
-        """The follower can store records, and no rate limit keeps it from copying them faster than they arrive."""
+        """Returns when the follower can store records, and no rate limit keeps it from outpacing their arrival."""
         throttles = []
         for impairment in self.impairments(Part.DATA, node=follower, peer=leader):
             if impairment.delay and impairment.delay.rate_kb_s:

@@ -63,7 +63,10 @@ def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
 
 
 def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
-    """A request to stop explains one exit. Another fault explains any while it lasts, and the first one soon after."""
+    """Whether the exit is close enough to the fault to be explained by it.
+
+    A request to stop explains one exit. Another fault explains any while it lasts, and the first one soon after.
+    """
     is_active = exited["t_us"] <= period.end_us
     if not period.fired and not is_active:
         return False

@@ -85,7 +85,10 @@ _TO_CONTROLLER = ("AlterPartition", "ControlledShutdown")
 
 
 def fault_impairments(history: History, session_timeout_us: int) -> Iterator[Impairment]:
-    """`session_timeout_us` is how long the nodes' ZooKeeper clients may back off."""
+    """Yields the impairments of all faults, test actions and hold points.
+
+    `session_timeout_us` is how long the nodes' ZooKeeper clients may back off.
+    """
     for period in attempts(history):
         if not period.nodes and not period.fired:
             continue  # it found no target
@@ -112,7 +115,10 @@ def fault_impairments(history: History, session_timeout_us: int) -> Iterator[Imp
 
 
 def _of_server(period: FaultPeriod, exposed: Mapping[int, Sequence[Span]], back_off_us: int) -> Iterator[Impairment]:
-    """A lagging server delays its clients. An isolated one blocks them, and they may still back off after the healing."""
+    """Yields the impairments of the nodes that a fault on a ZooKeeper server reached.
+
+    A lagging server delays its clients. An isolated one blocks them, and they may still back off after the healing.
+    """
     lag = next(iter(period.effects_of(ZooKeeperLag)), None)
     for node, spans in exposed.items():
         for start_us, end_us in spans:
@@ -122,7 +128,10 @@ def _of_server(period: FaultPeriod, exposed: Mapping[int, Sequence[Span]], back_
 
 
 def _of_effect(history: History, period: FaultPeriod, effect: Effect, whole: Impairment) -> list[Impairment]:
-    """`whole` impairs the process of one of the fault's nodes, for as long as the fault lasts."""
+    """Returns the impairments that one effect causes on one node.
+
+    `whole` impairs the process of one of the fault's nodes, for as long as the fault lasts.
+    """
     match effect:
         case Pause() | Starvation():
             return [whole]
@@ -156,7 +165,10 @@ def _next_start_us(history: History, node: int | None, after_us: int, default_us
 
 
 def _on_links(whole: Impairment, effect: LinkEffect) -> list[Impairment]:
-    """A fault in one direction impairs the whole link, because a request needs its response."""
+    """Returns the impairments of the links that the effect covers.
+
+    A fault in one direction impairs the whole link, because a request needs its response.
+    """
     if effect.link not in _PLANES:
         return [whole._replace(part=Part.ZOOKEEPER)] if effect.link == ZOOKEEPER else []
     outbound = whole._replace(part=_PLANES[effect.link], peer=None if effect.peer < 0 else effect.peer)
@@ -167,7 +179,10 @@ def _on_links(whole: Impairment, effect: LinkEffect) -> list[Impairment]:
 
 
 def _expired_us(history: History, node: int | None, start_us: int) -> int:
-    """A test's call returns once the node's session has ended, which is before its next session and the next action."""
+    """Returns the time by which a session that a test expired had ended.
+
+    A test's call returns once the node's session has ended, which is before its next session and the next action.
+    """
     sessions = nodes_of_sessions(history)
     opened = (txn for txn in history.txns if txn["type"] == "create-session" and sessions.get(txn["session"]) == node)
     events = (*opened, *history.of(TestAction))
@@ -175,7 +190,10 @@ def _expired_us(history: History, node: int | None, start_us: int) -> int:
 
 
 def _late_closes(history: History, period: FaultPeriod, delay_us: int) -> Iterator[Impairment]:
-    """Any session that ends during the fault is dead for `delay_us` before ZooKeeper's log shows it."""
+    """Yields an impairment for each node's session whose end the fault delayed.
+
+    Any session that ends during the fault is dead for `delay_us` before ZooKeeper's log shows it.
+    """
     if not delay_us:
         return
     nodes = {event["session"]: node_of(event) for event in history.of(ZkState)}
@@ -188,7 +206,10 @@ def _late_closes(history: History, period: FaultPeriod, delay_us: int) -> Iterat
 
 
 def _holds(history: History) -> Iterator[Impairment]:
-    """A hold point impairs a node only while a task waits there, and at most until the node's next start."""
+    """Yields the impairments of hold points and lost responses.
+
+    A hold point impairs a node only while a task waits there, and at most until the node's next start.
+    """
     releases: dict[tuple[str, str], list[int]] = {}
     for event in history.of(HoldReleased):
         releases.setdefault((event["writer"], event["point"]), []).append(event["t_us"])

@@ -17,7 +17,10 @@ from pytest_kcontroller.model.history import RunConfig, RunTiming
 
 
 class Health:
-    """Needs only the events of faults, test actions and hold points, so it serves every kind of node and the audit."""
+    """Says when the parts of each node could work.
+
+    It needs only the events of faults, test actions and hold points, so it serves every kind of node and the audit.
+    """
 
     def __init__(self, history: History, session_timeout_ms: int = 0) -> None:
         self.history = history
@@ -60,7 +63,7 @@ class Health:
         return Stretches(ALWAYS.spans, tuple(slowdowns)).blocked(blocks)
 
     def suspects(self, node: int, *parts: Part) -> Stretches:
-        """Excludes no time, but names the faults that can explain a gap which the node's own events or its znodes show."""
+        """Returns all time, with the faults that can explain a gap which the node's own events or its znodes show."""
         aftermath_us = AFTERMATH_TIMEOUTS * self.session_timeout_ms * 1000
         blocks = []
         for impairment in self.impairments(*parts, node=node):
@@ -81,7 +84,10 @@ class Health:
 
 
 def undisturbed(faults: Iterable[FaultPeriod]) -> Stretches:
-    """For work that may need any node or link: returns when none of the faults lasts, except those on clients alone."""
+    """Returns when none of the faults lasts, except those on clients alone.
+
+    This is for work that may need any node or link.
+    """
     return _undisturbed(tuple(faults))
 
 

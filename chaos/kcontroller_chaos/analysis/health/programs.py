@@ -196,7 +196,7 @@ def _spares_the_quorum(history: History, fault: FaultPeriod) -> bool:
 
 
 def _downtimes(history: History, node: int) -> Iterator[Block]:
-    """A node is down from the start, and from each exit, until it contacts ZooKeeper."""
+    """Yields when the node was down: from the start, and from each exit, until it contacts ZooKeeper."""
     starts_us = [0]
     starts_us += [int(event["t_us"]) for event in history.of(ProcessExited) if event["node"] == node]
     for period in fault_periods(history):

@@ -156,7 +156,7 @@ def _restarted_us(history: History, fault: FaultPeriod, moves: Sequence[Event]) 
 
 
 def _in_effect_us(fault: FaultPeriod) -> int:
-    """A connection that is recorded after this time was made after the injection."""
+    """Returns the time after which a recorded connection was certainly made after the injection."""
     return fault.applied_us + RECORD_SLACK_US
 
 

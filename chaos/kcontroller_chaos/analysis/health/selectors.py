@@ -100,7 +100,10 @@ class Selectors:
                 yield from waits
 
     def _all_waits(self, writer: str, until_us: int, bound_us: int) -> Iterator[Block]:
-        """A wait counts for at most its timeout and a bound, so that a stuck controller cannot excuse itself."""
+        """Yields each wait of the process for log ends.
+
+        A wait counts for at most its timeout and a bound, so that a stuck controller cannot excuse itself.
+        """
         steps = [event for event in self._history.of(SelectorWaiting, SelectorWaited) if event["writer"] == writer]
         calls = [event for event in self._history.of(SelectorCalled) if event["writer"] == writer] if steps else []
         times_us = [*(step["t_us"] for step in steps), FOREVER]
@@ -115,7 +118,7 @@ class Selectors:
 
     @cached_property
     def _differing(self) -> dict[tuple[str, TopicPartition], list[tuple[int, int]]]:
-        """(Election reason, partition) -> the time and the leader of each choice that differed."""
+        """The time and the leader of each choice that differed, by election reason and partition."""
         choices = defaultdict[tuple[str, TopicPartition], list[tuple[int, int]]](list)
         for row in self._history.rows(SelectorDiffered):
             tp = TopicPartition(row["topic"], row["partition"])

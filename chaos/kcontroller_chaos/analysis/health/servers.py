@@ -33,7 +33,10 @@ def exposure(history: History, fault: FaultPeriod) -> dict[int, list[Span]]:
 
 
 def is_ensemble(history: History) -> bool:
-    """Only an ensemble has elections, whose epoch is in a zxid from bit 32. The history counts wipes from bit 48."""
+    """Whether ZooKeeper ran as an ensemble.
+
+    Only an ensemble has elections, whose epoch is in a zxid from bit 32. The history counts wipes from bit 48.
+    """
     return any(int(txn["zxid"]) >> 32 & 0xFFFF for txn in history.txns)
 
 

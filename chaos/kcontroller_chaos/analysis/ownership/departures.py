@@ -25,7 +25,7 @@ class Departure:
 
 
 def departure(term: Term) -> Departure | None:
-    """Returns None if the leader still leads, or resigned of its own accord."""
+    """Returns when and why the leader was forced out, or None if it still leads or resigned of its own accord."""
     lost_us = term.to_us or term.stepped_down_us or term.exited_us
     if lost_us is None:
         return None

@@ -88,12 +88,15 @@ def _within_turn(turn: Turn, downtime: Block, held: Sequence[Session]) -> Iterat
 
 
 def _is_between_nodes(fault: FaultPeriod) -> bool:
-    """Such a fault can cost a connection that is not recorded."""
+    """Whether the fault affects a link between nodes. Such a fault can cost a connection that is not recorded."""
     return any(effect.link in (CONTROL, DATA) for effect in fault.effects_of(LinkEffect))
 
 
 def _backoff_end_us(history: History, fault: FaultPeriod, block: Block, kept: Sequence[Session]) -> int:
-    """A client may back off for as long as its outage lasted, up to REACTION_US."""
+    """Returns the latest end of a client's back-off after the block.
+
+    A client may back off for as long as its outage lasted, up to REACTION_US.
+    """
     lost_us = block.start_us
     back_us = block.end_us
     if not _is_between_nodes(fault) and all(isinstance(effect, LinkReset) for effect in fault.effects):

@@ -65,7 +65,7 @@ class _Locks:
         self._names = dict.fromkeys(self._locks.values())
 
     def of(self, path: object) -> str | None:
-        """Returns None unless the path names a lock that matches the pattern."""
+        """Returns the lock that the path names, or None unless there is one that matches the pattern."""
         if not isinstance(path, str):
             return None
         if path in self._locks or path in self._created:

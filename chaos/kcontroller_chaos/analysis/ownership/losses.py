@@ -125,7 +125,10 @@ class Loss:
         return signs
 
     def _rejected_promptly(self) -> bool:
-        """A rejection long after the loss does not show when the node stepped down."""
+        """Whether the node rejected a write within the limit after it last served one.
+
+        A rejection long after the loss does not show when the node stepped down.
+        """
         served_us = max((write.end_us for write in self._writes if write.outcome == OK), default=self.from_us)
         rejected = [write for write in self._writes if write.outcome != OK and write.end_us >= served_us]
         return any(self.leader.serving.free_us(served_us, write.start_us) <= self.leader.limit_us for write in rejected)

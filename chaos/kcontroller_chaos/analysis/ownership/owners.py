@@ -74,7 +74,10 @@ def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
 
 
 def _max_leases(history: History, znode: Lifetime) -> int | None:
-    """kazoo writes the limit into a semaphore's directory, if it creates it. Curator does not store it."""
+    """Returns the semaphore's limit of leases, or None if it is unknown.
+
+    kazoo writes the limit into a semaphore's directory, if it creates it. Curator does not store it.
+    """
     if znode.semaphore != parent_of(znode.path):
         return None
     limits = [int_or_none(data) or 0 for _, _, data in values(history, Pattern(znode.semaphore))]
@@ -140,7 +143,10 @@ def _holders(queue: Sequence[Lifetime], zxid: int) -> list[Lifetime]:
 
 
 def _is_waiting(lease: Lifetime, zxid: int) -> bool:
-    """A lease that has to wait for another one keeps the semaphore's internal lock."""
+    """Whether the lease was still waiting for another one after this transaction.
+
+    Such a lease keeps the semaphore's internal lock.
+    """
     if lease.guard is None:
         return False
     return not lease.guard.to_zxid or lease.guard.to_zxid > zxid

@@ -118,7 +118,7 @@ def _exits_us(history: History, node: int | None) -> list[int]:
 
 
 def _term_of_claim(timeline: Timeline, index: int) -> Term:
-    """The term ends with the claim, or when the next claim supersedes it."""
+    """Returns the term of a claim. It ends with the claim, or when the next claim supersedes it."""
     claim = timeline.claims[index]
     to_us = claim.to_us
     successor = _remaining_claimant(timeline, claim)
@@ -141,7 +141,10 @@ def _term_of_claim(timeline: Timeline, index: int) -> Term:
 
 
 def _remaining_claimant(timeline: Timeline, ended: Claim) -> Successor | None:
-    """An earlier claimant that never withdraws, or that repeats its claim, leads again as soon as it can work."""
+    """Returns the earlier claimant that leads after the claim `ended`, or None.
+
+    An earlier claimant that never withdraws, or that repeats its claim, leads again as soon as it can work.
+    """
     if ended.to_us is None:
         return None
     for claim in timeline.claims:

@@ -74,7 +74,10 @@ class Timeline:
 
     @cached_property
     def leads(self) -> list[Lead]:
-        """In the order of the ownerships. If the program prints no claims, every owner leads."""
+        """The periods of leadership, in the order of the ownerships.
+
+        If the program prints no claims, every owner leads.
+        """
         return [lead for owned in self.owners for lead in self.leads_in(owned)]
 
     def leads_in(self, owned: Ownership) -> list[Lead]:

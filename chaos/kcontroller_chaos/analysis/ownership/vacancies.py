@@ -138,7 +138,7 @@ class Vacancy:
         return [owned for owned in owners[owners.index(self.term.owned) :] if owned.from_us <= self.to_us]
 
     def _queued_elsewhere(self) -> Iterator[Place]:
-        """While the lock has no owner, other znodes may show who is next."""
+        """Yields the first places in line that other znodes show while the lock has no owner."""
         for former, following in zip(self._owners, [*self._owners[1:], None], strict=False):
             handover = Handover(
                 history=self.term.timeline.history,
@@ -175,7 +175,10 @@ class Vacancy:
         return excuses
 
     def _narrow_for_bystander(self, turn: Turn, found: Iterable[Interruption]) -> Iterator[Interruption]:
-        """If nothing shows that the node was next, a fault on it must stop it, and a restart counts from its start."""
+        """Yields the excuses that remain if nothing shows that the node was next.
+
+        A fault on it must then stop it, and a restart counts from its start.
+        """
         faults = [fault for fault in reversed(fault_periods(self.term.timeline.history)) if turn.node in fault.nodes]
         for excuse in found:
             begun = (fault for fault in faults if fault.asked_us <= excuse.begun_us)
@@ -201,7 +204,10 @@ class Vacancy:
         return waits
 
     def _excusable(self, turn: Turn) -> list[Block]:
-        """A node's own crash excuses no other node. Nor does the old leader, until it is back in line."""
+        """Returns the blocks of this turn's node that can excuse other nodes.
+
+        A node's own crash excuses no other node. Nor does the old leader, until it is back in line.
+        """
         history = self.term.timeline.history
         since_us = -FOREVER
         if turn.node == self.term.node and not turn.certain:
@@ -232,7 +238,7 @@ class Vacancy:
         return min((t_us for t_us in ends_us if t_us and t_us <= self.to_us), default=self.from_us)
 
     def _slow_links(self, turns: Iterable[Turn], from_us: int, to_us: int) -> list[Slowdown]:
-        """A fault that slows several nodes counts once."""
+        """Returns how much each fault slowed the turns in this period. A fault that slows several nodes counts once."""
         longest = Counter[str]()
         for turn in turns:
             if turn.node == self.term.node and not turn.certain:
@@ -334,7 +340,10 @@ def _sessions_ended_us(term: Term, stepped_down_us: int) -> int | None:
 
 
 def _sessions_in(term: Term) -> list[Session]:
-    """The leader's session may be recorded only after the start of its term."""
+    """Returns the leader's sessions that overlap its term.
+
+    The leader's session may be recorded only after the start of its term.
+    """
     own = (session for session in sessions(term.timeline.history).values() if session.node == term.node)
     opened = (session for session in own if session.from_us <= (term.to_us or FOREVER))
     return [session for session in opened if (session.to_us or FOREVER) > term.from_us]

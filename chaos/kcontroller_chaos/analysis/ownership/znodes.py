@@ -194,7 +194,10 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
 
 
 def _clear_false_sequences(znodes: Sequence[Lifetime]) -> None:
-    """A znode is not sequential if a client, and not ZooKeeper, has ever put ten digits after its prefix."""
+    """Clears the `sequence` of the znodes that only look sequential.
+
+    A znode is not sequential if a client, and not ZooKeeper, has ever put ten digits after its prefix.
+    """
     children: dict[str, int] = {}  # the number ever created, for each znode whose creation is in the log
     client_prefixes: set[str] = set()
     for znode in znodes:
@@ -212,7 +215,9 @@ def _clear_false_sequences(znodes: Sequence[Lifetime]) -> None:
 
 
 def _mark_semaphores(znodes: Collection[Lifetime]) -> None:
-    """In a semaphore, a session creates its lease while it is a candidate of the internal lock.
+    """Marks the leases and the internal locks of semaphores.
+
+    In a semaphore, a session creates its lease while it is a candidate of the internal lock.
 
     One such lease shows the recipe. Another may come without a candidate, if the client's session expired in between.
     """
