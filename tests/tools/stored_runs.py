@@ -39,6 +39,7 @@ RELEASED_SCHEMAS = {
     "0.9.0": 14,
     "1.0.0": 14,
     "1.1.0": 16,
+    "1.1.1": 16,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
@@ -60,6 +61,7 @@ RELEASED_VERDICTS = {
     "0.9.0": dict.fromkeys(("everywhere", "flagged.undone", "restarted"), "held")
     | dict.fromkeys(("flagged", "sited", "tolerated"), "violated"),
     "1.0.0": {"item": "violated", "priced": "violated", "racked": "held", "rejected": "held", "rejoining": "unknown"},
+    "1.1.1": {"rejoining": "unknown", "served": "held"} | dict.fromkeys(("item", "priced", "stalled"), "violated"),
 }
 """The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
@@ -70,7 +72,7 @@ That of 0.7.0 has `team_rules.py`, the plugin of `own-rules`, and that of 0.8.0 
 That of 0.9.0 has `team_rules.py`, the plugin of `sited`, and `client.py`, the `command` workload of `restarted`. In both
 runs of `flagged`, `--selector` replaces the file's `all`: with `noop`, and in `flagged.undone` with the default selector.
 That of 1.0.0 has `team_rules.py`, the plugin of `priced`, and `relay.py`, the `command` workload of `rejoining`. `priced`
-ran on processes, `rejoining` on Kafka's brokers, and `item` as a pytest item.
+ran on processes, `rejoining` on Kafka's brokers, and `item` as a pytest item. The same holds for that of 1.1.1.
 """
 
 _FREE_FORM = (
