@@ -10,7 +10,13 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 
-from pytest_kcontroller.model.cluster import EPOCH_DURING_DELETE, NO_LEADER, UNKNOWN_EPOCH, TopicPartition
+from pytest_kcontroller.model.cluster import (
+    EPOCH_DURING_DELETE,
+    NO_LEADER,
+    UNKNOWN_EPOCH,
+    TopicPartition,
+    is_stale_epoch,
+)
 from pytest_kcontroller.model.values import value
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -280,7 +286,7 @@ class Replicas:
 @seam("broker.is-for-earlier-life")
 def is_broker_epoch_stale(broker_epoch: int, own_broker_epoch: int) -> bool:
     """Whether a request has a broker epoch from before this broker's latest registration (KAFKA-7235)."""
-    return UNKNOWN_EPOCH != broker_epoch < own_broker_epoch
+    return is_stale_epoch(broker_epoch, own_broker_epoch)
 
 
 def _without_role(tp: TopicPartition, topic_id: str | None, entry: LeaderAndIsrPartitionState) -> Replica:

@@ -238,6 +238,11 @@ def as_tuple(ids: Any) -> Any:
     return tuple(ids) if isinstance(ids, list | tuple) else ids
 
 
+def is_stale_epoch(sent: int, known: int) -> bool:
+    """Whether a request's broker epoch is older than the known one. A request without an epoch is never stale."""
+    return sent != UNKNOWN_EPOCH and sent < known
+
+
 def next_epoch(epoch: int) -> int:
     """Returns the next leader or controller epoch.
 

@@ -175,4 +175,5 @@ def _counts(allowed: Iterable[int], brokers: Iterable[int]) -> dict[int, int]:
 
 def _uses_racks(case: Case, outcome: Outcome, call: Callable[[Case], Outcome]) -> bool:
     """Whether the racks change the result. A result that changes by itself breaks another rule."""
-    return call(_without(case, "racks")).text != outcome.text == call(case).text
+    differs_without_racks = call(_without(case, "racks")).text != outcome.text
+    return differs_without_racks and call(case).text == outcome.text

@@ -64,7 +64,8 @@ def read_comparison(path: Path) -> Comparison:
     shape = shape_of(Comparison, number=_FINITE)
     comparison: Comparison = shape.read(document, prefix=prefix, where=str(path), hint=hint)
     for index, figure in enumerate(comparison.figures):
-        if not 0 < len(figure.seeds) == len(figure.a) == len(figure.b):
+        has_all_values = len(figure.seeds) == len(figure.a) == len(figure.b)
+        if not figure.seeds or not has_all_values:
             what = f"{prefix}`figures[{index}]` must have seeds, and a value of each variant for each"
             raise UsageError(what, where=str(path), hint=hint)
     return comparison

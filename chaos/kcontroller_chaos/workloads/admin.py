@@ -83,6 +83,6 @@ async def _perform(on: Process, connection: Connection, topic: str, step: Step, 
     if (code := step.error_in(response)) == ErrorCode.NONE:
         operation.ok(responded=True, value=None if step.read is None else step.read(response))
     else:
-        is_rejection = code == step.error != ErrorCode.REQUEST_TIMED_OUT
+        is_rejection = code == step.error and code != ErrorCode.REQUEST_TIMED_OUT
         (operation.fail if is_rejection else operation.info)(ClientError(code, step.what).error, responded=True)
     return code == step.error

@@ -79,7 +79,7 @@ async def _chunk(source: Source, offset: int, end: int) -> Fetched:
             last=True,
         )
     fetched = await source.fetch(offset, max_wait_s=0)
-    if fetched.next_offset == offset < end:
+    if fetched.next_offset == offset and offset < end:
         what = f"node {node} serves {source.partition} only up to offset {offset} of {end}"
         raise ClientError(ErrorCode.OFFSET_NOT_AVAILABLE, what)
     return replace(fetched, last=fetched.next_offset >= end)

@@ -17,7 +17,7 @@ from pytest_kcontroller.controller.transitions import (
     ReplicaState,
     ReplicaTransition,
 )
-from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH, Broker, TopicPartition
+from pytest_kcontroller.model.cluster import Broker, TopicPartition, is_stale_epoch
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ControllerControlledShutdown
 from pytest_kcontroller.model.turns import Chunks
@@ -42,7 +42,7 @@ class ControlledShutdown(RequestEvent):
         known = context.brokers.get(broker)
         if known is None:
             return self.error_response(ErrorCode.BROKER_NOT_AVAILABLE)
-        if UNKNOWN_EPOCH != self.request.broker_epoch < known.epoch:
+        if is_stale_epoch(self.request.broker_epoch, known.epoch):
             return self.error_response(ErrorCode.STALE_BROKER_EPOCH)
         context.begin_shutdown(broker)
         partitions = await self._move_partitions(term, broker)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pytest_kcontroller.controller.events.event import ResponseEvent
 from pytest_kcontroller.controller.offline import on_replicas_become_offline
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH, TopicPartition
+from pytest_kcontroller.model.cluster import TopicPartition, is_stale_epoch
 from pytest_kcontroller.wire.errors import ErrorCode
 
 _log = logging.getLogger(__name__)
@@ -32,7 +32,7 @@ class LeaderAndIsrResponseReceived(ResponseEvent):
         context = term.context
         if self.broker not in context.brokers:
             return
-        if UNKNOWN_EPOCH != self.request.broker_epoch < context.brokers[self.broker].epoch:
+        if is_stale_epoch(self.request.broker_epoch, context.brokers[self.broker].epoch):
             return  # the broker has registered again, and a restart may have repaired its directory
         if context.failed_on(self.broker):
             context.set_on_failed_disk(self.broker, self._partitions_with(term, ErrorCode.NONE), failed=False)

@@ -124,7 +124,7 @@ class ControllerRequests(Auditor):
         if error == ErrorCode.NONE:
             if epoch < process.accepted_epoch:
                 add("controller-epoch", "accepted", f"of controller epoch {epoch} after {process.accepted_epoch}")
-            if UNKNOWN_EPOCH != broker_epoch < process.min_broker_epoch:
+            if broker_epoch != UNKNOWN_EPOCH and broker_epoch < process.min_broker_epoch:
                 add("broker-epoch", "accepted", f"for its earlier registration {broker_epoch:#x}")
             process.accepted_epoch = max(process.accepted_epoch, epoch)
         elif error == ErrorCode.STALE_CONTROLLER_EPOCH and epoch >= process.read_epoch:

@@ -188,7 +188,8 @@ class ControllerResponses(Auditor):
         error = exchange.response.error_code
         if (known := term.known_epoch(broker, exchange)) is None:
             return
-        if error == ErrorCode.NONE and UNKNOWN_EPOCH != epoch < known:
+        is_stale = epoch != UNKNOWN_EPOCH and epoch < known
+        if error == ErrorCode.NONE and is_stale:
             self._add("broker-epoch", exchange, error, f"it knew that {known:#x} had replaced broker epoch {epoch:#x}")
         is_rejected = error in (ErrorCode.STALE_BROKER_EPOCH, ErrorCode.BROKER_NOT_AVAILABLE)
         if is_rejected and epoch == known == self._znodes.broker_epoch(broker):
@@ -234,7 +235,8 @@ class ControllerResponses(Auditor):
 
     def _is_eligible(self, term: _Term, exchange: Exchange, tp: TopicPartition, broker: int) -> bool:
         epoch = self._znodes.broker_epoch(broker)
-        is_live = epoch is not None and epoch == term.known_epoch(broker, exchange) != self._stopping.get(broker)
+        is_known = epoch is not None and epoch == term.known_epoch(broker, exchange)
+        is_live = is_known and epoch != self._stopping.get(broker)
         has_failed = term.failed.get((broker, tp)) == epoch
         return is_live and not has_failed and broker in self._replicas(tp)
 

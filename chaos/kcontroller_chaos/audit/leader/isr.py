@@ -259,6 +259,8 @@ class AnnouncementRules(Rules):
                 tp = TopicPartition(topic.topic_name, entry.partition_index)
                 required = self.role_errors(broker, tp, entry.leader_epoch, any_replica=True)
                 role = self.roles.get(broker.id, tp)
-                if not required and role is not None and not entry.leader_id == role.leader != broker.id:
-                    required = (ErrorCode.NOT_LEADER_OR_FOLLOWER,)
+                if not required and role is not None:
+                    follows_that_leader = role.leader == entry.leader_id and role.leader != broker.id
+                    if not follows_that_leader:
+                        required = (ErrorCode.NOT_LEADER_OR_FOLLOWER,)
                 self.is_served(exchange, broker, tp, result.error_code, required)
