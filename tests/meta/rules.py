@@ -64,3 +64,15 @@ def folders_without_init(roots: Iterable[Path]) -> list[str]:
 def unexpected_top_level_files(package: Path, allowed: Iterable[str]) -> list[str]:
     files = {file.name for file in package.iterdir() if file.is_file()}
     return sorted(files - set(allowed))
+
+
+def fixed_durations(texts: Mapping[str, str]) -> list[str]:
+    """Returns `FILE: NAME` for each module-level constant that is a number of seconds, or of their fractions."""
+    found = []
+    for file, text in texts.items():
+        for statement in ast.parse(text).body:
+            match statement:
+                case ast.Assign(targets=[ast.Name(id=name)], value=ast.Constant()):
+                    if name.endswith(("_S", "_MS", "_US")):
+                        found.append(f"{file}: {name}")
+    return found

@@ -29,6 +29,24 @@ def test_a_file_unexpected_top_level_files_is_found(tmp_path: Path) -> None:
     assert rules.unexpected_top_level_files(tmp_path, TOP_LEVEL_FILES["pytest_kcontroller"]) == ["relay.py"]
 
 
+ANALYSIS = "chaos/kcontroller_chaos/analysis"
+OUTSIDE_THE_TABLE = {
+    f"{ANALYSIS}/blame.py: _RESOLUTION_US",  # repeats LOG_RESOLUTION_US
+    f"{ANALYSIS}/clients/availability.py: MIN_BUCKET_US",  # the resolution of a chart
+}
+
+
+def test_analysis_takes_its_tolerances_from_one_table() -> None:
+    texts = rules.sources(ROOT / ANALYSIS)
+    del texts[f"{ANALYSIS}/tolerances.py"]
+    assert set(rules.fixed_durations(texts)) - OUTSIDE_THE_TABLE == set()
+
+
+def test_a_fixed_duration_is_found() -> None:
+    text = "_WAIT_US = 5_000\nIDLE_S = 1.5\nIDLE_US = IDLE_S * 1_000_000\nMAX_SAMPLES = 3\n"
+    assert rules.fixed_durations({"a.py": text}) == ["a.py: _WAIT_US", "a.py: IDLE_S"]
+
+
 def test_deterministic_code_iterates_over_no_set() -> None:
     assert [str(one) for one in set_iteration.find(rules.deterministic_sources())] == []
 

@@ -44,6 +44,8 @@ ORDINARY_OFFLINE_US = 100_000
 """A partition can be offline for less than this during its creation or an ordinary failover."""
 QUIET_MARGIN_US = 50_000
 """A cluster is at rest when it has been quiet for this much longer than its bound."""
+SHORT_WAITS_PER_BOUND = 10
+"""A selector's consecutive waits for log ends excuse nothing if they add up to at most the bound divided by this."""
 
 # Time for the work of users' programs
 
@@ -73,6 +75,21 @@ CLIENT_IDLE_INTERVALS = 2
 WRITE_BACK_US = 30_000_000
 """When appended data is on disk without a flush: Linux's default of vm.dirty_expire_centisecs."""
 
+# Consumers that are killed or exit
+
+GROUP_SESSION_S = 45
+"""The default of a consumer's `session.timeout.ms` (KIP-735). A run does not show the actual value."""
+GROUP_REBALANCE_US = 5_000_000
+"""How far a rejoin may be from the session's end. Members send a heartbeat every 3 s."""
+MAX_REJOIN_S = 300
+"""The default of `max.poll.interval.ms`, after which Kafka completes a rebalance without a missing member."""
+MAX_IDLE_S = 15
+"""Caps the time for which a consumer counts as advancing, so that a longer `catch_up_s` settles the verdict."""
+MAX_BATCH_EXCUSE_US = 50_000_000
+"""A default session and its rebalance. Past this time, the wait for the group could pass for a batch and excuse a hang."""
+IN_FLIGHT_US = 100_000
+"""A step that is read this soon after an injection may describe work from before it."""
+
 # Sessions
 
 AFTERMATH_TIMEOUTS = 2
@@ -94,7 +111,7 @@ RECORD_SLACK_US = 100_000
 CLOCK_SLACK_US = 50_000
 """How far the time of a transaction may be off, compared with the time of a client operation."""
 LOG_RESOLUTION_US = 1000
-"""ZooKeeper logs times in whole milliseconds."""
+"""ZooKeeper's log and the nodes' logs have times in whole milliseconds."""
 CLAIM_SKEW_US = 20_000
 """How far a time in ZooKeeper's log can be from the clock that times the claims."""
 EVENT_ORDER_SLACK_US = 50_000

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 from kcontroller_chaos.analysis.failed_calls import call_lines, without_call
+from kcontroller_chaos.analysis.tolerances import LOG_RESOLUTION_US
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome, plain_name, plain_text
 from kcontroller_chaos.evaluation.documents import FailureWindow, FaultEntry, Findings, Verdicts, Window, WindowEvent
 from kcontroller_chaos.evaluation.recovery import fault_failed
@@ -20,8 +21,6 @@ from pytest_kcontroller.model.wording import inflect
 MAX_LOG_LINES = 20
 MAX_EVENTS = 20
 WIDTH = 180
-_LOG_RESOLUTION_US = 1000
-"""A log's timestamps are in whole milliseconds."""
 
 _TIME = re.compile(r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)[,.](\d{3})")
 _READY = '{"ready": true'
@@ -168,7 +167,7 @@ def _between(lines: Sequence[str], times: WallClockConverter, from_us: int, to_u
         if match := _TIME.match(line):
             at = datetime.fromisoformat(f"{match[1]}T{match[2]}.{match[3]}").replace(tzinfo=UTC)
             times_us = times.of_log(round(at.timestamp() * 1000))
-            inside = any(from_us - _LOG_RESOLUTION_US <= t_us <= to_us + _LOG_RESOLUTION_US for t_us in times_us)
+            inside = any(from_us - LOG_RESOLUTION_US <= t_us <= to_us + LOG_RESOLUTION_US for t_us in times_us)
         if inside:
             yield line
 

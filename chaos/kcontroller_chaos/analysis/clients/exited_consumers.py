@@ -8,13 +8,11 @@ from kcontroller_chaos.analysis.clients.applications import Application, applica
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
+from kcontroller_chaos.analysis.tolerances import IN_FLIGHT_US
 from kcontroller_chaos.history.operations import CLIENT_CONSUME, CLIENT_PRODUCE, INVOKE, OK, PRODUCE, Operation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import WorkloadExited
 from pytest_kcontroller.model.workload_target import targets_of_copy
-
-_IN_FLIGHT_US = 100_000
-"""A step that is read this soon after an injection may describe work from before it."""
 
 
 def exited_consumer(history: History) -> str:
@@ -68,7 +66,7 @@ def _has_finished(
     work = _work(history, name, consumer, sends)
     own_us = [step["t_us"] for step in work if step["process"] % consumer.copies == exited["copy"]]
     last_us = max(own_us, default=0)
-    if last_us <= fault.applied_us + _IN_FLIGHT_US:
+    if last_us <= fault.applied_us + IN_FLIGHT_US:
         return False
 
     processed = {(step["topic"], step.get("value")) for step in work}

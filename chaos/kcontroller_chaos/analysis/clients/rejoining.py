@@ -11,17 +11,14 @@ from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.clients.applications import applications
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults, workload_faults
+from kcontroller_chaos.analysis.tolerances import GROUP_REBALANCE_US, GROUP_SESSION_S
 from kcontroller_chaos.history.operations import CLIENT_CONSUME, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import FaultNotHealed, NodeStarted, RunFailed, WorkloadStopping
 from pytest_kcontroller.model.workload_target import targets_of_copy
 
-GROUP_SESSION_S = 45
-"""The default of a consumer's `session.timeout.ms` (KIP-735). A run does not show the actual value."""
 GROUP_WAIT = f"Kafka waits for a killed member's `session.timeout.ms` ({GROUP_SESSION_S} s by default)"
 _SESSION_US = GROUP_SESSION_S * 1_000_000
-_REBALANCE_US = 5_000_000
-"""How far a rejoin may be from the session's end. Members send a heartbeat every 3 s."""
 
 
 def longest_block_s(kills: int) -> int:
@@ -67,7 +64,7 @@ def kills_of(history: History, name: str) -> list[FaultPeriod]:
 def _blocking_kill(history: History, name: str, t_us: int) -> FaultPeriod | None:
     """Returns the consumer's last kill, if its group may still have been blocked at this time."""
     kills = kills_of(history, name)
-    if not kills or not has_groups(history) or t_us >= _expiry_us(history, kills) + _REBALANCE_US:
+    if not kills or not has_groups(history) or t_us >= _expiry_us(history, kills) + GROUP_REBALANCE_US:
         return None
     copies = applications(history)[name].copies
     return None if _has_rejoined_early(history, name, copies, kills[-1]) else kills[-1]
@@ -118,7 +115,7 @@ def _is_from_next_process(kill: FaultPeriod, t_us: int) -> bool:
 
 
 def _is_early(kill: FaultPeriod, t_us: int) -> bool:
-    return t_us < exited_us(kill) + _SESSION_US - _REBALANCE_US
+    return t_us < exited_us(kill) + _SESSION_US - GROUP_REBALANCE_US
 
 
 def _explain(key: str, name: str, kill: FaultPeriod) -> str:

@@ -20,18 +20,12 @@ from kcontroller_chaos.analysis.clients.applications import applications
 from kcontroller_chaos.analysis.clients.rejoining import GROUP_WAIT, exited_us, has_groups, kills_of
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.health.model import step_us
-from kcontroller_chaos.analysis.tolerances import STEP_US
+from kcontroller_chaos.analysis.tolerances import MAX_BATCH_EXCUSE_US, MAX_IDLE_S, MAX_REJOIN_S, STEP_US
 from kcontroller_chaos.history.operations import CLIENT_CONSUME, OK, Operation
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStopping
 from pytest_kcontroller.model.workload_target import targets_of_copy
 
-MAX_SILENCE_S = 300
-"""The default of `max.poll.interval.ms`, after which Kafka completes a rebalance without a missing member."""
-MAX_IDLE_S = 15
-"""Caps the time for which a consumer counts as advancing, so that a longer `catch_up_s` settles the verdict."""
-_MAX_BATCH_EXCUSE_US = 50_000_000
-"""A default session and its rebalance. Past this time, the wait for the group could pass for a batch and excuse a hang."""
 _EXACT_EXIT_SCHEMA = 16
 """Before this schema, the last lines of a killed process could be dated after its exit."""
 
@@ -107,11 +101,11 @@ class Restart:
                 f"{ended} had paused for less time than its first output took after {self._kill.name}; "
                 "if it works in batches, increase `catch_up_s`"
             )
-        if has_rejoined or silence_s >= MAX_SILENCE_S:
+        if has_rejoined or silence_s >= MAX_REJOIN_S:
             return ""
         return (
             f"{ended} may still have been rejoining its group, {silence_s:.0f} s after {self._kill.name}: "
-            f"{GROUP_WAIT}; increase `catch_up_s`, as silence is excused only until {MAX_SILENCE_S} s after the kill"
+            f"{GROUP_WAIT}; increase `catch_up_s`, as silence is excused only until {MAX_REJOIN_S} s after the kill"
         )
 
     def passed_over(self, positions: Collection[Position]) -> Callable[[int], bool]:
@@ -168,7 +162,7 @@ class Restart:
 
         After one batch, only the time from the restart to the first output shows the consumer's pace.
         """
-        if self._stopped_us - exited_us(self._kill) >= _MAX_BATCH_EXCUSE_US:
+        if self._stopped_us - exited_us(self._kill) >= MAX_BATCH_EXCUSE_US:
             return False
         first_batch_us = min(outputs_us) - self._kill.to_us
         return self._stopped_us - max(outputs_us) < first_batch_us

@@ -10,6 +10,7 @@ from operator import itemgetter
 
 from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA
 from kcontroller_chaos.analysis.intervals import FOREVER, Block, Span
+from kcontroller_chaos.analysis.tolerances import SHORT_WAITS_PER_BOUND
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.controller.log_ends import TIMEOUT_US as LOG_ENDS_TIMEOUT_US
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
@@ -26,8 +27,6 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.model.policies import REASSIGNED_ELECTION
 
-SHORT_WAITS_PER_BOUND = 10
-"""Waits that follow each other excuse nothing if they add up to at most this fraction of the bound."""
 HELD_UP = "whose selector declined to move the leader, and waives that"
 
 
