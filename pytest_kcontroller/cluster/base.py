@@ -57,7 +57,7 @@ from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.model.toxics import LATENCY, Direction, Toxic, cut_toxics, slow_toxics
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
-from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS, assigner_for
+from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS, RacksIfComplete, assigner_for
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 from pytest_kcontroller.plugin.options import encode_choice
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
@@ -131,6 +131,8 @@ class ClusterSettings:
     """Whether the servers of the ZooKeeper ensemble reach each other through proxies."""
     controllers: int = 0
     """The number of additional built-in nodes that only control Kafka's brokers. See `controllers.check_controllers`."""
+    assignment_fallback: bool = False
+    """Whether the default strategy places an initial topic that the chosen one rejects without breaking a rule."""
 
     def __post_init__(self) -> None:
         if self.ids == tuple(range(len(self.ids))):  # default ids follow `nodes`, also in dataclasses.replace()
@@ -408,6 +410,7 @@ class BaseCluster(Cluster):
         assignment: Mapping[int, Sequence[int]] | None = None,
         topic_id: bool = True,
         config: Mapping[str, object] | None = None,
+        initial: bool = False,
     ) -> StrategyBadAnswer | None:
         check_replicas(name, assignment, self.controllers)
         check_topic(name, partitions, replication_factor, assignment, self.nodes, config)
@@ -422,7 +425,7 @@ class BaseCluster(Cluster):
                 config=config_input(config),
                 topics=topics,
             )
-            assignment, bad_answer = self.assign_replicas(request)
+            assignment, bad_answer = self.assign_replicas(request, initial=initial)
         create = partial(
             write_topic, name=name, assignment=assignment, draw=self._randrange, topic_id=topic_id, config=config
         )
@@ -472,11 +475,12 @@ class BaseCluster(Cluster):
             client.close()
 
     def assign_replicas(
-        self, request: AssignmentRequest
+        self, request: AssignmentRequest, *, initial: bool = False
     ) -> tuple[Mapping[int, Sequence[int]], StrategyBadAnswer | None]:
         if not self._assigner.needs_config:
             request = replace(request, config=UNDECLARED)
-        assigned = self._assigner.assign(request)
+        default = RacksIfComplete(self._plugins) if initial and self.settings.assignment_fallback else None
+        assigned = self._assigner.assign(request, default)
         return assigned.replicas, assigned.bad_answer
 
     # --- waiting

@@ -308,7 +308,7 @@ class Coordination(Protocol):
         ...
 
     def assign_replicas(
-        self, request: AssignmentRequest
+        self, request: AssignmentRequest, *, initial: bool = False
     ) -> tuple[Mapping[int, Sequence[int]], StrategyBadAnswer | None]:
         """Calls the configured strategy and writes nothing. See `create_topic` for the event and the errors."""
         ...
@@ -322,12 +322,14 @@ class Coordination(Protocol):
         assignment: Mapping[int, Sequence[int]] | None = None,
         topic_id: bool = True,
         config: Mapping[str, object] | None = None,
+        initial: bool = False,
     ) -> StrategyBadAnswer | None:
         """Creates a topic as Kafka's tools do. Without `assignment`, the configured strategy places the replicas.
 
         With `topic_id=False`, the controller assigns the id, as it does for tools older than Kafka 2.8. If the
         strategy's result was invalid and the built-in strategy was used, returns the event that was recorded for it.
         Raises AssignmentError if the strategy rejects the request, and UsageError if the topic exists.
+        `initial` marks a topic of a campaign's `[[topics]]`, to which the setting `assignment_fallback` applies.
         """
         ...
 

@@ -23,6 +23,7 @@ SPARSE_IDS = "sparse-ids"
 REJECTED = "rejected"
 ALLOWS_NONE = "allows-returned-none"
 ALLOWS_VALUE = "allows-returned-value"
+PLACED_BY_DEFAULT = "placed-by-default"
 
 _OF_ANY_ELECTION = (OUT_OF_SYNC, STOPPING_BROKER, FAILED_LOG_DIR, UNEVEN_RACKS)
 POSSIBLE: dict[str | None, tuple[str, ...]] = {

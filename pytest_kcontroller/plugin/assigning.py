@@ -11,7 +11,7 @@ from pytest_kcontroller.model.assignment import AssignmentError, AssignmentReque
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
 from pytest_kcontroller.model.results import plain_placement
-from pytest_kcontroller.model.situations import REJECTED
+from pytest_kcontroller.model.situations import PLACED_BY_DEFAULT, REJECTED
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
@@ -60,8 +60,11 @@ class Assigner:
         self.record: Record = lambda event: None
         """Receives the events on each call of a strategy other than the fallback."""
 
-    def assign(self, request: AssignmentRequest) -> Assigned:
-        """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request."""
+    def assign(self, request: AssignmentRequest, default: AssignmentStrategy | None = None) -> Assigned:
+        """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request.
+
+        With a `default`, that strategy places a request which the chosen one rejects without breaking a rule.
+        """
         check_request(request)
         strategy = self._strategy
         is_fallback = type(strategy) is type(self._fallback)
@@ -86,10 +89,16 @@ class Assigner:
                 replicas, returned, problem = call_with_timeout(self._limit_s, call_strategy)
         except AssignmentError as rejection:
             rejection.by = strategy.name
-            if judge is not None:
-                self.record(judge.called(request, [REJECTED, *sorted(allows_results)]))
-                self._record_all(judge.rejected(request, rejection))
-            raise
+            if judge is None:
+                raise
+            situations = [REJECTED, *sorted(allows_results)]
+            breaches = list(judge.rejected(request, rejection))
+            if default is None or breaches:
+                self._record_all([judge.called(request, situations), *breaches])
+                raise
+            self.record(judge.called(request, [*situations, PLACED_BY_DEFAULT]))
+            replicas, _, _ = self._assign_and_validate(default, copy_request(request), request)
+            return Assigned(replicas, strategy.name)
         except CallTimeoutError as timeout:
             problem = f"{timeout}; the strategy is disabled"
             self._strategy = self._fallback

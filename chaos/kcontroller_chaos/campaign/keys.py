@@ -137,6 +137,12 @@ CLUSTER = Section(
             "assignment strategy, or {name = ..., options}; default: rack-aware if all nodes have racks, else striped",
         ),
         Key(
+            "assignment_fallback",
+            "boolean",
+            "let the default strategy place an initial topic that the chosen one rejects without breaking a rule",
+            False,
+        ),
+        Key(
             "selectors",
             "object",
             "for all election reasons or for one: a leader selector, or {name = ..., options}",

@@ -111,6 +111,10 @@ class PluginCalls(TypedDict):
     """The number of calls with two or more candidates. For a strategy: accepted, with more brokers than replicas."""
     situations_with_choice: NotRequired[dict[str, int]]
     """`situations` for those calls."""
+    rejected: NotRequired[int]
+    """The number of requests that a strategy rejected. Only a run in which it rejected one has this key and the next."""
+    placed_by_default: NotRequired[int]
+    """The number of those that the default strategy placed, because of `assignment_fallback`."""
 
 
 class FigureDescription(TypedDict):

@@ -61,7 +61,14 @@ def _add_judgements(entry: PluginCalls, history: History) -> None:
     if history.schema >= _CHOICES_SCHEMA:
         entry["with_choice"] = sum(batch.get("with_choice", 0) for batch in batches)
         entry["situations_with_choice"] = _by_situation(batches, "situations_with_choice", reason)
+    if rejected := _count(batches, situations.REJECTED):
+        entry["rejected"] = rejected
+        entry["placed_by_default"] = _count(batches, situations.PLACED_BY_DEFAULT)
     entry["noted"] = dict(Counter(breach["rule"] for breach in _noted(history) if breach["reason"] == reason))
+
+
+def _count(batches: Iterable[Event], situation: str) -> int:
+    return sum(batch["situations"].get(situation, 0) for batch in batches)
 
 
 def _by_situation(batches: Iterable[Event], field: str, reason: str | None) -> dict[str, int]:
@@ -129,7 +136,21 @@ def total_calls(entries: Iterable[PluginCalls]) -> list[PluginCalls]:
         if "with_choice" in entry:
             total["with_choice"] += entry["with_choice"]
             total["situations_with_choice"] = _added(total["situations_with_choice"], entry["situations_with_choice"])
+        if "rejected" in entry:
+            total["rejected"] = total.get("rejected", 0) + entry["rejected"]
+            total["placed_by_default"] = total.get("placed_by_default", 0) + entry["placed_by_default"]
     return list(totals.values())
+
+
+def untested_strategy(entries: Iterable[PluginCalls]) -> str | None:
+    """Returns a message if runs went on only through `assignment_fallback`, and their strategy placed nothing in any."""
+    for total in total_calls(entries):
+        if total.get("placed_by_default") and total["rejected"] == total["calls"]:
+            return (
+                f"the assignment strategy {total['name']} placed nothing: it rejected every request, "
+                "and the default strategy placed the initial topics; check its options, or run more seeds"
+            )
+    return None
 
 
 def total_by_plugin(entries: Iterable[PluginCalls], implied: Collection[str]) -> list[PluginCalls]:

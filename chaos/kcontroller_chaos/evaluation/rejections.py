@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import PluginJudged
-from pytest_kcontroller.model.situations import ALLOWS_NONE, ALLOWS_VALUE, REJECTED
+from pytest_kcontroller.model.situations import ALLOWS_NONE, ALLOWS_VALUE, PLACED_BY_DEFAULT, REJECTED
 
 MOSTLY_REJECTED = "rejected most requests"
 
@@ -44,3 +44,6 @@ class Rejections:
             name = self._requests[0]["plugin"]
             note = f"the assignment strategy {name} {MOSTLY_REJECTED}: {rejected:,} of {len(self._requests):,}"
             yield f"{note}; every call of allows() returned None" if self.allows_returned_only_none else note
+        if self._counts[PLACED_BY_DEFAULT]:
+            name = self._requests[0]["plugin"]
+            yield f"the default strategy placed the initial topics that {name} rejected (`assignment_fallback`)"

@@ -43,6 +43,7 @@ async def _create(cluster: Cluster, topic: TopicSpec, seed: int) -> None:
             replication_factor=topic.replication_factor,
             assignment=assignment or None,
             config=topic.config,
+            initial=True,
         )
 
 
@@ -78,7 +79,7 @@ async def _place(cluster: Cluster, topics: Sequence[TopicSpec]) -> dict[str, Rep
                 topics=load.topics(),
             )
             with _reporting_rejection(topic):
-                assignment, _ = cluster.assign_replicas(request)
+                assignment, _ = cluster.assign_replicas(request, initial=True)
         load.add_new(topic.name, assignment)
         assignments[topic.name] = assignment
     return assignments
@@ -106,5 +107,8 @@ def _reporting_rejection(topic: TopicSpec) -> Iterator[None]:
         hint = ""
         if isinstance(error, AssignmentError) and error.by:
             what += f" by the assignment strategy {error.by}"
-            hint = "choose another strategy in the file or with --assignment; if this one is random, try another seed"
+            hint = (
+                "choose another strategy in the file or with --assignment; if this one is random, try another seed\n"
+                "  -> if the rejection breaks no rule, `assignment_fallback = true` under [cluster] lets the run go on"
+            )
         raise EnvironmentFailure(f"{what}: {error}", hint=hint) from None

@@ -77,7 +77,7 @@ class _Variant:
             (fault["id"], fault["node"]) for fault in faults if fault["status"] != SKIPPED
         )
         self.calls = total_calls((*self.calls, *details.get("plugin_calls", ())))
-        if run.unexpected == Outcome.HELD:
+        if _is_comparable(run):
             self.figures[run.spec.seed] = details.get("figures", {})
             self.brokers[run.spec.seed] = details.get("brokers", ())
             if work := details.get("work"):
@@ -149,7 +149,7 @@ def compare(
         for run in runs:
             variant = _variant_of(run, first, second)
             variant.add(run)
-            if run.unexpected != Outcome.HELD:
+            if not _is_comparable(run):
                 excluded.append(_excluded(run, variant, _command(run, variant, spec, a, b)))
             on_run(run)
     if missing := 2 * len(seeds) - len(first.targets) - len(second.targets):
@@ -215,9 +215,17 @@ def _variant_of(run: RunSummary, a: _Variant, b: _Variant) -> _Variant:
     return a if is_a and run.spec.seed not in a.targets else b
 
 
+def _is_comparable(run: RunSummary) -> bool:
+    """Whether the run held, and its figures are those of its own strategy."""
+    return run.unexpected == Outcome.HELD and not any(calls.get("placed_by_default") for calls in run.plugin_calls)
+
+
 def _excluded(run: RunSummary, variant: _Variant, command: str) -> ExcludedRun:
     verdict = NOTHING_TESTED if run.details and untested_reason(run.details) else str(run.unexpected)
     cause = describe.failure_cause(run)
+    if run.unexpected == Outcome.HELD:
+        verdict = NOTHING_TESTED
+        cause = "the default strategy placed an initial topic that the variant's strategy rejected"
     return ExcludedRun(seed=run.spec.seed, variant=variant.name, verdict=verdict, cause=cause, command=command)
 
 

@@ -192,6 +192,8 @@ def plugin_lines(
         count = f"{calls:,} {inflect(calls, 'call')}" if calls else f"{Outcome.NEVER_EXERCISED}, 0 calls"
         effect = describe_effect(calls, entry.get("differed"), entry.get("options"))
         lines = [f"{plugin_label(entry['name'], entry['reason'])}: {count}{scope}{effect}"]
+        if replaced := entry.get("placed_by_default"):
+            lines[0] += f"; it rejected {pluralize(replaced, 'initial topic')}, which the default strategy placed"
         if verbose and calls:
             lines += _situation_lines(entry.get("situations", {}))
         if verbose and calls and "with_choice" in entry:

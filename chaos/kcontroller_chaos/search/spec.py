@@ -19,7 +19,7 @@ from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.compat.plain_names import matching_name
-from kcontroller_chaos.evaluation.documents import Part, Verdicts
+from kcontroller_chaos.evaluation.documents import Part, PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.runner.run import Options, check
 from kcontroller_chaos.search.coverage import RunCoverage
@@ -278,6 +278,11 @@ class RunSummary:
     def notes(self) -> Sequence[str]:
         """Remarks that do not affect the verdict."""
         return self.details.get("notes", ()) if self.details else ()
+
+    @property
+    def plugin_calls(self) -> Sequence[PluginCalls]:
+        """How often each chosen selector and strategy was called."""
+        return self.details.get("plugin_calls", ()) if self.details else ()
 
     @property
     def violated(self) -> tuple[str, ...]:

@@ -12,6 +12,7 @@ from typing import Any
 
 from kcontroller_chaos.compat.plain_names import plain_text
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
+from kcontroller_chaos.evaluation.plugin_calls import untested_strategy
 from kcontroller_chaos.search import Executor, InProcessExecutor, RunSpec, RunSummary, describe
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.cli.campaigns.documents import cause_document, run_document
@@ -38,6 +39,8 @@ class Batch:
     runs: list[RunSummary] = field(default_factory=list)
     stopped: str = ""
     """Why the remaining runs of the batch were skipped, if any were."""
+    needs_placement: bool = False
+    """Whether the batch is inconclusive if only `assignment_fallback` let its runs go on."""
     _started: dict[tuple[str, int], int] = field(default_factory=dict)
     """The position in `specs` of each file and seed that the executor has read."""
     _first_with_cause: dict[object, str] = field(default_factory=dict)
@@ -65,7 +68,16 @@ class Batch:
             print_error(error)
         else:
             self._print_totals(screen)
-        return worst_exit_code(run.exit_code for run in self.runs)
+        codes = [run.exit_code for run in self.runs]
+        if problem := self._untested_strategy():
+            screen.print(printable(f"unknown: {problem}"))
+            codes.append(ExitCode.UNKNOWN)
+        return worst_exit_code(codes)
+
+    def _untested_strategy(self) -> str | None:
+        if not self.needs_placement:
+            return None
+        return untested_strategy(calls for run in self.runs for calls in run.plugin_calls)
 
     def _run_all(self, screen: Screen) -> None:
         try:

@@ -84,7 +84,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.campaigns.batch import Batch
 
     open_executor = partial(executors.chosen, args, in_process=True)
-    batch = Batch(_specs(args), open_executor, args.max_seconds, args.fail_fast, args.verbose)
+    batch = Batch(_specs(args), open_executor, args.max_seconds, args.fail_fast, args.verbose, needs_placement=True)
 
     def work() -> int:
         status = batch.execute()

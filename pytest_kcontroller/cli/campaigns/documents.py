@@ -32,7 +32,7 @@ def run_document(run: RunSummary) -> dict[str, Any]:
         "never_exercised": run.never_exercised,
         "expected": run.expected,
         "did_not_come": run.missing_failures,
-        "plugin_calls": run.details.get("plugin_calls", []) if run.details else [],
+        "plugin_calls": list(run.plugin_calls),
         "replay": describe.replay_command(run),
     }
 

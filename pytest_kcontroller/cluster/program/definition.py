@@ -24,6 +24,7 @@ from pytest_kcontroller.cluster.program.templates import Template
 BUILTIN_ONLY_KEYS = (
     "log_dirs",
     "assignment",
+    "assignment_fallback",
     "selectors",
     "plugin_limit_s",
     "strict_policies",
