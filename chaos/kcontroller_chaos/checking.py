@@ -107,6 +107,7 @@ class InvariantEntry(TypedDict):
     follows_from: NotRequired[list[str]]
     unchecked: NotRequired[list[str]]
     obligations: NotRequired[ObligationCounts]
+    caused_by: NotRequired[list[str]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -124,6 +125,8 @@ class Verdict:
     """Each partition, node or period that the verdict does not cover, with the reason. The run's notes list them."""
     obligations: ObligationCounts | None = None
     """Built-in invariants with deadlines set it."""
+    caused_by: Sequence[str] = ()
+    """The selectors from whose choices the violation of a built-in invariant follows. The evaluation sets it."""
 
     @classmethod
     def unknown(cls, why: str) -> Verdict:
@@ -162,6 +165,8 @@ class Verdict:
             entry["unchecked"] = list(self.unchecked)
         if self.obligations is not None:
             entry["obligations"] = self.obligations
+        if self.caused_by:
+            entry["caused_by"] = list(self.caused_by)
         return entry
 
 

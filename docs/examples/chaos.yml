@@ -115,15 +115,11 @@ jobs:
           python-version: "3.12"
       - run: pip install "${WHEEL}"
       - run: pip install . # your plugin, which its entry point loads
-      - name: hunt
-        run: |
-          status=0
-          kcontroller hunt builtin:explore $SIM_PLUGINS --from-seed $((GITHUB_RUN_NUMBER * 100000)) \
-            --max-seconds $HUNT_SECONDS --jobs "$(nproc)" --out finds || status=$?
-          case $status in
-            4 | 6) echo "::warning::The hunt had inconclusive runs (status $status), and may have stopped early. See its log." ;;
-            *) exit $status ;;
-          esac
+      - name: hunt # fails only for your plugin, rules and limits
+        run: >-
+          kcontroller hunt builtin:explore $SIM_PLUGINS --only-plugins
+          --from-seed $((GITHUB_RUN_NUMBER * 100000))
+          --max-seconds $HUNT_SECONDS --jobs "$(nproc)" --out finds
       - uses: actions/upload-artifact@v7 # the runs that did not hold; a violation has its regression test
         if: always()
         with:

@@ -41,6 +41,7 @@ NEWER = {
     "--allow-missing": (0, 9),
     "--broker-racks": (1, 1),
     "--strict": (1, 1),  # of `rebalance`
+    "--only-plugins": (1, 2),
 }
 """The release that added an option. A shared abbreviation means the oldest one, so `up --node 3` is `--nodes`."""
 

@@ -17,6 +17,7 @@ from pages import ROOT
 
 from pytest_kcontroller import __version__
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools import cordon
 from tests.tools.projects import install
 
 WORKFLOW = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
@@ -136,15 +137,32 @@ def test_a_hunt_that_finds_a_bug_fails_and_leaves_a_regression_test(tmp_path):
     assert run.with_name("test_explore_seed_100000.py").exists()
 
 
-@pytest.mark.parametrize("status", range(7))
-def test_only_an_inconclusive_hunt_warns_instead_of_failing(status):
+@pytest.mark.parametrize("status", [0, 1, 4, 6])
+def test_the_hunt_has_new_seeds_and_fails_only_for_the_plugin(status):
     (step,) = [step for step in JOBS["hunt"]["steps"] if step.get("name") == "hunt"]
     script = f'GITHUB_RUN_NUMBER=7; kcontroller() {{ echo "$@"; return {status}; }}\n{step["run"]}'
     done = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False)
-    warns = status in (4, 6)
-    assert done.returncode == (0 if warns else status)
-    assert ("::warning::" in done.stdout) == warns
-    assert "--from-seed 700000 " in done.stdout
+    assert done.returncode == status
+    assert " --only-plugins --from-seed 700000 " in done.stdout
+
+
+@pytest.mark.slow
+def test_a_strategy_that_excludes_a_broker_passes_the_simulated_steps(tmp_path):
+    """Seed 2 of `builtin:explore` has a topic with a replica on every broker."""
+    (tmp_path / "cordon.py").write_text(Path(cordon.__file__).read_text())
+    env = os.environ | ENV | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+    env |= {"SIM_CAMPAIGNS": "builtin:explore", "SIM_PLUGINS": "--plugin cordon --assignment cordon", "SEEDS": "2"}
+    env |= {"GITHUB_RUN_NUMBER": "0", "HUNT_SECONDS": "600 --max-runs 3"}
+    steps = [*JOBS["campaigns"]["steps"], *JOBS["hunt"]["steps"]]
+    scripts = [step["run"] for step in steps if step.get("name") in ("simulation", "hunt")]
+    assert len(scripts) == 2
+    for script in scripts:
+        command = ["bash", "-ec", script.replace("${{ matrix.shard }}", "1")]
+        done = subprocess.run(
+            command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False, timeout=scaled(300)
+        )
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert "which the default strategy placed" in done.stdout
 
 
 def test_finds_are_uploaded_but_stay_out_of_the_store():

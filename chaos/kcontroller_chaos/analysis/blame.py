@@ -48,6 +48,8 @@ def with_cause(history: History, name: str, kind: str, verdict: Verdict, *, by_u
     if not causes:
         return verdict
 
+    if not by_user:
+        verdict = replace(verdict, caused_by=sorted({cause.plugin for cause in causes}))
     choice = max(causes, key=_detail)
     link = "may follow" if by_user else "follows"
     seen = (

@@ -93,7 +93,7 @@ def attribute(
     findings: dict[str, list[_Finding]] = {}
     for entry in violated:
         invariant = by_name[entry["name"]]
-        if invariant.name in known or not _is_user_rule(invariant):
+        if invariant.name in known or not is_user_rule(invariant):
             findings[invariant.name] = list(_findings(history, invariant, entry))
 
     roots = []
@@ -182,7 +182,7 @@ def _propagate(roots: Sequence[_Finding], pending: Sequence[_Finding]) -> None:
 
 def _findings(history: History, invariant: Invariant, entry: InvariantEntry) -> Iterator[_Finding]:
     """An entry has only the first violation, so the invariant is checked again."""
-    by_user = _is_user_rule(invariant)
+    by_user = is_user_rule(invariant)
     if by_user:
         violations = list(_user_violations(history, invariant, entry))
     else:
@@ -201,7 +201,8 @@ def _findings(history: History, invariant: Invariant, entry: InvariantEntry) -> 
         yield _Finding(invariant.name, violation, subjects, violation.span or (start_us, FOREVER), by_user, choices)
 
 
-def _is_user_rule(invariant: Invariant) -> bool:
+def is_user_rule(invariant: Invariant) -> bool:
+    """Whether the invariant comes from a plugin or from `[[invariants]]`."""
     return isinstance(invariant, ZnodeInvariant) or not is_builtin(type(invariant).__module__)
 
 

@@ -89,6 +89,9 @@ def _mark_consequences(
         part = verdicts["parts"]["invariants"]
         part["detail"] = part["detail"].replace(f"{name}: {entry['seen']}", f"{name}: {new.seen}")
         entry.update({"seen": new.seen, "where": new.where, "witness": new.witness})
+        entry.pop("caused_by", None)
+        if new.caused_by:
+            entry["caused_by"] = list(new.caused_by)
         entry["began_us"] = violation_start_us(history, entry)
 
         count = f"{attribution.explained:,} other {inflect(attribution.explained, 'violation')}"

@@ -7,7 +7,7 @@ A `RunSpec` describes one run, an `Executor` executes it, and a `RunSummary` hol
 from kcontroller_chaos.comparison.result import Comparison, ExcludedRun, FigureComparison, Shortfall
 from kcontroller_chaos.search.comparing import compare
 from kcontroller_chaos.search.executor import Executor, LocalExecutor, run
-from kcontroller_chaos.search.hunting import Hunt, MutantResult, hunt
+from kcontroller_chaos.search.hunting import Hunt, MutantResult, SetAside, hunt
 from kcontroller_chaos.search.in_process import InProcessExecutor
 from kcontroller_chaos.search.replaying import StoredRun, replay
 from kcontroller_chaos.search.shrinking import Attempt, Shrink, shrink
@@ -25,6 +25,7 @@ __all__ = [
     "MutantResult",
     "RunSpec",
     "RunSummary",
+    "SetAside",
     "Shortfall",
     "Shrink",
     "StoredRun",

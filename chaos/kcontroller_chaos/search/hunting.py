@@ -5,25 +5,29 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.campaign.toml_writer import with_strict_policies
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import untested_reason
 from kcontroller_chaos.evaluation.documents import PluginCalls
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
-from kcontroller_chaos.evaluation.plugin_calls import total_calls
+from kcontroller_chaos.evaluation.plugin_calls import total_calls, untested_strategy
 from kcontroller_chaos.runner.run import setting_notes
 from kcontroller_chaos.search.coverage import Coverage
+from kcontroller_chaos.search.describe import failure_cause
 from kcontroller_chaos.search.executor import Executor, or_default
+from kcontroller_chaos.search.own_failures import OwnCode
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerError
 from pytest_kcontroller.model.text import without_numbers
+from pytest_kcontroller.plugin.versions import versions
 from pytest_kcontroller.runtime.plugin_guard import is_timeout
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
@@ -31,6 +35,11 @@ MAX_FAILURES = 10
 """A hunt stops after this many failing runs without a violation: more would only repeat them."""
 KNOWN = "known"
 NOTHING_TESTED = "nothing tested"
+SET_ASIDE = "set aside"
+_NOTHING_OWN = (
+    "no violation can fail this hunt, because it has no plugin, rule or limit of yours; "
+    "pass --selector or --assignment, or remove --only-plugins"
+)
 
 
 class MutantResult(StrEnum):
@@ -44,6 +53,18 @@ class MutantResult(StrEnum):
     NOT_REACHED = "not reached"
 
 
+@dataclass(frozen=True, slots=True)
+class SetAside:
+    """A run that did not hold, although no plugin, rule or limit of the user failed."""
+
+    seed: int
+    """The run's seed."""
+    verdict: Outcome
+    """`violated`, `unknown` or `environment`."""
+    cause: str
+    """The violated invariants, or the reason for the verdict."""
+
+
 @with_former_names
 @dataclass(slots=True)
 class Hunt:
@@ -52,7 +73,10 @@ class Hunt:
     spec: RunSpec
     """The campaign, its options and the first seed."""
     counts: Counter[str] = field(default_factory=Counter)
-    """Runs by verdict. `known` counts `[[expected]]` failures, and `nothing tested` runs below their thresholds."""
+    """Runs by verdict. `known` counts `[[expected]]` failures, and `nothing tested` runs below their thresholds.
+
+    The runs of `set_aside` count only as `set aside`.
+    """
     failures: list[RunSummary] = field(default_factory=list)
     """The runs that did not hold, with the violation first. They have no run directory.
 
@@ -74,7 +98,23 @@ class Hunt:
     """How often each chosen selector and strategy was called in all runs."""
     coverage: Coverage = field(default_factory=Coverage)
     """What the runs reached, and what they never reached."""
+    only_plugins: bool = False
+    """Whether only the user's plugins, rules and limits can fail the hunt. `spec` then gets `strict_policies`."""
+    set_aside: list[SetAside] = field(default_factory=list)
+    """With `only_plugins`: the other runs that did not hold. They are not among the `failures`."""
+    first_set_aside: RunSummary | None = None
+    """The first of those with a violation. It has a run directory once `keep_set_aside` has confirmed it."""
+    own: OwnCode | None = field(default=None, init=False, repr=False, compare=False)
+    """With `only_plugins`: the user's code."""
     _seeds: set[int] = field(default_factory=set, init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        if not self.only_plugins:
+            return
+        self.own = OwnCode(self.spec)
+        if self.own.plugins:
+            with environment(self.spec.env):
+                self.spec = replace(self.spec, campaign=with_strict_policies(self.spec.load_campaign()))
 
     @property
     def runs(self) -> int:
@@ -86,7 +126,10 @@ class Hunt:
         """What has no effect in the campaign's files and plugins. Each run has these notes too."""
         with environment(self.spec.env):
             campaign = self.spec.load_campaign()
-            return (*campaign.notes, *setting_notes(campaign, self.spec))
+            notes = [*campaign.notes, *setting_notes(campaign, self.spec)]
+        if self.own is not None and not (self.own.plugins or self.own.has_rules or self.own.has_actions):
+            notes.append(_NOTHING_OWN)
+        return tuple(notes)
 
     @property
     def violation(self) -> RunSummary | None:
@@ -104,17 +147,20 @@ class Hunt:
         """What the hunt showed about its mutant, or None without one."""
         if self.spec.mutant is None:
             return None
-        if self.failures and self.failures[0].unexpected == Outcome.VIOLATED:
-            return MutantResult.FOUND if any(self.failures[0].mutant_calls.values()) else MutantResult.NOT_THE_CAUSE
+        for run in (*self.failures[:1], self.first_set_aside):
+            if run is not None and run.unexpected == Outcome.VIOLATED:
+                return MutantResult.FOUND if any(run.mutant_calls.values()) else MutantResult.NOT_THE_CAUSE
         return MutantResult.SURVIVED if self.mutant_reached else MutantResult.NOT_REACHED
 
     @property
     def exit_code(self) -> ExitCode:
-        """The exit status of `kcontroller hunt`. It is `UNKNOWN` if no run tested anything."""
+        """The exit status of `kcontroller hunt`. It is `UNKNOWN` if no run tested anything, or no run held."""
         codes = [run.exit_code for run in self.failures]
         if self.counts[Outcome.HELD] or self.counts[KNOWN]:
             codes.append(ExitCode.OK)
-        elif self.counts[NOTHING_TESTED]:
+        elif self.counts[NOTHING_TESTED] or self.set_aside:
+            codes.append(ExitCode.UNKNOWN)
+        if untested_strategy(self.plugin_calls):
             codes.append(ExitCode.UNKNOWN)
         return worst_exit_code(codes)
 
@@ -135,7 +181,7 @@ class Hunt:
                 for run in runs:
                     self._count(run)
                     on_run(run)
-                    if run.unexpected == Outcome.VIOLATED or has_too_many_failures(self):
+                    if self.counts[Outcome.VIOLATED] or has_too_many_failures(self):
                         return
         finally:
             self.seconds = elapsed_s()
@@ -155,6 +201,11 @@ class Hunt:
             self.untested[without_numbers(reason)] = first, count + 1
         elif run.unexpected == Outcome.HELD:
             self.counts[run.verdict if run.verdict == Outcome.HELD else KNOWN] += 1
+        elif self.own is not None and not self.own.has_failed(run):
+            self.counts[SET_ASIDE] += 1
+            self.set_aside.append(SetAside(run.spec.seed, run.unexpected, failure_cause(run)))
+            if self.first_set_aside is None and run.unexpected == Outcome.VIOLATED:
+                self.first_set_aside = run
         else:
             self.counts[run.unexpected] += 1
             if _failed_in_setup(run) and len(self.failures) >= MAX_FAILURES:
@@ -179,14 +230,39 @@ class Hunt:
                 continue
             self.kept.append(rerun)
             yield rerun
-            if rerun.verdict != failure.verdict or (rerun.details and fingerprint(rerun) != fingerprint(failure)):
-                problem = f"seed {failure.spec.seed} is not deterministic: it was {failure.verdict} in the hunt"
-                hint = "please report this bug, with the campaign file"
-                errors.append(
-                    KControllerError(f"{problem}, and {rerun.verdict} with other details in the rerun\n  -> {hint}")
-                )
+            if differs(rerun, failure):
+                errors.append(_nondeterminism_error(failure, rerun))
         if errors:
             raise errors[0]
+
+    def keep_set_aside(self, executor: Executor) -> None:
+        """Reruns `first_set_aside` with a run directory, for a bug report. Raises OSError or KControllerError."""
+        if (first := self.first_set_aside) is None:
+            return
+        (rerun,) = executor.run([replace(first.spec, keep=True)])
+        if differs(rerun, first):
+            raise _nondeterminism_error(first, rerun)
+        self.first_set_aside = replace(first, directory=rerun.directory)
+
+
+def differs(rerun: RunSummary, first: RunSummary) -> bool:
+    """Whether two runs of one seed have different results."""
+    return rerun.verdict != first.verdict or bool(rerun.details and fingerprint(rerun) != fingerprint(first))
+
+
+def _nondeterminism_error(first: RunSummary, rerun: RunSummary) -> KControllerError:
+    what = (
+        f"seed {first.spec.seed} is not deterministic: it was {first.verdict} in the hunt, "
+        f"and {rerun.verdict} with other details in the rerun"
+    )
+    hint = "please report this bug, with the campaign file"
+    if plugins := versions(first.spec.plugins):
+        hint = (
+            f"a possible cause is the state of a plugin ({', '.join(plugins)}): a module or class keeps its variables "
+            "between the seeds of a hunt, but the rerun starts without them\n"
+            "  -> random numbers, clocks and files in a plugin have the same effect"
+        )
+    return KControllerError(f"{what}\n  -> {hint}")
 
 
 def hunt(
@@ -196,15 +272,19 @@ def hunt(
     max_runs: int | None = None,
     executor: Executor | None = None,
     on_run: Callable[[RunSummary], object] = lambda run: None,
+    only_plugins: bool = False,
 ) -> Hunt:
     """Simulates seeds from `spec.seed` upwards until one violates an invariant or a limit is reached.
 
     The spec's backend is ignored. Only failing runs get a run directory. `on_run` is called for each finished seed.
+    With `only_plugins`, only a failure of your plugins, rules and limits counts, and other violations are set aside.
     """
-    result = Hunt(replace(spec, backend=backends.simulated().name))
+    result = Hunt(replace(spec, backend=backends.simulated().name), only_plugins=only_plugins)
     with or_default(executor) as chosen:
         result.search(chosen, max_seconds=max_seconds, max_runs=max_runs, on_run=on_run)
         list(result.keep_failures(chosen))
+        with suppress(KControllerError, OSError):  # that run cannot fail the hunt
+            result.keep_set_aside(chosen)
     return result
 
 

@@ -20,6 +20,7 @@ from kcontroller_chaos.runner.run import cluster_settings
 from kcontroller_chaos.search import regression
 from kcontroller_chaos.search.describe import command_line
 from kcontroller_chaos.search.executor import Executor, or_default
+from kcontroller_chaos.search.own_failures import OwnCode
 from kcontroller_chaos.search.replaying import StoredRun
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, schedule_of
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -53,14 +54,21 @@ class Shrink:
 
     A subset is rejected after `tries` runs without the violation. In simulation `tries` defaults to 1 and there is no
     time limit; on real nodes the defaults are 3 and 1,800 s. Raises UsageError if the run violated nothing.
+    With `own`, the violation that is kept must be a failure of that code.
     """
 
     def __init__(
-        self, stored: StoredRun, *, tries: int | None = None, max_runs: int = 500, max_seconds: float | None = None
+        self,
+        stored: StoredRun,
+        *,
+        tries: int | None = None,
+        max_runs: int = 500,
+        max_seconds: float | None = None,
+        own: OwnCode | None = None,
     ) -> None:
         self.spec: RunSpec = stored.spec
         """The spec of the run that is being shrunk."""
-        self.invariant: str = _target_invariant(stored)
+        self.invariant: str = _target_invariant(stored, _violated(stored.verdicts or {}, own))
         """The invariant that every smaller schedule must still violate, by its stored name."""
         self._shown = plain_name(self.invariant)
         self.tries: int = tries or (1 if self.spec.simulated else REAL_TRIES)
@@ -84,6 +92,7 @@ class Shrink:
         self.test_error: str = ""
         """Why `export_test` produced no test."""
         self._known = self.invariant in _known(stored.verdicts or {})
+        self._own = own
         self._max_runs = max_runs
         self._elapsed_s = stopwatch()
         self._max_seconds = REAL_MAX_SECONDS if max_seconds is None and not self.spec.simulated else max_seconds
@@ -193,7 +202,10 @@ class Shrink:
 
     def _reproduces(self, run: RunSummary) -> bool:
         """Whether the run violates the invariant. A new violation must not turn into an `[[expected]]` one."""
-        return self.invariant in run.violated and (self._known or self.invariant not in _known(run.details or {}))
+        details = run.details or {}
+        return self.invariant in _violated(details, self._own) and (
+            self._known or self.invariant not in _known(details)
+        )
 
     def _execute(self, executor: Executor, spec: RunSpec) -> RunSummary:
         (run,) = executor.run([replace(spec, keep=not spec.simulated)])
@@ -232,7 +244,15 @@ def _known(verdicts: Mapping[str, Any]) -> list[str]:
     return [entry["name"] for entry in verdicts.get("invariants", ()) if entry.get("known")]
 
 
-def _target_invariant(stored: StoredRun) -> str:
+def _violated(verdicts: Mapping[str, Any], own: OwnCode | None) -> list[str]:
+    """Returns the violated invariants. With `own`, only those that are failures of that code."""
+    entries = verdicts.get("invariants", ())
+    if own is not None:
+        entries = own.failures(entries, verdicts.get("plugin_calls", ()))
+    return [entry["name"] for entry in entries if entry["verdict"] == Outcome.VIOLATED]
+
+
+def _target_invariant(stored: StoredRun, violated: Sequence[str]) -> str:
     """Picks the invariant to keep: a new violation before a known one, and safety before liveness.
 
     A liveness violation may follow from a safety violation, or from the environment.
@@ -246,7 +266,7 @@ def _target_invariant(stored: StoredRun) -> str:
     safety = {invariant.name for invariant in stored.spec.load_campaign().invariants if invariant.kind == SAFETY}
     known = _known(stored.verdicts or {})
     consequences = [entry["name"] for entry in (stored.verdicts or {})["invariants"] if "follows_from" in entry]
-    for name in sorted(stored.violated, key=lambda name: (name in known, name in consequences, name not in safety)):
+    for name in sorted(violated, key=lambda name: (name in known, name in consequences, name not in safety)):
         if name in safety or stored.verdict == Outcome.VIOLATED:
             return name
     raise UsageError(f"the verdict is {stored.verdict}, so there is nothing to shrink", where=str(stored.path))

@@ -17,6 +17,7 @@ from pytest_kcontroller.model.text import printable_lines
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import RunSummary, Shrink
+    from kcontroller_chaos.search.own_failures import OwnCode
 
 CAMPAIGN_FILE = "shrunk.toml"
 
@@ -64,6 +65,8 @@ class Finding:
     """Shrinks a hunt's violation. The files go into its run directory, so that `runs/NAME/*` still names only runs."""
 
     run: RunSummary
+    own: OwnCode | None = None
+    """With `--only-plugins`: the code whose failure the shrunk schedule must keep."""
     shrink: Shrink | None = None
     test: Path | None = None
     campaign: Path | None = None
@@ -84,7 +87,8 @@ class Finding:
         directory = self.run.directory
         spec = self.run.spec
         assert directory is not None
-        shrink = self.shrink = Shrink(StoredRun.load(directory, out=spec.out), max_seconds=max_seconds)
+        stored = StoredRun.load(directory, out=spec.out)
+        shrink = self.shrink = Shrink(stored, max_seconds=max_seconds, own=self.own)
         screen.print(f"shrinking for up to {max_seconds:g} s; Ctrl-C keeps the finding")
         with LocalExecutor() as executor:
             with screen.progress(lambda: f"shrinking: {shrink.runs} runs"):

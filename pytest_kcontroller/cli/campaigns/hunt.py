@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +14,13 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns import executors
 from pytest_kcontroller.cli.campaigns.findings import Finding
 from pytest_kcontroller.cli.campaigns.hunt_coverage import coverage_document, coverage_lines
+from pytest_kcontroller.cli.campaigns.hunt_failures import (
+    MAX_REASONS,
+    keep_failures,
+    keep_set_aside,
+    print_set_aside,
+    print_unsaved,
+)
 from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error, print_note
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen, duration
@@ -26,7 +33,6 @@ if TYPE_CHECKING:
     from kcontroller_chaos.search import Hunt
 
 HELP = "simulate new seeds of a campaign until one violates an invariant"
-MAX_REASONS = 5
 DEFAULT_CAMPAIGN = "builtin:explore"
 
 
@@ -42,6 +48,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     text = "stop shrinking a violation after S seconds (default: %(default)g)"
     add("--shrink-seconds", type=arguments.seconds, default=30.0, metavar="S", help=text)
     add("--no-shrink", action="store_true", help="do not shrink a violation or write a regression test")
+    text = "fail only for your plugins, rules and limits, and go on after other violations; implies strict policies"
+    add("--only-plugins", action="store_true", help=text)
     executors.add_arguments(parser)
     arguments.add_output(parser)
     arguments.add_overrides(parser)
@@ -50,6 +58,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         examples=[
             "kcontroller hunt",
             "kcontroller hunt --from-seed 10000 --max-seconds 600 --jobs 4",
+            "kcontroller hunt --selector offline=least-loaded --only-plugins",
             "kcontroller hunt builtin:zombie --mutant KAFKA-6082  # a known bug: status 1",
         ],
         statuses="0 no violation found, 1 violation found, 2 invalid file or option, 4 a run could not be evaluated\n"
@@ -73,7 +82,7 @@ def run(args: argparse.Namespace) -> int:
     note_unused_in_runs([spec])
     if args.no_shrink and "shrink_seconds" in getattr(args, "given_options", ()):
         print_note("--shrink-seconds has no effect with --no-shrink")
-    hunt = Hunt(replace(spec, seed=args.from_seed))
+    hunt = Hunt(replace(spec, seed=args.from_seed), only_plugins=args.only_plugins)
     findings: list[Finding] = []
     screen = Screen(sys.stdout)
     return run_documented(
@@ -82,40 +91,32 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _hunt(hunt: Hunt, findings: list[Finding], args: argparse.Namespace, screen: Screen) -> int:
-    from kcontroller_chaos.search import InProcessExecutor, describe
-
     error = None
     for note in hunt.notes:
         screen.print(printable_lines(f"note: {note}"))
     try:
         _search(hunt, args, screen)
+        keep_set_aside(hunt)
         try:
-            for run in hunt.keep_failures(InProcessExecutor()):
-                details = describe.detail_lines(run)
-                if run.unexpected == "violated":
-                    details.append(
-                        f"to shrink: {describe.command_line(run.spec, 'kcontroller', 'shrink', str(run.directory))}"
-                    )
-                verdict = screen.coloured(describe.verdict_text(run), run.unexpected)
-                screen.print(f"{run.spec.name}: {verdict}  {run.directory}", details)
+            keep_failures(hunt, screen)
         except OUTPUT_ERRORS as unsaved:
             print_error(unsaved)
         except KControllerError as raised:
             error = raised
     finally:  # even after Ctrl-C, report every failure that was found
-        kept = {run.spec.seed for run in hunt.kept}
-        for run in hunt.failures:
-            if run.spec.seed not in kept:
-                command = f"to reproduce: {describe.run_command(run.spec)}"
-                screen.print(f"{run.spec.name}: {run.verdict}, but no run directory was saved", [command])
+        print_unsaved(hunt, screen)
+        print_set_aside(hunt, screen)
     try:
         if not args.no_shrink and (violation := hunt.violation) is not None and violation.directory is not None:
-            findings.append(Finding(violation))
+            findings.append(Finding(violation, hunt.own))
             findings[0].minimize(args.shrink_seconds, screen)
     finally:
         _print_conclusion(hunt, args, screen)
-    if error is not None:
+    if error is None:
+        return hunt.exit_code
+    if not (hunt.only_plugins and hunt.violation):
         raise error
+    print_error(error)
     return hunt.exit_code
 
 
@@ -146,9 +147,10 @@ def _speed(hunt: Hunt, seconds: float) -> str:
 
 def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> None:
     from kcontroller_chaos.catalogue.loading import MUTANTS
+    from kcontroller_chaos.evaluation.plugin_calls import untested_strategy
     from kcontroller_chaos.invariants.no_internal_errors import NoInternalErrors
     from kcontroller_chaos.search.describe import ALL_RUNS, plugin_lines
-    from kcontroller_chaos.search.hunting import MAX_FAILURES, MutantResult, has_too_many_failures
+    from kcontroller_chaos.search.hunting import KNOWN, MAX_FAILURES, MutantResult, has_too_many_failures
     from kcontroller_chaos.search.spec import implied_reasons_of
     from pytest_kcontroller.plugin.manager import load_plugins
 
@@ -163,6 +165,8 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
             screen.print(line)
     for line in plugin_lines(hunt.plugin_calls, ALL_RUNS, implied=implied_reasons_of(hunt.spec), verbose=args.verbose):
         screen.print(line)
+    if problem := untested_strategy(hunt.plugin_calls):
+        screen.print(printable_lines(f"unknown: {problem}"))
     if (mutant := load_plugins((*hunt.spec.plugins, MUTANTS)).mutant(hunt.spec.mutant)) is not None:
         calls = ", ".join(f"{seam} {hunt.mutant_calls[seam]}" for seam, _ in mutant.replacements)
         texts: dict[MutantResult | None, str] = {
@@ -172,14 +176,16 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
             MutantResult.NOT_REACHED: "not reached: its code never ran",
         }
         screen.print(f"mutant {mutant.name}: {texts[hunt.mutant_result]} (calls in all runs: {calls})")
-        if hunt.mutant_result == MutantResult.FOUND and NoInternalErrors.name in set(hunt.failures[0].violated) - set(
-            mutant.breaks
-        ):
+        violated = hunt.failures[0].violated if hunt.failures else ()
+        if hunt.mutant_result == MutantResult.FOUND and NoInternalErrors.name in set(violated) - set(mutant.breaks):
             screen.print("  -> a node raised an exception: check that the cause is not a mistake in the mutant")
     if not hunt.counts["violated"]:
         others = ", ".join(f"{count} {verdict}" for verdict, count in sorted(hunt.counts.items()) if verdict != "held")
         nothing_ran = "" if hunt.runs else f": no run finished within {args.max_seconds:g} s; raise --max-seconds"
-        screen.print(f"no violation was found{f' ({others})' if others else ''}{nothing_ran}")
+        if hunt.set_aside and not (hunt.counts["held"] or hunt.counts[KNOWN]):
+            nothing_ran = ": no run held, so the result is unknown"
+        scope = " in your plugins, rules and limits" if hunt.only_plugins else ""
+        screen.print(f"no violation was found{scope}{f' ({others})' if others else ''}{nothing_ran}")
     screen.print(f"more seeds: {_continue_command(hunt, args)}")
 
 
@@ -188,6 +194,8 @@ def _continue_command(hunt: Hunt, args: argparse.Namespace) -> str:
 
     spec = hunt.spec
     options = [*flags(hunt.spec), *executors.flags(args)]
+    if hunt.only_plugins:
+        options.append("--only-plugins")
     return command_line(spec, "kcontroller", "hunt", spec.file, "--from-seed", str(hunt.next_seed), *options)
 
 
@@ -200,6 +208,7 @@ def _document(hunt: Hunt, findings: list[Finding], args: argparse.Namespace) -> 
         "reached": hunt.mutant_reached,
         "ran": hunt.mutant_calls,
     }
+    first = hunt.first_set_aside
     return {
         "campaign": hunt.spec.campaign_name,
         "file": hunt.spec.file,
@@ -216,4 +225,6 @@ def _document(hunt: Hunt, findings: list[Finding], args: argparse.Namespace) -> 
         "next_seed": hunt.next_seed,
         "more": _continue_command(hunt, args),
         "shrunk": findings[0].document() if findings else None,
+        "set_aside": [asdict(run) for run in hunt.set_aside],
+        "first_set_aside": first and run_document(first),
     }

@@ -1,0 +1,97 @@
+"""Keeps and prints the runs of `kcontroller hunt` that did not hold."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from kcontroller_chaos.compat.plain_names import plain_text
+from pytest_kcontroller.cli.output.failures import print_note
+from pytest_kcontroller.cli.output.screen import Screen
+from pytest_kcontroller.errors import KControllerError
+from pytest_kcontroller.model.text import printable_lines, without_numbers
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.search import Hunt, RunSummary, SetAside
+
+MAX_REASONS = 5
+_REPRODUCE = "to reproduce: "
+
+
+def keep_failures(hunt: Hunt, screen: Screen) -> None:
+    """Reruns and prints each failure. Raises like `Hunt.keep_failures`."""
+    from kcontroller_chaos.search import InProcessExecutor, describe
+    from kcontroller_chaos.search.hunting import differs
+
+    first_runs = {run.spec.seed: run for run in hunt.failures}
+    for run in hunt.keep_failures(InProcessExecutor()):
+        name = run.spec.name
+        first = first_runs[run.spec.seed]
+        if differs(run, first):
+            screen.print(f"{name}: {first.verdict} in the hunt", _what_was_seen(first))
+            name += ", rerun"
+        details = describe.detail_lines(run)
+        if run.unexpected == "violated":
+            command = describe.command_line(run.spec, "kcontroller", "shrink", str(run.directory))
+            details.append(f"to shrink: {command}")
+        verdict = screen.coloured(describe.verdict_text(run), run.unexpected)
+        screen.print(f"{name}: {verdict}  {run.directory}", details)
+
+
+def _what_was_seen(run: RunSummary) -> list[str]:
+    """Returns the details without the command to reproduce, because the seed alone gives another result."""
+    from kcontroller_chaos.search import describe
+
+    return [line for line in describe.detail_lines(run) if not line.startswith(_REPRODUCE)]
+
+
+def print_unsaved(hunt: Hunt, screen: Screen) -> None:
+    """Prints the failures that have no run directory."""
+    kept = {run.spec.seed for run in hunt.kept}
+    for run in hunt.failures:
+        if run.spec.seed not in kept:
+            screen.print(f"{run.spec.name}: {run.verdict}, but no run directory was saved", [_reproduce(hunt, run)])
+
+
+def _reproduce(hunt: Hunt, run: RunSummary) -> str:
+    from kcontroller_chaos.search import describe
+
+    spec = run.spec
+    if not hunt.only_plugins:
+        return _REPRODUCE + describe.run_command(spec)
+    # `campaign run` has no option for strict policies.
+    options = ["--from-seed", str(spec.seed), "--max-runs", "1", *describe.flags(spec), "--only-plugins"]
+    return _REPRODUCE + describe.command_line(spec, "kcontroller", "hunt", spec.file, *options)
+
+
+def keep_set_aside(hunt: Hunt) -> None:
+    """Writes the first violated run that was set aside. A problem gets a note, because that run cannot fail the hunt."""
+    from kcontroller_chaos.search import LocalExecutor
+
+    if hunt.first_set_aside is None:
+        return
+    try:
+        with LocalExecutor() as fresh:  # a plugin's state must not reach the reruns of the failures
+            hunt.keep_set_aside(fresh)
+    except (KControllerError, OSError) as error:
+        print_note(f"{hunt.first_set_aside.spec.name} was not kept: {error}")
+
+
+def print_set_aside(hunt: Hunt, screen: Screen) -> None:
+    """Prints a line for each violation that was set aside, and counts the inconclusive runs by reason."""
+    first = hunt.first_set_aside
+    inconclusive: dict[str, list[SetAside]] = {}
+    for run in sorted(hunt.set_aside, key=lambda run: run.seed):
+        if run.verdict != "violated":
+            inconclusive.setdefault(without_numbers(run.cause), []).append(run)
+            continue
+        line = (
+            f"{hunt.spec.campaign_name} seed {run.seed}: set aside, because your plugin broke no rule; "
+            f"please report the violation of {plain_text(run.cause)} to pytest-kcontroller"
+        )
+        if first is not None and first.spec.seed == run.seed and first.directory is not None:
+            line += f"  {first.directory}"
+        screen.print(printable_lines(line))
+    for runs in sorted(inconclusive.values(), key=len, reverse=True)[:MAX_REASONS]:
+        example = runs[0]
+        count = f"{len(runs)} of {hunt.runs} runs, such as seed {example.seed}"
+        screen.print(printable_lines(f"set aside: {example.verdict} in {count}: {plain_text(example.cause)}"))
