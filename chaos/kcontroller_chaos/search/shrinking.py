@@ -202,7 +202,7 @@ class Shrink:
 
     def _reproduces(self, run: RunSummary) -> bool:
         """Whether the run violates the invariant. A new violation must not turn into an `[[expected]]` one."""
-        details = run.details or {}
+        details: Mapping[str, Any] = run.details or {}
         return self.invariant in _violated(details, self._own) and (
             self._known or self.invariant not in _known(details)
         )
