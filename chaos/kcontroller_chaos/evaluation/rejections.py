@@ -28,7 +28,8 @@ class Rejections:
 
     @property
     def placed_nothing(self) -> bool:
-        return 0 < self._counts[REJECTED] == len(self._requests)
+        rejected = self._counts[REJECTED]
+        return rejected > 0 and rejected == len(self._requests)
 
     @property
     def placed_nothing_after_none(self) -> bool:
