@@ -31,7 +31,6 @@ def test_a_file_unexpected_top_level_files_is_found(tmp_path: Path) -> None:
 
 ANALYSIS = "chaos/kcontroller_chaos/analysis"
 OUTSIDE_THE_TABLE = {
-    f"{ANALYSIS}/blame.py: _RESOLUTION_US",  # repeats LOG_RESOLUTION_US
     f"{ANALYSIS}/clients/availability.py: MIN_BUCKET_US",  # the resolution of a chart
 }
 

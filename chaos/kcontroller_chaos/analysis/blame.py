@@ -11,14 +11,12 @@ from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.failed_calls import call_witness
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.analysis.subjects import subjects_of
+from kcontroller_chaos.analysis.tolerances import LOG_RESOLUTION_US
 from kcontroller_chaos.analysis.violations import Violation, as_violation
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import PluginChosen
-
-_RESOLUTION_US = 1000
-"""ZooKeeper's log has whole milliseconds, so the write of a choice can seem to precede the call."""
 
 
 def causes_of(history: History, name: str, kind: str, violation: Violation, *, by_user: bool) -> list[Choice]:
@@ -36,7 +34,8 @@ def causes_of(history: History, name: str, kind: str, violation: Violation, *, b
     for tp in _partitions(history, violation, by_user=by_user):
         for choice in choices.get(tp, ()):
             start_us, end_us = choice.span
-            in_effect = start_us - _RESOLUTION_US <= until_us and since_us < end_us
+            # In ZooKeeper's log, the write of a choice can seem to precede the call.
+            in_effect = start_us - LOG_RESOLUTION_US <= until_us and since_us < end_us
             if in_effect and (by_user or not labels.isdisjoint(EFFECTS.get(choice.rule, ()))):
                 causes.append(choice)
     return causes
