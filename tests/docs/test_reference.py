@@ -304,7 +304,7 @@ def test_releases_section_lists_every_member(kind: type) -> None:
 def test_the_markers_arguments_and_the_expiry_modes_are_documented() -> None:
     text = FIXTURES.read_text()
     for field in dataclasses.fields(ClusterSettings):
-        if field.name != "ids":  # not a marker argument
+        if field.name not in ("ids", "assignment_fallback"):  # not marker arguments
             assert f"`{field.name}`" in text, field.name
     for mode in EXPIRE_MODES:
         assert f"| `{mode}`" in ZOOKEEPER.read_text()

@@ -112,7 +112,7 @@ class Hunt:
         if not self.only_plugins:
             return
         self.own = OwnCode(self.spec)
-        if self.own.plugins:
+        if self.own.plugin_names:
             with environment(self.spec.env):
                 self.spec = replace(self.spec, campaign=with_strict_policies(self.spec.load_campaign()))
 
@@ -127,7 +127,7 @@ class Hunt:
         with environment(self.spec.env):
             campaign = self.spec.load_campaign()
             notes = [*campaign.notes, *setting_notes(campaign, self.spec)]
-        if self.own is not None and not (self.own.plugins or self.own.has_rules or self.own.has_actions):
+        if self.own is not None and not (self.own.plugin_names or self.own.has_rules or self.own.has_actions):
             notes.append(_NOTHING_OWN)
         return tuple(notes)
 

@@ -35,7 +35,7 @@ class OwnCode:
             campaign = spec.load_campaign()
         variants = (campaign, *campaign.alternatives)
         self._builtin_rules = {invariant.name for invariant in campaign.invariants if not is_user_rule(invariant)}
-        self.plugins: frozenset[str] = frozenset(name for variant in variants for name in _chosen(variant, spec))
+        self.plugin_names: frozenset[str] = frozenset(name for variant in variants for name in _chosen(variant, spec))
         """The names of the selectors and strategies that the user chose."""
         self.has_rules: bool = any(map(_has_rules, variants))
         """Whether the runs have an invariant or a limit of the user."""
@@ -53,14 +53,14 @@ class OwnCode:
 
     def failures(self, entries: Iterable[InvariantEntry], calls: Sequence[PluginCalls]) -> list[InvariantEntry]:
         """Returns a run's invariants that are violated or unknown through the user's code, without known failures."""
-        kinds = {call["kind"] for call in calls if call["name"] in self.plugins}
+        kinds = {call["kind"] for call in calls if call["name"] in self.plugin_names}
         own = []
         for entry in entries:
             if entry["verdict"] not in (Outcome.VIOLATED, Outcome.UNKNOWN) or entry.get("known"):
                 continue
             is_own_rule = entry["name"] not in self._builtin_rules
             is_own_result = _KIND_OF_PLUGIN.get(entry["name"]) in kinds
-            follows_from_choice = not self.plugins.isdisjoint(entry.get("caused_by", ()))
+            follows_from_choice = not self.plugin_names.isdisjoint(entry.get("caused_by", ()))
             if is_own_rule or is_own_result or follows_from_choice:
                 own.append(entry)
         return own
