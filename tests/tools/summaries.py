@@ -30,17 +30,26 @@ def summary_of(runs: Sequence[Run], **given: Any) -> Summary:
     examples = Examples()
     for run in runs:
         examples.add(run)
-    failures = given.get("failures", ())[:SHOWN_FAILURES]
+    given["failures"] = tuple(_with_campaign(failure, runs) for failure in given.get("failures", ()))
+    failures = given["failures"][:SHOWN_FAILURES]
     by_directory = {run.directory: run for run in reversed(runs)}
     shown = [by_directory[one.directory] for one in failures if one.directory in by_directory]
     given.setdefault("failure_faults", {one.directory: () for one in failures})
     return replace(examples.added_to(summary, shown), **given)
 
 
+def _with_campaign(failure: Failure, runs: Sequence[Run]) -> Failure:
+    """Returns the failure with all its runs in one campaign of its setup, preferably the one that it names."""
+    alike = [run for run in runs if run.setup == failure.setup]
+    run = min(alike, key=lambda run: run.campaign != failure.campaign)
+    return replace(failure, campaigns=failure.campaigns or ((run.campaign, run.campaign_file or "", failure.runs),))
+
+
 def _tally(run: Run) -> Tally:
     facts = {name: getattr(run, name) for name in FACTS}
     flags = (int(run.known is not None), int(run.overloaded > 0), int(run.notes is not None))
-    return Tally(run.setup, run.outcome, facts, 1, *flags, run.duration_us or 0, run.started, run.started, run.coverage)
+    times = (run.duration_us or 0, run.started, run.started)
+    return Tally(run.setup, run.outcome, facts, 1, *flags, *times, run.coverage, file=run.campaign_file)
 
 
 def junit_of(runs: Sequence[Run]) -> bytes:

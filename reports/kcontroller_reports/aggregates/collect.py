@@ -9,11 +9,13 @@ from dataclasses import fields, replace
 from typing import Any, NamedTuple
 
 from pyspark.sql import DataFrame, Row
+from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.figures import FIGURES
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import coverage_matrix
+from kcontroller_reports.aggregates.current import current_campaigns, has_several_campaigns
 from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
 from kcontroller_reports.aggregates.history import build_history
@@ -28,6 +30,7 @@ from kcontroller_reports.aggregates.service import Service, summarize_service
 from kcontroller_reports.aggregates.stored_failures import example_runs
 from kcontroller_reports.aggregates.summary import (
     SHOWN_FAILURES,
+    CampaignFigures,
     Fault,
     FaultFailure,
     FaultKind,
@@ -66,7 +69,8 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
     found = failure_rows(runs, _EXAMPLE, by_site=True).collect() if summary.failing else []
-    summary = replace(summary, setups=_newest_first(summary.setups, history.result()))
+    summary = replace(summary, setups=_newest_first(summary.setups, history.result()), history=history.result())
+    campaign_figures = _campaign_figures(runs, summary, threads)
     origins = {origin.key: origin for origin in history.result().grouped.origins}
     failures = _ordered([(_failure(row, origins), row) for row in found], summary.setups)
     shown = failures[:SHOWN_FAILURES]
@@ -86,13 +90,36 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         figures=figures.result(),
         limits=limits.result(),
         outages=outages.result(),
-        history=history.result(),
+        campaign_figures=campaign_figures,
         coverage=coverage.result(),
         records=records.result() if records else (),
         plugin_calls=plugin_calls.result() if plugin_calls else (),
         service=service.result() if service else Service(),
     )
     return summary, [failure.example for failure, _ in shown if failure.example]
+
+
+def _campaign_figures(runs: DataFrame, summary: Summary, threads: Executor) -> CampaignFigures | None:
+    """Repeats the first screen's queries with campaign rows in place of setups. Returns None if those are the same."""
+    rows = current_campaigns(summary)
+    setups = [{part.setup for part in row.parts} for row in rows]
+    if not has_several_campaigns(summary) and all(len(its) == 1 for its in setups):
+        return None
+    keys = {"\n".join(part): row.key for row in rows for part in row.parts}
+    part = F.expr(r"concat_ws('\n', setup, coalesce(campaign, ''), coalesce(campaign_file, ''))")
+    key = F.try_element_at(F.from_json(F.lit(json.dumps(keys)), "map<string, string>"), part)
+    keyed = runs.withColumn("setup", key).where("setup IS NOT NULL")
+    outages = threads.submit(summarize_outages, keyed)
+    limits = threads.submit(limit_results, keyed)
+    records = threads.submit(sum_records, keyed) if summary.runs_with_records else None
+    service = threads.submit(summarize_service, keyed) if summary.runs_with_service else None
+    return CampaignFigures(
+        recovery=_recovery(fault_kind_rows(fault_table(keyed)).collect()),
+        outages=outages.result(),
+        limits=limits.result(),
+        records=records.result() if records else (),
+        service=service.result() if service else Service(),
+    )
 
 
 def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> History:
@@ -150,14 +177,17 @@ def _faults(runs: DataFrame) -> tuple[tuple[Recovery, ...], tuple[FaultKind, ...
     faults = fault_table(runs)
     rows = sorted(fault_kind_rows(faults).collect(), key=lambda row: (row["setup"], row["fault"]))
     failed = fault_failure_rows(faults).collect() if any(row["failed"] for row in rows) else []
-    recovery = (Recovery(**_values(Recovery, row, times=tuple(row["times"]))) for row in rows if row.n or row.idle)
     kinds = (FaultKind(**_values(FaultKind, row)) for row in rows)
     failures = (FaultFailure(**row.asDict()) for row in failed)
     return (
-        tuple(recovery),
+        _recovery(rows),
         tuple(sorted(kinds, key=lambda row: (row.setup, -row.failed, row.fault))),
         tuple(sorted(failures, key=lambda row: (row.setup, -row.n, row.fault, row.why))),
     )
+
+
+def _recovery(kinds: Sequence[Row]) -> tuple[Recovery, ...]:
+    return tuple(Recovery(**_values(Recovery, row, times=tuple(row["times"]))) for row in kinds if row.n or row.idle)
 
 
 def _invariants(runs: DataFrame) -> tuple[Invariant, ...]:
@@ -202,6 +232,7 @@ def _failure(row: Row, origins: Mapping[tuple[str, str, str, str], Origin]) -> F
         "faults": tuple(name for _, _, name in applied),
         "consequences": tuple(consequences),
         "plugin_bugs": tuple(PluginBug(*bug) for bug in row["plugin_bugs"]),
+        "campaigns": tuple(sorted(map(tuple, row["campaigns"]))),
     }
     failure = Failure(**_values(Failure, row["example"], canonical_line="", **given))
     origin = origins.get(failure.key)

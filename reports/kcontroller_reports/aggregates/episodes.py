@@ -175,6 +175,11 @@ class Episode:
             else found
         )
 
+    @property
+    def failing_seeds(self) -> set[tuple[str, int]]:
+        """The campaigns and seeds that have not passed since they failed, as of the last bad revision."""
+        return seed_numbers(self._seeds_to_pass()) | self._failed_last
+
     def _seeds_to_pass(self) -> set[Seed]:
         """The failing seeds of the last bad revision or, after an edit, of each campaign's last runs."""
         last = self.bad[-1]

@@ -81,6 +81,7 @@ class Failure:
     invocation: str | None = None  # see `flags.py`
     line: str = ""  # see `sites.py`
     canonical_line: str = ""  # as in its origin
+    campaigns: tuple[tuple[str, str, int], ...] = ()  # each campaign's name and file, and its number of these runs
 
     @property
     def bug(self) -> str:
@@ -146,7 +147,8 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
     """Returns one row per setup, verdict, cause and optionally site and line, from the rows of `with_cause`.
 
     The first undamaged run is the example. The row has its `cause`, its `violations`, its `faults` as JSON, and the
-    value of the SQL expression `example`. `later` counts the runs of each later violation.
+    value of the SQL expression `example`. `later` counts the runs of each later violation, and `campaigns` those of each
+    campaign file.
     """
     keys = ["setup", "verdict", "cause_key"]
     if by_site:
@@ -154,6 +156,7 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
     details = f"""struct({example} AS example, setup_key, cause, site, line, violations, to_json(result.faults) AS faults,
         to_json({INVOCATION}) AS invocation)"""
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"
+    by_file = "transform(array_distinct(files), f -> struct(f.campaign, f.file, size(filter(files, one -> one = f))))"
     previous = "lag(bug) OVER (PARTITION BY setup, verdict, cause_key ORDER BY bug, campaign, seed, run, directory)"
     bugs = f"sort_array(collect_list(if(first_of_bug, struct(campaign, seed, {_WITNESS} AS witness), NULL)))"
     return aggregate(
@@ -166,6 +169,9 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
         runs="count(*)",
         known="count_if(known IS NOT NULL OR get(violations, 0).known)",
         names="flatten(collect_list(slice(violations.invariant, 2, 1000)))",
+        files="collect_list(struct(coalesce(campaign, '') AS campaign, coalesce(campaign_file, '') AS file))",
         plugin_bugs=f"slice({bugs}, 1, {SHOWN_PLUGIN_BUGS + 1})",
         details=f"min_by({details}, struct(damage IS NOT NULL, campaign, seed, run, directory, started))",
-    ).selectExpr("cause_key", "runs", "known", "plugin_bugs", f"{counts} AS later", "details.*")
+    ).selectExpr(
+        "cause_key", "runs", "known", "plugin_bugs", f"{counts} AS later", f"{by_file} AS campaigns", "details.*"
+    )

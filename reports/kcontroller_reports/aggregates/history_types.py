@@ -146,6 +146,19 @@ class Gone:
 
 
 @dataclass(frozen=True, slots=True)
+class Retest:
+    """What became of the seeds of one campaign that had a failure. The lists have the lowest seeds."""
+
+    campaign: str
+    failing: int
+    held: int
+    inconclusive: int  # ran again, but could not show whether the failure is gone
+    inconclusive_seeds: tuple[int, ...]
+    not_run: int
+    not_run_seeds: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class OpenFailure:
     """A failure that no later run has ended. `origin` describes its last bad revision, which may not be `reported`."""
 
@@ -154,6 +167,7 @@ class OpenFailure:
     campaign: str  # of the example run
     last_ran: str  # the last day on which that campaign ran with this setup
     example_started_us: int
+    retests: tuple[Retest, ...] = ()  # since the last bad revision
 
 
 @dataclass(frozen=True, slots=True)

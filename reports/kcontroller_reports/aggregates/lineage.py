@@ -15,6 +15,7 @@ from kcontroller_reports.aggregates.history_types import (
     Occurrence,
     OpenFailure,
     Origin,
+    Retest,
     Revision,
 )
 from kcontroller_reports.aggregates.revisions import Revisions
@@ -75,7 +76,44 @@ class Lineage:
                     campaign=example.campaign,
                     last_ran=max(group.day for group in campaigns[example.placed_campaign]),
                     example_started_us=example.first_us,
+                    retests=tuple(self._retests(example)),
                 )
+
+    def _retests(self, example: Group) -> Iterator[Retest]:
+        """Yields what the runs after the example's revision show about each campaign's failing seeds."""
+        failure = example.failure
+        timeline, episodes = self._episodes(failure, example)
+        at = timeline[example.revision]
+        episode = next(episode for episode in episodes if any(at is evidence for evidence in episode.bad))
+        failing = [group for group in self._counted if group.fails(failure)]
+        is_invariant = any(failure.cause in group.violated for group in failing)
+        starts = (start for group in failing if group.revision == example.revision for start in group.starts())
+        failed_us = {seed[:2]: started_us for seed, started_us in sorted(starts, key=lambda start: start[1])}
+        ran = set()
+        held = set()
+        for group in self._comparable(self._counted, failing):
+            name = group.revision
+            is_later = name != example.revision
+            if not self._tested.leads_to_last(name) or (
+                is_later and not self._ancestry.follows(name, example.revision)
+            ):
+                continue
+            again = {seed[:2] for seed, us in group.starts() if is_later or us > failed_us.get(seed[:2], 0)}
+            ran |= again
+            if not group.fails(failure) and group.passes(failure, is_invariant=is_invariant):
+                held |= again
+        for campaign, seeds in grouped(sorted(episode.failing_seeds), lambda seed: seed[0]).items():
+            inconclusive = [seed[1] for seed in seeds if seed in ran and seed not in held]
+            not_run = [seed[1] for seed in seeds if seed not in ran]
+            yield Retest(
+                campaign=campaign,
+                failing=len(seeds),
+                held=len(held.intersection(seeds)),
+                inconclusive=len(inconclusive),
+                inconclusive_seeds=tuple(inconclusive[:MAX_SEEDS]),
+                not_run=len(not_run),
+                not_run_seeds=tuple(not_run[:MAX_SEEDS]),
+            )
 
     def _origin(self, its: Sequence[Group]) -> Origin:
         """Returns the origin of the failure that these groups have, as seen from the last one."""

@@ -7,6 +7,7 @@ from dataclasses import fields, replace
 
 from pyspark.sql import DataFrame, Row
 
+from kcontroller_chaos.campaign.builtin import PREFIX
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import (
@@ -57,10 +58,14 @@ def all_remarks(rows: DataFrame) -> Iterator[str]:
     return (message for row in noted.toLocalIterator() for message in row["messages"])
 
 
-def example_rank(run: Run) -> tuple[bool, str, int, int]:
-    """Ranks highest a run with a directory, which has the timeline, then the latest day, longest outage and most faults."""
+def example_rank(run: Run) -> tuple[bool, str, bool, int, int]:
+    """Ranks highest a run with a directory, which has the timeline.
+
+    Then it prefers the latest day, a user's campaign, the longest outage and the most faults.
+    """
     day = (run.started or "")[:10]
-    return run.location is not None, day, run.longest_outage_us or 0, run.coverage.get("injected_count") or 0
+    is_own = not (run.campaign_file or "").startswith(PREFIX)
+    return run.location is not None, day, is_own, run.longest_outage_us or 0, run.coverage.get("injected_count") or 0
 
 
 class Examples:

@@ -37,7 +37,6 @@ class OutageCoverage:
     runs_with_idle_topics: int = 0
     idle_topics: tuple[str, ...] = ()  # topics and partitions without a producer
     is_apache_kafka: bool = False  # its brokers do not record when an election ends
-    unmeasured_campaigns: tuple[str, ...] = ()  # those with a run that measured nothing
 
     @property
     def unmeasured(self) -> int:
@@ -67,7 +66,6 @@ def summarize_outages(runs: DataFrame) -> Outages:
     """Takes run rows, and needs one query."""
     per_run = runs.where("result.overall IS NOT NULL").selectExpr(
         "setup",
-        "campaign",
         "info.system IS NOT NULL AS is_service",
         "info.versions.kafka IS NOT NULL AS is_apache_kafka",
         "result.outages.*",
@@ -89,7 +87,6 @@ def summarize_outages(runs: DataFrame) -> Outages:
         resolution_us="max(resolution_us)",
         only_total="count(total_s)",
         total_s="max(total_s)",
-        unmeasured_campaigns="collect_set(if(longest IS NULL AND total_s IS NULL, campaign, NULL))",
         with_idle_topics="count_if(size(topics_without_producer) > 0)",
         idle_topics="array_distinct(flatten(collect_set(if(fault IS NULL, topics_without_producer, NULL))))",
     ).collect()
@@ -125,5 +122,4 @@ def _coverage(row: Row) -> OutageCoverage:
         total_max_us=None if row["total_s"] is None else round(row["total_s"] * 1e6),
         runs_with_idle_topics=row["with_idle_topics"],
         idle_topics=tuple(sorted(filter(None, row["idle_topics"]))),
-        unmeasured_campaigns=tuple(sorted(row["unmeasured_campaigns"])),
     )

@@ -1,7 +1,8 @@
 """The content of a report as one value for all output formats. Its size does not grow with the number of runs.
 
 Times are microseconds. A recovery without an end is infinite, so that it counts as the maximum instead of being
-dropped. No figure combines setups (backend, mutant, plugins, commit, ...): each row names its own.
+dropped. No figure combines setups (backend, mutant, plugins, commit, ...): each row names its own. Only
+`CampaignFigures` combine the default placements.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from dataclasses import dataclass, field
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.recovery import SKIPPED
+from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.coverage import Coverage
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import History
@@ -47,7 +49,6 @@ class Setup:
     last_started: str | None
     key: str = ""  # `columns.SETUP_KEY`
     plugins: str | None = None
-    campaigns: tuple[str, ...] = ()
 
     @property
     def total(self) -> int:
@@ -196,6 +197,17 @@ class StoreCounts:
 
 
 @dataclass(frozen=True, slots=True)
+class CampaignFigures:
+    """The figures of the last tested commit. The `setup` of each entry is the key of a `CampaignRow`."""
+
+    outages: Outages = field(default_factory=Outages)
+    records: tuple[Records, ...] = ()
+    limits: tuple[LimitResult, ...] = ()
+    recovery: tuple[Recovery, ...] = ()
+    service: Service = field(default_factory=Service)
+
+
+@dataclass(frozen=True, slots=True)
 class Summary:
     """The content of a report. Every list has a stable order, worst first."""
 
@@ -234,6 +246,8 @@ class Summary:
     branches: tuple[str, ...] = ()
     limits: tuple[LimitResult, ...] = ()
     outages: Outages = field(default_factory=Outages)
+    campaigns: tuple[CampaignRow, ...] = ()
+    campaign_figures: CampaignFigures | None = None  # None if one campaign has a row for each current setup
 
     def count(self, outcome: str) -> int:
         return sum(setup.count(outcome) for setup in self.setups)

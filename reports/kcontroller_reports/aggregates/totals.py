@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 
 from pyspark.sql import DataFrame
 
+from kcontroller_reports.aggregates.campaigns import Part, PartCount, campaign_rows
 from kcontroller_reports.aggregates.figures import aggregate
 from kcontroller_reports.aggregates.missing import PLANNED, may_lack_runs
 from kcontroller_reports.aggregates.service import HAS_SERVICE_FIGURES
@@ -22,7 +23,7 @@ _Facts = dict[str, str | None]
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """The sums over runs with the same setup, outcome and facts."""
+    """The sums over runs with the same setup, outcome, facts and campaign file."""
 
     setup: str
     outcome: str
@@ -39,6 +40,9 @@ class Tally:
     with_plugins: int = 0
     with_service: int = 0
     key: str = ""
+    file: str | None = None
+    sha256: str | None = None
+    batches: Sequence[str] = ()
 
 
 def count_runs(rows: DataFrame) -> Summary:
@@ -47,6 +51,8 @@ def count_runs(rows: DataFrame) -> Summary:
         "setup": "setup",
         "outcome": f"if(copy_of IS NULL, {outcome_of('verdict')}, NULL)",
         "facts": f"struct({', '.join(FACTS)})",
+        "file": "campaign_file",
+        "sha256": "campaign_sha256",
     }
     sums = {
         "runs": "count(*)",
@@ -61,6 +67,7 @@ def count_runs(rows: DataFrame) -> Summary:
         "with_records": "count(result.records.acknowledged)",
         "with_service": f"count_if({HAS_SERVICE_FIGURES})",
         "key": "max(setup_key)",
+        "batches": "collect_set(info.plan.batch)",
     }
     groups = rows.selectExpr("* EXCEPT (setup)", *(f"{value} AS {name}" for name, value in keys.items())).groupBy(*keys)
     (total,) = (
@@ -104,8 +111,11 @@ def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Sum
             if value is not None:
                 facts[name][value] += tally.runs
     starts = sorted(start for tally in tallies for start in (tally.first_started, tally.last_started) if start)
+    setups = _setups(tallies)
+    labels = {setup.name: setup.label for setup in setups}
     return Summary(
-        setups=_setups(tallies),
+        setups=setups,
+        campaigns=campaign_rows([_part_count(tally, labels[tally.setup]) for tally in tallies]),
         facts={name: dict(sorted(values.items())) for name, values in facts.items()},
         seeds=seeds,
         started=(*starts[:1], *starts[-1:]),
@@ -117,6 +127,20 @@ def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Sum
         runs_with_plugins=sum(tally.with_plugins for tally in tallies),
         runs_with_records=sum(tally.with_records for tally in tallies),
         runs_with_service=sum(tally.with_service for tally in tallies),
+    )
+
+
+def _part_count(tally: Tally, label: str) -> PartCount:
+    return PartCount(
+        part=Part(tally.setup, tally.facts["campaign"] or "", tally.file or ""),
+        sha256=tally.sha256,
+        commit=tally.facts["commit"],
+        setup_key=tally.key,
+        label=label,
+        outcome=tally.outcome,
+        runs=tally.runs,
+        known=tally.known,
+        batches=tally.batches,
     )
 
 
@@ -145,7 +169,6 @@ def _grouped(tallies: Iterable[Tally], key: Callable[[Tally], str]) -> dict[str,
 def _setup(group: Sequence[Tally], differ: Sequence[str]) -> Setup:
     facts = group[0].facts
     by_outcome = _grouped(group, lambda tally: tally.outcome)
-    campaigns = {tally.facts["campaign"] for tally in group}
     return Setup(
         name=group[0].setup,
         label=_label(facts, differ),
@@ -156,7 +179,6 @@ def _setup(group: Sequence[Tally], differ: Sequence[str]) -> Setup:
         plugins=facts["plugins"],
         last_started=max((tally.last_started for tally in group if tally.last_started), default=None),
         key=max(tally.key for tally in group),
-        campaigns=tuple(sorted(filter(None, campaigns))),
     )
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.campaign.builtin import PREFIX
 from kcontroller_chaos.comparison import storage
 from kcontroller_chaos.history.rundir import read_document, read_json, write_json
 from kcontroller_chaos.history.shard_summary import SUFFIX, SummaryWriter, has_passed, read_summary
@@ -67,15 +68,23 @@ def _check_output(inputs: Sequence[Path], out: Path, target: Path) -> None:
 
 
 def _choose_example(places: Sequence[RunLocation]) -> RunLocation | None:
-    """Returns the passing run with the longest outage, and then the most faults, among those that have a timeline."""
+    """Returns a passing run with a timeline: of a user's campaign, then with the longest outage, then the most faults."""
     ranked = []
     for place in places:
         documents = _passing_documents(place)
         if documents and Path(place.path, "timeline.json").is_file():
-            _, verdicts = documents
-            rank = _longest_outage_us(verdicts), _applied_faults(verdicts)
+            run, verdicts = documents
+            rank = not _is_builtin(run), _longest_outage_us(verdicts), _applied_faults(verdicts)
             ranked.append((rank, place))
     return max(ranked, key=lambda entry: entry[0])[1] if ranked else None
+
+
+def _is_builtin(run: dict[str, Any]) -> bool:
+    match run:
+        case {"campaign": {"file": str(file)}}:
+            return file.startswith(PREFIX)
+        case _:
+            return False
 
 
 def _longest_outage_us(verdicts: dict[str, Any]) -> int:

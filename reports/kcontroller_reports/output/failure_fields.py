@@ -29,14 +29,14 @@ class Field:
         return f"{self.label}: {self.text}"
 
 
-def origin_fields(origin: Origin) -> Iterator[Field]:
-    """Yields since when a failure occurs, and whether it has ended."""
+def origin_fields(origin: Origin, *, with_end: bool = True) -> Iterator[Field]:
+    """Yields since when a failure occurs and, `with_end`, whether it has ended."""
     if origin.past:
         yield Field("Past", _PAST[origin.past])
         yield Field("First failed", _first_failed(origin))
     else:
         yield from _start(origin)
-        yield from _end(origin)
+        yield from _end(origin) if with_end else ()
     if origin.outside_git:
         yield Field("Note", _OUTSIDE_GIT)
     if origin.similar:

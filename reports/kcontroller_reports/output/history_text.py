@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import repeat
 from typing import Final
 
+from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.history_types import (
     CommitRange,
     History,
@@ -13,6 +15,7 @@ from kcontroller_reports.aggregates.history_types import (
     Night,
     Occurrence,
     Origin,
+    Retest,
 )
 from kcontroller_reports.aggregates.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
 from kcontroller_reports.formatting import milliseconds, shorten, with_plain_options
@@ -26,6 +29,7 @@ RULE: Final = (
 )
 APPEARED: Final = ("new", "back again")
 _SHOWN_CHANGES = 3
+_SHOWN_SEEDS = 5
 
 
 def revision_text(commit: str | None, day: str) -> str:
@@ -66,6 +70,30 @@ def occurrence_text(occurrence: Occurrence) -> str:
     return f"{name}: {inflect(len(occurrence.seeds), 'seed')} {', '.join(map(str, occurrence.seeds))}{more}"
 
 
+def retest_text(retest: Retest) -> str:
+    """Returns `gate: 3 of its 4 failing seeds now hold; seed 1 did not run`."""
+    parts = []
+    if retest.held:
+        seeds = pluralize(retest.failing, "failing seed")
+        parts.append(f"{retest.held} of its {seeds} now {inflect(retest.held, 'holds', 'hold')}")
+    noun = "seed" if retest.held else "failing seed"
+    if retest.inconclusive:
+        seeds = _seeds_text(noun, retest.inconclusive_seeds, retest.inconclusive)
+        parts.append(f"{seeds} ran again, but could not show a fix")
+    if retest.not_run:
+        seeds = _seeds_text(noun, retest.not_run_seeds, retest.not_run)
+        parts.append(f"{seeds} did not run" if retest.held else f"{seeds} did not run again")
+    return f"{shorten(retest.campaign, 40)}: {'; '.join(parts)}"
+
+
+def _seeds_text(noun: str, lowest: Sequence[int], count: int) -> str:
+    seeds = [str(seed) for seed in lowest[:_SHOWN_SEEDS] if seed >= 0]  # -1 stands for a run without a seed
+    if not seeds:
+        return pluralize(count, noun)
+    more = f" and {count - len(seeds)} more" if count > len(seeds) else ""
+    return f"{inflect(count, noun)} {', '.join(seeds)}{more}"
+
+
 def night_text(night: Night) -> str:
     """Returns `2026-03-01, commit 4f2a91c0ff: 1 violated, 2 missing, 5 held`."""
     names = ("violated", "inconclusive", "missing", "known", "held")
@@ -79,11 +107,12 @@ def missing_label(runs: int) -> str:
     return f"{pluralize(runs, 'planned run')} missing" if runs else ""
 
 
-def missing_text(missing: Missing) -> str:
+def missing_text(missing: Missing, commands: int = 1) -> str:
     """Returns `2 planned runs are missing on DAY, from a command that planned 4: ...`. A night can have several."""
     counted = f"{pluralize(missing.runs, 'planned run')} {inflect(missing.runs, 'is', 'are')} missing"
     when = revision_text(missing.commit, missing.day)
-    return f"{counted} {when}, from a command that planned {missing.planned}: {_gap(missing)}"
+    source = "a command" if commands == 1 else f"{commands} commands"
+    return f"{counted} {when}, from {source} that planned {missing.planned}: {_gap(missing)}"
 
 
 def _skipped_text(skipped: Missing) -> str:
@@ -92,11 +121,25 @@ def _skipped_text(skipped: Missing) -> str:
 
 def missing_lines(history: History) -> list[str]:
     """Returns at most four lines that name the missing runs, and those that a job was meant to skip."""
-    lines = [missing_text(gap) for gap in history.missing]
+    by_shard = grouped(history.missing, lambda gap: (gap.commit, gap.day, gap.shards or id(gap), gap.shard_count))
+    lines = [missing_text(_added(gaps), len(gaps)) for gaps in by_shard.values()]
     lines += [_skipped_text(gap) for gap in history.skipped]
     if len(lines) > _SHOWN_CHANGES + 1:
         lines[_SHOWN_CHANGES:] = [f"{len(lines) - _SHOWN_CHANGES} more commands lack runs; see summary.json"]
     return lines
+
+
+def _added(gaps: Sequence[Missing]) -> Missing:
+    """Returns one entry for the commands that lost the same shards."""
+    seeds = (gap.campaign_seeds or [gap.seeds] * len(gap.campaigns) for gap in gaps)
+    return replace(
+        gaps[0],
+        planned=sum(gap.planned for gap in gaps),
+        runs=sum(gap.runs for gap in gaps),
+        campaigns=tuple(name for gap in gaps for name in gap.campaigns),
+        campaign_seeds=tuple(text for its in seeds for text in its),
+        stopped=tuple(dict.fromkeys(reason for gap in gaps for reason in gap.stopped)),
+    )
 
 
 def _gap(missing: Missing) -> str:
@@ -106,7 +149,10 @@ def _gap(missing: Missing) -> str:
     names: dict[str, list[str]] = {}
     for name, seeds in zip(missing.campaigns, missing.campaign_seeds or repeat(missing.seeds), strict=False):
         names.setdefault(seeds, []).append(shorten(name, 40))
-    groups = [f"{abridge(its)}, {'seed' if seeds.isdigit() else 'seeds'} {seeds}" for seeds, its in names.items()]
+    groups = [
+        f"{abridge([*dict.fromkeys(its)])}, {'seed' if seeds.isdigit() else 'seeds'} {seeds}"
+        for seeds, its in names.items()
+    ]
     if len(groups) > _SHOWN_CHANGES + 1:
         groups[_SHOWN_CHANGES:] = ["other campaigns are in summary.json"]
     return "; ".join((*parts, *groups))

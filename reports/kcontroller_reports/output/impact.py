@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options, with_setup
 from kcontroller_reports.output.loss_lines import loss_lines
-from kcontroller_reports.output.setup_labels import name_campaigns, with_chosen_labels
-from kcontroller_reports.output.status import current_setups
+from kcontroller_reports.output.setup_labels import with_chosen_labels
 from kcontroller_reports.output.summary_tables import NO_END_NOTE
 from kcontroller_reports.output.table import Cell, Table, nonzero, shown
-from pytest_kcontroller.model.wording import abridge, pluralize
+from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
 SHOWN_FAULTS = 5
 _SHOWN_LINES = 4
 _SHOWN_TOPICS = 5
+_SHOWN_CAMPAIGNS = 3
 _OUTSIDE = "outside all faults"
 _ELECTION = "An election is timed from when the cluster notices the fault, so it excludes the session timeout."
 _FAILOVER = "A failover is timed from the fault on a leader until the next leader, so it includes the session timeout."
@@ -27,7 +28,7 @@ _FAILOVER = "A failover is timed from the fault on a leader until the next leade
 
 @dataclass(frozen=True, slots=True)
 class Impact:
-    """Covers the current setups."""
+    """Covers the current setups of one campaign."""
 
     outages: tuple[str, ...]  # the longest outage, and the totals of runs that recorded no single ones
     losses: tuple[Cell, ...]
@@ -60,9 +61,21 @@ def build_impact(summary: Summary) -> Impact:
         losses=tuple(losses),
         worst=replace(table, rows=rows[:SHOWN_FAULTS]),
         others=replace(table, title=pluralize(len(others), "more row"), rows=others),
-        gaps=tuple(_gaps(coverage)),
+        gaps=tuple(_gaps(coverage, {})),
         definitions=tuple(_definitions(rows, coverage)),
     )
+
+
+def impact_notes(view: Summary, campaigns: Mapping[str, str]) -> list[Cell]:
+    """Returns what a table of campaigns cannot show: the causes of losses, totals of outages, and what was not measured.
+
+    `campaigns` has the name of each setup of `view`.
+    """
+    labels = {setup: f"campaign {name}" for setup, name in campaigns.items()}
+    coverage = view.outages.coverage
+    losses = [line for line in loss_lines(view, labels) if line.style]
+    lines = (*_totals(coverage, labels), *_gaps(coverage, campaigns))
+    return [*losses[:_SHOWN_LINES], *map(Cell, lines)]
 
 
 def _rows(summary: Summary, labels: Mapping[str, str]) -> Iterator[_Row]:
@@ -113,14 +126,15 @@ def _fault_cell(fault: str | None) -> Cell:
 def _outage_cell(outage: FaultOutage) -> Cell:
     if outage.longest_us is None:
         return Cell("not measured", "soft")
-    text = _length(outage) if outage.longest_us else "none"
+    text = outage_length(outage) if outage.longest_us else "none"
     if outage.measured < outage.applied:
         text += f" ({outage.measured:,} of {outage.applied:,} measured)"
     return Cell(text, "outage" if outage.longest_us else "")
 
 
-def _length(outage: FaultOutage) -> str:
-    time = _rounded(outage.longest_us or 0)
+def outage_length(outage: FaultOutage, exact: str = "") -> str:
+    """Returns `7.9 s` or `at least 7.9 s`. `exact` replaces the rounded time."""
+    time = exact or _rounded(outage.longest_us or 0)
     return f"at least {time}" if outage.unfinished else time
 
 
@@ -141,7 +155,7 @@ def _longest(rows: Sequence[_Row], labels: Mapping[str, str]) -> Iterator[str]:
     when = f"during {abridge(faults, limit=SHOWN_FAULTS)}" if faults else _OUTSIDE
     title = with_setup("Longest outage", labels[worst.setup])
     end = " They had not resumed when the run ended." if worst.unfinished else ""
-    yield f"{title}: writes to {worst.partition} stopped for {_length(worst)} {when}.{end}"
+    yield f"{title}: writes to {worst.partition} stopped for {outage_length(worst)} {when}.{end}"
 
 
 def _totals(coverage: Sequence[OutageCoverage], labels: Mapping[str, str]) -> Iterator[str]:
@@ -152,21 +166,28 @@ def _totals(coverage: Sequence[OutageCoverage], labels: Mapping[str, str]) -> It
         yield f"{title}: {total}. {entry.only_total:,} of {pluralize(entry.runs, 'run')} recorded only a total."
 
 
-def _gaps(coverage: Sequence[OutageCoverage]) -> Iterator[str]:
-    runs = sum(entry.runs for entry in coverage)
+def _gaps(coverage: Sequence[OutageCoverage], campaigns: Mapping[str, str]) -> Iterator[str]:
+    """Yields what was not measured. With `campaigns`, which has a name for each setup, a line names those it is about."""
+
+    def where(affected: Callable[[OutageCoverage], int]) -> str:
+        entries = [entry for entry in coverage if affected(entry) or not campaigns]
+        runs = sum(entry.runs for entry in entries)
+        share = f"{sum(map(affected, entries)):,} of {pluralize(runs, 'run')}"
+        if not campaigns:
+            return share
+        names = [campaigns[entry.setup] for entry in entries]
+        return f"{share} of {inflect(len(names), 'campaign')} {abridge(names, limit=_SHOWN_CAMPAIGNS)}"
+
     if unmeasured := sum(entry.unmeasured for entry in coverage):
-        share = f" in {unmeasured:,} of {pluralize(runs, 'run')}" if unmeasured < runs else ""
-        campaigns = sorted({name for entry in coverage for name in entry.unmeasured_campaigns})
-        if share and campaigns:
-            share += f" ({name_campaigns(campaigns)})"
+        is_all = not campaigns and unmeasured == sum(entry.runs for entry in coverage)
+        share = "" if is_all else f" in {where(lambda entry: entry.unmeasured)}"
         line = f"Outages were not measured{share}."
         if any(entry.unmeasured and not entry.is_service for entry in coverage):
             line += " To measure them, add a produce workload that waits for acknowledgements."
         yield line
     if topics := sorted({topic for entry in coverage for topic in entry.idle_topics}):
         names = abridge([shorten(topic, 40) for topic in topics], limit=_SHOWN_TOPICS)
-        affected = sum(entry.runs_with_idle_topics for entry in coverage)
-        share = f"{affected:,} of {pluralize(runs, 'run')}"
+        share = where(lambda entry: entry.runs_with_idle_topics)
         yield f"Topics or partitions without a producer, in {share}: {names}. Their outages are unknown."
 
 

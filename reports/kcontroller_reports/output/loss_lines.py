@@ -33,8 +33,13 @@ def loss_lines(summary: Summary, labels: Mapping[str, str]) -> list[Cell]:
     return sorted(lines, key=lambda line: _WORST_FIRST.index(line.style))
 
 
+def count_lost(sums: Records | Writes) -> int:
+    """Returns the number of losses. An incomplete final read can still prove a loss."""
+    return max(sums.lost, sum(sums.lost_by_cause.values())) if isinstance(sums, Records) else sums.lost
+
+
 def _records_line(records: Records, label: str, *, over_limit: bool) -> Cell:
-    lost = max(records.lost, sum(records.lost_by_cause.values()))  # an incomplete final read can still prove a loss
+    lost = count_lost(records)
     text = f"{with_setup('Records', label)}: {_counts([records], lost)}."
     if not lost:
         return Cell(text)

@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import MAX_COMMAND, capitalize_first
+from kcontroller_reports.output.campaign_table import CampaignDetails, Campaigns
 from kcontroller_reports.output.failure_fields import Field
 from kcontroller_reports.output.history_text import night_text
 from kcontroller_reports.output.impact import Impact
@@ -136,10 +137,18 @@ def _runs(summary: Summary, overview: Overview) -> str:
         f"{escape(nights[0].day)} {squares} {escape(night_text(nights[-1]))}" if nights else "",
         "\n".join([*news, *(f"- {escape(line)}" for line in status.changes)]),
         " · ".join(escape(part) for part in overview.header),
-        _impact(overview.impact).rstrip(),
+        (_campaigns(overview.campaigns) if overview.campaigns else _impact(overview.impact)).rstrip(),
         *(f"{tested}: {escape(words)}." for _, words in overview.coverage if len(overview.coverage) == 1),
         escape(status.store),
     )
+
+
+def _campaigns(campaigns: Campaigns) -> str:
+    return table_md(campaigns.table) + _paragraphs(*(escape(note.text) for note in campaigns.notes))
+
+
+def _campaign_fold(details: CampaignDetails) -> str:
+    return _fold(f"Figures of {details.title}", "", _impact(details.impact) + table_md(details.limits))
 
 
 def _impact(impact: Impact) -> str:
@@ -167,6 +176,8 @@ def _folds(summary: Summary, overview: Overview, past: Sequence[str]) -> list[st
             lines.append(f"and {more} more")
         body = _paragraphs("\n".join(f"- {escape(line)}" for line in lines))
         folds.append(_fold("Input problems", str(summary.remark_count), body))
+    if overview.campaigns:
+        folds += map(_campaign_fold, overview.campaigns.details)
     if (calls := overview.plugin_calls).rows:
         folds.append(_fold(calls.title, calls.headline, table_md(calls) + table_md(overview.plugin_situations)))
     return [*folds, *(_fold(table.title, table.headline, table_md(table)) for table in shown)]

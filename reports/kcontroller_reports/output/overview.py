@@ -11,11 +11,14 @@ from dataclasses import dataclass, replace
 
 from kcontroller_chaos.analysis.failed_calls import call_lines
 from kcontroller_chaos.checking import plain_name, plain_text
+from kcontroller_reports.aggregates.current import current_campaigns, current_setups, has_several_campaigns
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options
+from kcontroller_reports.output.campaign_table import OTHER_LIMITS, Campaigns, build_campaigns
+from kcontroller_reports.output.campaign_views import view_of
 from kcontroller_reports.output.causes import by_cause, message_label, message_of, other_bugs, title_of
 from kcontroller_reports.output.commands import Reproduction, repeat
 from kcontroller_reports.output.failure_fields import Field
@@ -30,7 +33,6 @@ from kcontroller_reports.output.status import (
     Status,
     Verdicts,
     build_status,
-    current_setups,
     findings,
     setup_key,
     verdicts,
@@ -49,7 +51,11 @@ _MAX_FAILURES = 500
 _MAX_FAULTS = 4
 _MAX_OTHER_SETUPS = 3
 #: The terminal counts the rows that warn under a topic of their own.
-_WARNINGS = {"met limits": "warnings on limits", "plugin calls": "warnings on plugin calls"}
+_WARNINGS = {
+    "met limits": "warnings on limits",
+    "plugin calls": "warnings on plugin calls",
+    "campaigns": "campaigns with warnings",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +64,8 @@ class FailureLines:
     failure: Failure
     title: str
     messages: tuple[Field, ...]  # a plugin's exceptions, or what the invariant saw
-    frequency: str  # in how many runs of which setups
+    frequency: str  # in how many runs of which campaigns and setups; if `retested`, what became of its seeds
+    retested: bool
     past: bool
     state: str  # such as `new`; empty without a history
     history: tuple[Field, ...]
@@ -72,9 +79,13 @@ class FailureLines:
         return self.failure.outcome
 
     @property
+    def seen(self) -> Field:
+        return Field("Status" if self.retested else "Seen", self.frequency)
+
+    @property
     def fields(self) -> list[Field]:
         """What broke, since when and how often. The command follows the last field."""
-        fields = [*self.messages, *self.history, Field("Seen", self.frequency), Field("Repeat", self.reproduction.note)]
+        fields = [*self.messages, *self.history, self.seen, Field("Repeat", self.reproduction.note)]
         return [field for field in fields if field.text]
 
     @property
@@ -98,6 +109,7 @@ class Overview:
     header: tuple[str, ...]
     verdicts: Verdicts
     status: Status
+    campaigns: Campaigns | None  # if the current setups ran several; `limits` and `impact` are then empty
     limits: Table  # the worst ones of the current setups
     impact: Impact
     plugin_lines: Table  # of the current setups
@@ -120,13 +132,16 @@ def build_overview(summary: Summary) -> Overview:
     plugins = Tables(merged)
     recovery = tables.recovery()
     by_setup = {setup.label: [row for row in recovery.rows if row.setup == setup.name] for setup in current}
+    campaigns = build_campaigns(summary) if has_several_campaigns(summary) else None
+    single = view_of(summary, []) if campaigns else _single_campaign(summary)
     return Overview(
         title=_named("campaign", summary.facts["campaign"]),
         header=_header(summary),
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found),
-        limits=_of_current_setups(summary, Tables(chosen).limits()),
-        impact=build_impact(summary),
+        campaigns=campaigns,
+        limits=_current_limits(single),
+        impact=build_impact(single),
         plugin_lines=plugin_lines(merged).cut(SHOWN_LIMITS),
         plugin_calls=plugins.plugin_calls(),
         plugin_situations=plugins.plugin_situations(),
@@ -143,11 +158,16 @@ def build_overview(summary: Summary) -> Overview:
     )
 
 
-def _of_current_setups(summary: Summary, whole: Table) -> Table:
-    current = {setup.name for setup in current_setups(summary)}
-    rows = [row for row in whole.rows if row.setup in current]
-    columns = [column for column in whole.columns if column.key != "setup" or len(current) > 1]
-    return replace(whole, columns=columns, rows=rows).cut(SHOWN_LIMITS)
+def _single_campaign(summary: Summary) -> Summary:
+    """Returns a summary in which no two current setups differ only in a default."""
+    return view_of(summary, current_campaigns(summary)) if summary.campaign_figures else summary
+
+
+def _current_limits(summary: Summary) -> Table:
+    setups = with_chosen_labels(current_setups(summary))
+    current = {setup.name for setup in setups}
+    limits = tuple(row for row in summary.limits if row.setup in current)
+    return Tables(replace(summary, setups=setups, limits=limits)).shown_limits().cut(SHOWN_LIMITS)
 
 
 def _without_defaults(summary: Summary) -> Summary:
@@ -171,6 +191,11 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
     if overview.impact.others.rows:
         omitted.append("faults")
     totals = {"failures": overview.failure_count}
+    if overview.campaigns:
+        omitted.append("figures by campaign")
+        lines = overview.campaigns.table.rows
+        totals[_WARNINGS["campaigns"]] = sum(line.warns for line in lines)
+        totals["campaigns"] = sum(not line.warns for line in lines)
     for topic, content in (("met limits", overview.limits), ("plugin calls", overview.plugin_lines)):
         warnings = sum(bool(content.warns(row)) for row in content.rows)
         totals[_WARNINGS[topic]] = warnings
@@ -201,16 +226,31 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield Block(3, "changes", [*wrap(f"{news.state}: {news.title}", width), *fields])
     for line in status.changes:
         yield Block(3, "changes", wrap(line, width))
+    if overview.campaigns:
+        yield from _campaign_blocks(overview.campaigns, width)
     yield from _table_blocks("met limits", overview.limits)
     yield from _impact_blocks(overview.impact, width)
     for plugin in overview.plugin_lines.rows:
         lines = wrap(plugin.text, width)
         yield Block(3, _WARNINGS["plugin calls"], lines) if plugin.style else Block(6, "plugin calls", lines)
+    if overview.campaigns:
+        return
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
         yield Block(6, "setups", table(overview.setups, without="tested"))
     for number, (setup, coverage) in enumerate(overview.coverage):
         text = f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}"
         yield Block(9 if number else 7, "coverage", wrap(text, width))
+
+
+def _campaign_blocks(campaigns: Campaigns, width: int) -> Iterator[Block]:
+    """Yields the titles and a block for each row. A row's other limits follow it, because they would not fit beside it."""
+    titles, *texts = table(campaigns.table, without=OTHER_LIMITS)
+    yield Block(1, "campaign table", [titles])
+    for line, text in zip(campaigns.table.rows, texts, strict=True):
+        lines = [text, *_indented((limit.text for limit in line.other_limits), width, most=1)]
+        yield Block(2, _WARNINGS["campaigns"], lines) if line.warns else Block(3, "campaigns", lines)
+    for note in campaigns.notes:
+        yield Block(4, "notes on campaigns", wrap(note.text, width))
 
 
 def _impact_blocks(impact: Impact, width: int) -> Iterator[Block]:
@@ -349,6 +389,7 @@ def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
         title=title_of(failure),
         messages=tuple(messages),
         frequency=frequency,
+        retested=finding.retested,
         past=finding.past,
         state=finding.state,
         history=finding.history,
@@ -364,8 +405,8 @@ def _frequency(first: Finding, others: Sequence[Finding]) -> str:
     for finding in (first, *others[:_MAX_OTHER_SETUPS]):
         setup = f" with {with_plain_options(finding.label)}" if finding.label else ""
         state = finding.state if finding.state != first.state else ""
-        remark = finding.last_run or state
-        texts.append(finding.frequency + (f" ({remark})" if remark else "") + setup)
+        remark = finding.remark or state
+        texts.append(finding.frequency + setup + (f" ({remark})" if remark else ""))
     if more := others[_MAX_OTHER_SETUPS:]:
         texts.append(f"in {pluralize(len(more), 'more setup')}")
     return "; also ".join(texts)

@@ -145,6 +145,7 @@ def _shown(summary: Summary, overview: Overview, lists: _Lists, share: float) ->
         "max_rows": math.ceil(SHOWN_ROWS * share**2),
         "max_spans": math.ceil(SHOWN_SPANS * share),
         "shown_failing": sum(plot.run.outcome != "held" for plot in plots),
+        "campaign_details": first(overview.campaigns.details) if overview.campaigns else (),
         "recovery": first(lists.recovery),
         "comparisons": first(lists.comparisons),
         "sections": first(lists.sections),

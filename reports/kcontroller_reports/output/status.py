@@ -10,10 +10,12 @@ from dataclasses import dataclass, replace
 from kcontroller_chaos.analysis.breaches import rule_label
 from kcontroller_chaos.checking import Outcome, plain_text
 from kcontroller_chaos.search.describe import ONLY_FAILURES_KEPT
+from kcontroller_reports.aggregates.campaigns import CampaignRow, Part
+from kcontroller_reports.aggregates.current import current_setups, latest_setup, newest_first
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.flags import passed_flags
 from kcontroller_reports.aggregates.groups import grouped
-from kcontroller_reports.aggregates.history_types import Night, Occurrence, Origin
+from kcontroller_reports.aggregates.history_types import Night, Occurrence, OpenFailure, Origin
 from kcontroller_reports.aggregates.lineage import MAX_SEEDS
 from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Setup, Summary
@@ -21,10 +23,11 @@ from kcontroller_reports.formatting import shorten, shorten_words, with_plain_op
 from kcontroller_reports.output import history_text as words
 from kcontroller_reports.output.failure_fields import Field, gone_fields, origin_fields, quote_code
 from kcontroller_reports.output.setup_labels import chosen_settings, own_settings, shared_settings
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.model.wording import abridge, pluralize
 
 _PLUGINS = re.compile(r" · plugins .*")  # a failure stays the same when a plugin is edited
 _SHOWN_NEWS = 4
+_SHOWN_CAMPAIGNS = 4
 _HIDDEN = "fixed or hidden"
 #: Worst first. Unfinished runs come last, because they are no evidence about the system.
 OUTCOME_WORDS = {
@@ -46,9 +49,10 @@ class Finding:
     history: tuple[Field, ...]
     state: str = ""  # such as `new`; empty without a history, or if it appeared before the last tested night
     earlier: bool = False  # the runs that the verdict counts do not have it
-    frequency: str = ""  # such as `in 2 of 4 runs`
+    frequency: str = ""  # such as `in 2 of 4 runs of gate`; if `retested`, what became of its seeds
     label: str = ""  # of its setups; empty if the report has no others
-    last_run: str = ""  # when the campaign of an earlier failure last ran
+    retested: bool = False  # it is open and `earlier`, and no other failure may hide it
+    remark: str = ""  # what to do about a `retested` failure, or when its campaign last ran
     occurrences: tuple[Occurrence, ...] = ()
 
 
@@ -80,23 +84,6 @@ class Status:
         return f"{', '.join(text for _, text in self.verdicts)} at the {self.commit}" if self.commit else ""
 
 
-def current_setups(summary: Summary) -> list[Setup]:
-    """Returns the setups of the last tested commit, and those without a commit."""
-    latest = _latest(summary)
-    return [setup for setup in summary.setups if latest is None or setup.commit in (None, latest.commit)]
-
-
-def _newest_first(summary: Summary) -> list[Setup]:
-    place = {commit: number for number, commit in enumerate(summary.history.commits)}
-    return sorted(summary.setups, key=lambda setup: -place.get(setup.commit or "", len(place)))
-
-
-def _latest(summary: Summary) -> Setup | None:
-    """Returns a setup of the newest commit, or None if there are fewer than two commits. A rerun makes none newer."""
-    with_commit = [setup for setup in _newest_first(summary) if setup.commit]
-    return with_commit[0] if len({setup.commit for setup in with_commit}) > 1 else None
-
-
 def findings(summary: Summary) -> list[Finding]:
     """Returns the open failures, worst first, then the past ones, most recent first."""
     found = _reported(summary)
@@ -104,20 +91,31 @@ def findings(summary: Summary) -> list[Finding]:
     found += [finding for finding in _stored(summary) if (_identity(finding), finding.failure.outcome) not in listed]
     unfixed = {entry.origin.identity: entry for entry in summary.history.grouped.open}
 
-    def with_last_run(finding: Finding) -> Finding:
-        entry = unfixed.get(_identity(finding))
-        if entry is None or not finding.earlier or entry.origin.hidden:
-            return finding
-        last_run = f"its campaign {shorten(entry.campaign, 40)} last ran with this setup on {entry.last_ran}"
-        example = finding.failure.example
-        has_plugins = example and (example.selectors or (example.assignment and not example.default_assignment))
-        if has_plugins and passed_flags(finding.failure.invocation) is None:
-            last_run += "; the runs cannot tell if an edit of its file replaced that setup"
-        return replace(finding, last_run=last_run)
-
-    current = [with_last_run(finding) for finding in found if not finding.past]
+    current = [_with_retests(finding, unfixed.get(_identity(finding))) for finding in found if not finding.past]
     current.sort(key=lambda finding: _severity(finding.failure.outcome))
     return [*current, *(finding for finding in found if finding.past)]
+
+
+def _with_retests(finding: Finding, entry: OpenFailure | None) -> Finding:
+    """Returns an open failure of earlier runs with what became of its seeds, and any other finding unchanged."""
+    if entry is None or not finding.earlier or entry.origin.hidden:
+        return finding
+    retests = entry.retests
+    if all(retest.held == retest.failing for retest in retests):
+        remark = "this does not prove a fix"
+    elif any(retest.held for retest in retests):
+        remark = "to confirm a fix, run the rest at the latest commit"
+    else:
+        remark = f"its campaign {shorten(entry.campaign, 40)} last ran with this setup on {entry.last_ran}"
+    example = finding.failure.example
+    has_plugins = example and (example.selectors or (example.assignment and not example.default_assignment))
+    if has_plugins and passed_flags(finding.failure.invocation) is None:
+        remark += "; the runs cannot tell if an edit of its file replaced that setup"
+    texts = [words.retest_text(retest) for retest in retests]
+    if len(texts) > _SHOWN_CAMPAIGNS:
+        texts[_SHOWN_CAMPAIGNS:] = [f"and {pluralize(len(texts) - _SHOWN_CAMPAIGNS, 'more campaign')}"]
+    history = tuple(origin_fields(finding.origin or entry.origin, with_end=False))
+    return replace(finding, retested=True, frequency="; ".join(texts), remark=remark, history=history)
 
 
 def _severity(outcome: str) -> int:
@@ -135,7 +133,7 @@ def setup_key(setup: Setup) -> str:
 
 
 def _reported(summary: Summary) -> list[Finding]:
-    setups = {setup.name: setup for setup in _newest_first(summary)}
+    setups = {setup.name: setup for setup in newest_first(summary)}
     current = {setup.name for setup in current_setups(summary)}
     age = {name: -1 if name in current else place for place, name in enumerate(setups)}
     origins = grouped(summary.history.grouped.origins, lambda origin: origin.key)
@@ -144,7 +142,8 @@ def _reported(summary: Summary) -> list[Finding]:
         origin = _origin_of(failure, origins.get(failure.key, []))
         superseded = failure.setup not in current
         found.append(_finding(failure, setups[failure.setup], origin, summary.history.nights, superseded=superseded))
-    return [_merged(same, setups) for same in grouped(found, _identity).values()]
+    rows = {part: row for row in summary.campaigns for part in row.parts}
+    return [_merged(same, setups, rows) for same in grouped(found, _identity).values()]
 
 
 def _origin_of(failure: Failure, origins: Sequence[Origin]) -> Origin | None:
@@ -157,7 +156,7 @@ def _origin_of(failure: Failure, origins: Sequence[Origin]) -> Origin | None:
     return replace(min(origins, key=rank), occurrences=occurrences) if origins else None
 
 
-def _merged(same: Sequence[Finding], setups: Mapping[str, Setup]) -> Finding:
+def _merged(same: Sequence[Finding], setups: Mapping[str, Setup], rows: Mapping[Part, CampaignRow]) -> Finding:
     """Returns the newest finding, with the runs of all setups that have its key and commit."""
     newest = min(same, key=lambda finding: finding.past)
     commit = setups[newest.failure.setup].commit
@@ -170,17 +169,33 @@ def _merged(same: Sequence[Finding], setups: Mapping[str, Setup]) -> Finding:
     bugs = tuple(bug for part in parts for bug in part.failure.plugin_bugs)
     occurrences = (occurrence for part in parts if part.origin for occurrence in part.origin.occurrences)
     by_campaign = grouped(occurrences, lambda occurrence: occurrence.campaign)
-    total = pluralize(sum(setup.total for setup in alike), "run")
+    frequency = f"in {_shares([part.failure for part in parts], alike, rows)}"
     if commit and any(setup.commit != commit for setup in setups.values()):
-        total += f" of commit {commit[:10]}"
+        frequency += f" at commit {commit[:10]}"
     has_others = bool(set(map(setup_key, setups.values())) - set(map(setup_key, alike)))
     return replace(
         newest,
         failure=replace(newest.failure, runs=runs, known=known, plugin_bugs=bugs),
-        frequency=f"in {runs} of {total}",
+        frequency=frequency,
         label=shared_settings(map(chosen_settings, alike)) if has_others else "",
         occurrences=tuple(_added(by_campaign[campaign]) for campaign in sorted(by_campaign)),
     )
+
+
+def _shares(failures: Sequence[Failure], setups: Sequence[Setup], rows: Mapping[Part, CampaignRow]) -> str:
+    """Returns `4 of 4 runs of gate` for each campaign that has the failure. It counts the runs of these `setups`."""
+    failed = Counter[str]()
+    for failure in failures:
+        for campaign, file, runs in failure.campaigns:
+            failed[rows[Part(failure.setup, campaign, file)].title] += runs
+    names = {setup.name for setup in setups}
+    by_key = {row.key: row for part, row in rows.items() if part.setup in names}
+    texts = []
+    for title, alike in grouped(by_key.values(), lambda row: row.title).items():
+        if failed[title]:
+            total = pluralize(sum(row.total for row in alike), "run")
+            texts.append(f"{failed[title]} of {total} of {shorten(title, 80)}")
+    return abridge(texts, limit=_SHOWN_CAMPAIGNS)
 
 
 def _added(parts: Sequence[Occurrence]) -> Occurrence:
@@ -195,6 +210,7 @@ def _stored(summary: Summary) -> Iterator[Finding]:
     keys = {*map(setup_key, summary.setups), *(origin.setup_key for origin in origins)}
     for failure in summary.stored_failures:
         origin = by_failure[failure.key]
+        campaigns = abridge([shorten(occurrence.campaign, 40) for occurrence in origin.occurrences])
         yield Finding(
             failure=failure,
             setup_key=origin.setup_key,
@@ -203,7 +219,7 @@ def _stored(summary: Summary) -> Iterator[Finding]:
             history=tuple(origin_fields(origin)),
             state=_HIDDEN if origin.hidden else "still open",
             earlier=True,
-            frequency=f"in {pluralize(failure.runs, 'earlier run')}",
+            frequency=f"in {pluralize(failure.runs, 'earlier run')} of {campaigns}",
             label=own_settings(origin.setup_key, keys) if len(keys) > 1 else "",
             occurrences=origin.occurrences,
         )
@@ -290,7 +306,7 @@ def _commit(setup: Setup) -> str:
 def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Status:
     """`causes` are the findings, grouped by `by_cause`."""
     found = [same[0] for same in causes]
-    latest = _latest(summary)
+    latest = latest_setup(summary)
     tested = {setup.name: setup for setup in summary.setups if latest and setup.commit == latest.commit}
     outcomes = sum((Counter(setup.outcomes) for setup in tested.values()), Counter[str]())
     known = sum(

@@ -9,7 +9,6 @@ from operator import attrgetter
 from typing import Any, Literal, TypedDict, get_args
 
 from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
-from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_chaos.comparison import wording
 from kcontroller_chaos.evaluation.figures import display_label
@@ -21,7 +20,8 @@ from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.service import Failovers, Respawns, Writes
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
-from kcontroller_reports.formatting import fault_name, milliseconds, rounded_beside, seconds, with_selector_once
+from kcontroller_reports.formatting import fault_name, milliseconds, seconds, with_selector_once
+from kcontroller_reports.output.limit_cells import limit_cell, runs_text, worst_text
 from kcontroller_reports.output.table import Cell, Column, Table, count, nonzero, number, shown, stored
 from pytest_kcontroller.model.plugin_wording import never_occurred, occurred
 from pytest_kcontroller.model.wording import pluralize
@@ -41,12 +41,6 @@ _UNAVAILABLE = number(
     "total outage, worst run", "unavailable_max_us", seconds, description="the largest value of a run"
 )
 _UNCOUNTED = "the number of runs without a final read, whose losses are unknown"
-_TIME_UNITS = {limit.name: f" {limit.unit}" for limit in LIMITS if limit.unit in ("ms", "s")}
-#: The mark and the CSS class of each result of a limit.
-_MARKS = {
-    "missed": ("✗", "violated"), "unknown": ("?", "unknown"), "not measured": ("?", "unknown"),
-    "known": ("≈", "known"), "met": ("✓", "held"),
-}  # fmt: skip
 #: Whether a row of each type shows a problem.
 _WARNS: dict[type, Callable[[Any], object]] = {
     model.Invariant: lambda row: row.violated or row.unknown,
@@ -121,42 +115,25 @@ class Tables:
 
     def limits(self) -> Table:
         """Returns the limits of all setups, worst first."""
-
-        def amount(row: LimitResult, value: float) -> str:
-            return f"{value:,.12g}{_TIME_UNITS.get(row.limit, '')}"
-
-        def limit(row: LimitResult) -> Cell:
-            mark, style = _MARKS[row.result]
-            return Cell(
-                f"{mark} {row.limit} {'≥' if row.is_minimum else '≤'} {amount(row, row.bound)}",
-                style,
-                subject=("invariant", row.limit),
-            )
-
-        def worst(row: LimitResult) -> str:
-            if row.worst is None:
-                return "not recorded" if row.met else "not measured"
-            return amount(row, rounded_beside(row.worst, row.bound))
-
-        def runs(row: LimitResult) -> str:
-            counts = {"missed": row.missed, "missed as expected": row.known, "met": row.met, "unknown": row.unknown}
-            counts["never exercised"] = row.never_exercised
-            first, *others = (f"{words} in {n:,}" for words, n in counts.items() if n)
-            return ", ".join((f"{first} of {pluralize(row.runs, 'run')}", *others))
-
         columns = [
-            shown("limit", limit, "first"),
+            shown("limit", limit_cell, "first"),
             *stored("limit", "bound"),
             Column(key="result", type=Result),
-            shown("worst", worst, "number"),
+            shown("worst", worst_text, "number"),
             Column(key="worst", description="in the limit's unit, over the runs that met or missed the limit"),
-            shown("runs", runs),
+            shown("runs", runs_text),
             *stored("runs", "met", "missed", "known", "unknown", "never_exercised"),
             replace(_CAMPAIGN, style="soft name"),
             self._setup,
         ]
         rows = sorted(self._summary.limits, key=lambda row: get_args(Result).index(row.result))
         return Table("Limits", columns, rows, key="limits", row_type=LimitResult, warns=lambda row: row.result != "met")
+
+    def shown_limits(self) -> Table:
+        """Returns the limits of one campaign, with the setup only if it has several."""
+        whole = self.limits()
+        hidden = ("campaign",) if len(self._labels) > 1 else ("campaign", "setup")
+        return replace(whole, columns=[column for column in whole.columns if column.key not in hidden])
 
     def invariants(self) -> Table:
         def name(stored_name: str) -> Cell:
@@ -312,7 +289,9 @@ class Tables:
         rows = self._summary.records
         columns = [*_losses(), _UNAVAILABLE, Column("lost by cause", "lost_by_cause", causes, "wide")]
         note = "A lost record was acknowledged but is absent after healing. The total outage sums one run's outages."
-        return self._table("Records", Records, rows, columns, note=note, headline=_lost(rows))
+        is_mixed = len({row.title for row in self._summary.campaigns}) > 1
+        headline = "sums over all campaigns" if is_mixed else _lost(rows)
+        return self._table("Records", Records, rows, columns, note=note, headline=headline)
 
     def service(self) -> list[Table]:
         """Returns the tables about a user's service. Reads displays more columns of the rows of Writes."""

@@ -181,10 +181,10 @@ def test_outages_are_aggregated_by_fault_with_what_was_measured(spark, tmp_path)
         ("sim", "partition:all", 1, 0, None, False, None),
     ]
     assert rows(found.coverage) == [
-        ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False, ("no-producer",)),
-        ("process · Kafka 3.9.1", 1, False, 0, None, 0, None, 0, (), True, ("release",)),
-        ("process · program mine", 1, True, 0, None, 1, 1_000_000, 0, (), False, ()),
-        ("sim", 1, False, 0, None, 0, None, 0, (), False, ("no-producer",)),
+        ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False),
+        ("process · Kafka 3.9.1", 1, False, 0, None, 0, None, 0, (), True),
+        ("process · program mine", 1, True, 0, None, 1, 1_000_000, 0, (), False),
+        ("sim", 1, False, 0, None, 0, None, 0, (), False),
     ]
 
 

@@ -111,21 +111,22 @@ def test_the_default_placement_splits_only_the_json(reports):
     report = reports["broken"]
     first, second = report.summary.failures
     assert first.setup_key == second.setup_key
-    assert report.overview.failures[0].frequency.startswith("in 2 of 2 runs")
+    assert report.overview.failures[0].frequency.startswith("in 2 of 2 runs of deep")
     assert [row.runs for row in report.overview.plugin_calls.rows] == [2]
 
 
-def test_the_first_screen_names_setups_by_their_campaign(reports):
-    report = reports["broken"]
-    labels = {row[-1].text for row in report.overview.impact.worst.grid(5).rows}
-    assert labels == {"campaign deep (with racks)", "campaign deep (other runs)"}
-    assert {entry.unmeasured_campaigns for entry in report.summary.outages.coverage} == {("deep",)}
+def test_the_first_screen_adds_up_the_default_placements(reports):
+    faults = reports["broken"].overview.impact.worst.grid(5)
+    assert [[cell.text for cell in row[:2]] for row in faults.rows] == [["kill", "2"]]
+    assert "setup" not in [column.title for column in faults.columns]
 
 
 def test_a_stored_failure_keeps_the_page_red_but_changes_no_verdict(reports):
     page = reports["absent"].page
     assert '<div class="verdict" style="--worst: var(--violated)">' in page.read_text()
-    assert "its campaign deep last ran with this setup on" in page.read_text()
+    assert (
+        "deep: failing seeds 1, 6 did not run again (its campaign deep last ran with this setup on" in page.read_text()
+    )
     assert "<failure" not in page.with_name("junit.xml").read_text()
     document = json.loads(page.with_name("summary.json").read_text())
     schemas.validate(document, json.loads((files("kcontroller_reports") / "summary.schema.json").read_text()))

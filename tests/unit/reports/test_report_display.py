@@ -88,24 +88,6 @@ def test_a_setup_is_named_by_choices_unless_they_are_ambiguous(keys_by_label, ex
 
 
 @pytest.mark.parametrize(
-    ("campaigns", "backends", "expected"),
-    [
-        (("own",), [], ["campaign plugins", "campaign own"]),
-        (("own",), ["process"], ["sim · campaign plugins", "sim · campaign own", "process"]),
-        (("own", "plugins"), [], ["campaign plugins (with racks)", "campaigns own, plugins (other runs)"]),
-    ],
-)
-def test_a_default_placement_is_named_by_its_campaigns(campaigns, backends, expected):
-    empty = Setup("", "", altered=False, outcomes={}, counts={}, commit=None, last_started=None, key="sim")
-    setups = [
-        replace(empty, label="sim · assignment rack-aware", campaigns=("plugins",)),
-        replace(empty, label="sim · assignment striped", campaigns=campaigns),
-        *(replace(empty, label=backend, key=backend) for backend in backends),
-    ]
-    assert [setup.label for setup in with_chosen_labels(setups)] == expected
-
-
-@pytest.mark.parametrize(
     ("line", "shown"),
     [
         ("assert a, (", "`assert a`"),

@@ -17,6 +17,7 @@ from kcontroller_reports.aggregates.nights import nights_of
 from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_setup
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.output.failure_fields import gone_fields
+from kcontroller_reports.output.history_text import retest_text
 from tests.tools.summaries import origin_text
 
 #: Seed by seed: the invariant `x` is violated (F), held (.), or was not exercised (n); the run is unknown (u) or absent.
@@ -149,6 +150,57 @@ def test_a_stored_failure_is_open_until_it_is_fixed_or_past(stored, tonight, is_
 def test_an_edit_of_one_campaign_fixes_no_other_campaign(file, is_open):
     groups = [group(0, 0, "F", campaign="weekly"), *nights("F", "F"), group(2, 0, ".", campaign_sha256=file)]
     assert bool(history_by_site(groups, Revisions(groups, ())).open) == is_open
+
+
+@pytest.mark.parametrize(
+    ("commits", "text"),
+    [
+        (("FFFF", " ..."), "3 of its 4 failing seeds now hold; seed 0 did not run"),
+        (("FFF.", ".   ", " .  "), "2 of its 3 failing seeds now hold; seed 2 did not run"),
+        (
+            ("FFFF", ".un "),
+            "1 of its 4 failing seeds now holds; seeds 1, 2 ran again, but could not show a fix; seed 3 did not run",
+        ),
+        (("F.", " ."), "failing seed 0 did not run again"),
+        (("F" * 30,), "failing seeds 0, 1, 2, 3, 4 and 25 more did not run again"),
+    ],
+)
+def test_an_open_failure_states_what_became_of_its_seeds(commits, text):
+    groups = nights(*commits)
+    (failure,) = (one for one in history_by_site(groups, Revisions(groups, ())).open if one.origin.cause_key == "x")
+    assert [retest_text(retest) for retest in failure.retests] == [f"nightly: {text}"]
+
+
+def test_a_seed_that_held_later_at_the_same_commit_has_run():
+    groups = [
+        group(0, 0, "F", night=1),
+        group(0, 0, ".", night=2),
+        group(0, 1, ".", night=0),
+        group(0, 1, "F", night=1),
+    ]
+    (failure,) = history_by_site(groups, Revisions(groups, ())).open
+    assert retest_text(*failure.retests) == "nightly: 1 of its 2 failing seeds now holds; seed 1 did not run"
+
+
+@pytest.mark.parametrize("commit", [0, 1], ids=["same commit", "next commit"])
+@pytest.mark.parametrize("tonight", ["FF", "F ", " ."])
+def test_an_upgrade_that_edits_a_builtin_campaign_keeps_one_open_failure(commit, tonight):
+    builtin = {"campaign_file": "builtin:explore", "setup_key": "sim"}
+    groups = nights("FF", campaign_sha256="old", given=False, **builtin)
+    for seed, symbol in enumerate(tonight):
+        if symbol != " ":
+            groups.append(group(commit, seed, symbol, night=1, campaign_sha256="new", **builtin))
+    (failure,) = history_by_site(groups, Revisions(groups, ())).open
+    assert failure.origin.first_day == "day 00"
+
+
+def test_a_fix_closes_a_failure_although_an_upgrade_edited_its_builtin_campaign():
+    builtin = {"campaign_file": "builtin:explore", "setup_key": "sim"}
+    groups = nights("FF", campaign_sha256="old", given=False, **builtin)
+    groups += [group(1, seed, ".", campaign_sha256="new", **builtin) for seed in (0, 1)]
+    history = history_by_site(groups, Revisions(groups, ()))
+    assert history.open == ()
+    assert [gone.state for gone in history.gone] == ["fixed"]
 
 
 def test_a_failure_whose_fix_is_not_proven_stays_listed():

@@ -107,10 +107,10 @@ def test_says_once_that_outages_were_not_measured():
 
 def test_mixed_runs_state_what_each_figure_covers():
     mixed = replace(MEASURED, runs=9, only_total=2, total_max_us=20_000_000)
-    mixed = replace(mixed, runs_with_idle_topics=3, idle_topics=("audit",), unmeasured_campaigns=("<b>", "quiet"))
+    mixed = replace(mixed, runs_with_idle_topics=3, idle_topics=("audit",))
     for text in first_screens(summary(outages=Outages((PAUSE,), (mixed,)))):
         assert "Total of a run's outages: 20.0 s in the worst run. 2 of 9 runs recorded only a total." in text
-        assert "Outages were not measured in 4 of 9 runs (campaigns <b>, quiet)." in text
+        assert "Outages were not measured in 4 of 9 runs." in text
         assert "Topics or partitions without a producer, in 3 of 9 runs: audit." in text
 
 

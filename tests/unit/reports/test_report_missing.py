@@ -72,6 +72,19 @@ def test_names_no_run_that_arrived(arrived: tuple[int, ...], expected: str) -> N
     assert missing_lines(History(missing=missing))[0].endswith(f"shard 2/2; {expected}")
 
 
+def test_a_shard_that_two_commands_lost_is_named_once() -> None:
+    other = replace(ONE, batch="other", campaigns=[("gate", "1..6")])
+    (line,) = missing_lines(History(missing=missing_runs([ONE, other])[0]))
+    assert line.startswith("6 planned runs are missing on 2026-03-01, from 2 commands that planned 12: ")
+    assert line.count("shard 2/2") == 1
+    assert "gate" in line and "smoke" in line
+
+
+def test_commands_that_lost_different_shards_have_a_line_each() -> None:
+    missing = missing_runs([ONE, replace(TWO, batch="other")])[0]
+    assert len(missing_lines(History(missing=missing))) == 2
+
+
 def test_shards_continue_across_campaigns() -> None:
     sizes = [3, 1, 5, 2]
     runs = [(campaign, seed) for campaign, size in enumerate(sizes) for seed in range(size)]

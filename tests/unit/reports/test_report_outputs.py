@@ -330,7 +330,7 @@ def test_figures_never_combine_setups() -> None:
     assert [[cell.text for cell in row] for row in block.setups.grid(3).rows] == [
         ["process", "1", "", "1"], ["sim", "1", "", "1"], ["sim · mutant KAFKA-1", "1", "1", ""],
     ]  # fmt: skip
-    assert block.failures[0].frequency == "in 1 of 1 run with sim · mutant KAFKA-1"
+    assert block.failures[0].frequency == "in 1 of 1 run of smoke with sim · mutant KAFKA-1"
     assert [(setup, *(cell.text for cell in table.grid(1).rows[0][2:])) for setup, table in block.recovery] == [
         ("process", "1", "9.00 s"), ("sim", "1", "1 ms"), ("sim · mutant KAFKA-1", "1", "5 ms"),
     ]  # fmt: skip

@@ -298,7 +298,8 @@ def test_one_cause_on_two_backends_is_one_failure(difference, count):
     content = summary((real, replace(real, **simulated)), (FAILURE, replace(FAILURE, **simulated, **difference)))
     failures = build_overview(content).failures
     assert len(failures) == count
-    assert (failures[0].frequency == "in 1 of 1 run with sim; also in 1 of 1 run with process") == (count == 1)
+    both = "in 1 of 1 run of smoke with sim; also in 1 of 1 run of smoke with process"
+    assert (failures[0].frequency == both) == (count == 1)
 
 
 @pytest.mark.parametrize("setup_key", ["same", "other"])

@@ -82,6 +82,20 @@ def test_the_example_has_the_longest_outage_and_counts_once(tmp_path: Path) -> N
     assert pack([summary], tmp_path / "again", keep_example=True).copied == 0
 
 
+def test_the_example_is_of_a_users_campaign_if_there_is_one(tmp_path: Path) -> None:
+    run_with_outage(tmp_path / "runs/c/own", 1)
+    file = run_with_outage(tmp_path / "runs/c/builtin", 9) / "run.json"
+    run = json.loads(file.read_text())
+    run["campaign"]["file"] = "builtin:explore"
+    file.write_text(json.dumps(run))
+    pack([tmp_path / "runs"], tmp_path / "out", keep_example=True)
+    assert [path.name for path in tmp_path.glob("out/c/*")] == ["own"]
+
+    own = replace(RUN, location="own", longest_outage_us=1)
+    builtin = replace(own, campaign_file="builtin:smoke", longest_outage_us=9)
+    assert summary_of([builtin, own]).plotted == (own,)
+
+
 @pytest.mark.parametrize(("others", "plotted"), [(None, "z"), ("directory", "abcdz")])
 def test_the_report_plots_the_example_of_any_campaign(others: str | None, plotted: str) -> None:
     runs = [replace(RUN, campaign=name, location=others, longest_outage_us=1) for name in "abcdefz"]

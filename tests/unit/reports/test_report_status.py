@@ -6,13 +6,13 @@ from dataclasses import fields, replace
 
 import pytest
 
+from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history_types import Absence, Gone, History, Missing, Night, Origin, Revision
 from kcontroller_reports.aggregates.summary import Setup, StoreCounts
 from kcontroller_reports.output.status import (
     banner_outcome,
     build_status,
-    current_setups,
     findings,
     night_outcome,
     verdicts,
@@ -48,6 +48,7 @@ def failure(setup, key="loss", **changed):
         "setup_key": "",
         "plugin_bugs": (),
         "site": "",
+        "campaigns": (),
     }
     return Failure(**empty | given | changed)
 

@@ -1,0 +1,221 @@
+"""The first screen of several campaigns: a row for each, with its verdicts, outage, lost records and limits."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from kcontroller_reports.aggregates.campaigns import CampaignRow
+from kcontroller_reports.aggregates.current import current_campaigns
+from kcontroller_reports.aggregates.groups import grouped
+from kcontroller_reports.aggregates.limits import LimitResult
+from kcontroller_reports.aggregates.records import Records
+from kcontroller_reports.aggregates.service import Writes
+from kcontroller_reports.aggregates.summary import Summary
+from kcontroller_reports.formatting import rounded_beside, shorten, with_plain_options
+from kcontroller_reports.output.campaign_views import view_of
+from kcontroller_reports.output.impact import Impact, build_impact, impact_notes, outage_length
+from kcontroller_reports.output.limit_cells import LIMIT_MARKS, amount_text, limit_cell, runs_text, worst_text
+from kcontroller_reports.output.loss_lines import count_lost
+from kcontroller_reports.output.setup_labels import own_settings, shared_settings
+from kcontroller_reports.output.status import verdicts
+from kcontroller_reports.output.summary_tables import Tables
+from kcontroller_reports.output.table import Cell, Table, shown
+from pytest_kcontroller.model.wording import pluralize
+
+OTHER_LIMITS = "other limits"
+_OUTAGE_LIMIT = "max_longest_outage_s"
+_LOSS_LIMITS = ("max_records_lost", "max_writes_lost")
+_NOT_MEASURED = Cell("not measured", "soft")
+_BUILTIN = "Built-in campaigns may stop writes and lose records on purpose, so this table shows only their verdicts."
+_MAX_DETAILS = 100
+_EMPTY = Cell("")
+
+
+@dataclass(frozen=True, slots=True)
+class CampaignLine:
+    """A row of the table. A built-in campaign has no figures."""
+
+    title: str
+    setup: str  # empty if the title is enough
+    runs: Cell
+    outage: Cell = _EMPTY
+    outage_limit: Cell = _EMPTY
+    lost: Cell = _EMPTY
+    loss_limit: Cell = _EMPTY
+    other_limits: tuple[Cell, ...] = ()
+
+    @property
+    def warns(self) -> bool:
+        cells = self.runs, self.outage_limit, self.lost, self.loss_limit, *self.other_limits
+        return any(cell.style not in ("", "soft", "held") for cell in cells)
+
+
+@dataclass(frozen=True, slots=True)
+class CampaignDetails:
+    """The folded figures of one row."""
+
+    title: str
+    impact: Impact
+    limits: Table
+
+
+@dataclass(frozen=True, slots=True)
+class Campaigns:
+    table: Table
+    notes: tuple[Cell, ...]  # the losses and gaps of the user's campaigns, and why the built-in ones have no figures
+    details: tuple[CampaignDetails, ...]  # of the first rows
+
+
+def build_campaigns(summary: Summary) -> Campaigns:
+    """Returns the table of the current setups, with the user's campaigns first."""
+    rows = current_campaigns(summary)
+    own = [row for row in rows if not row.is_builtin]
+    builtin = _by_command([row for row in rows if row.is_builtin])
+    shown_setups = _setup_labels([*own, *builtin])
+    lines = [_line(row, shown_setups[row.key], view_of(summary, [row])) for row in own]
+    lines += [CampaignLine(row.title, shown_setups[row.key], _runs(row)) for row in builtin]
+
+    setups = _setup_labels(rows)
+    names = {row.key: shorten(row.title, 80) + (f" ({setups[row.key]})" if setups[row.key] else "") for row in rows}
+    notes = impact_notes(view_of(summary, own), {row.key: names[row.key] for row in own})
+    if builtin:
+        notes.append(Cell(_BUILTIN, "soft"))
+    details = (_details(names[row.key], view_of(summary, [row])) for row in rows[:_MAX_DETAILS])
+    return Campaigns(_table(lines), tuple(notes), tuple(details))
+
+
+def _details(title: str, view: Summary) -> CampaignDetails:
+    return CampaignDetails(title, build_impact(view), Tables(view).shown_limits())
+
+
+def _by_command(rows: Sequence[CampaignRow]) -> list[CampaignRow]:
+    """Adds up the rows that one command ran of a built-in campaign. Its `[vary]` chose their setups, not the user."""
+    added: list[CampaignRow] = []
+    for row in rows:
+        for place, other in enumerate(added):
+            if other.title == row.title and other.batches & row.batches:
+                added[place] = replace(
+                    other,
+                    label=shared_settings((other.label, row.label)),
+                    outcomes=Counter(other.outcomes) + Counter(row.outcomes),
+                    known=other.known + row.known,
+                    batches=other.batches | row.batches,
+                )
+                break
+        else:
+            added.append(row)
+    return added
+
+
+def _setup_labels(rows: Sequence[CampaignRow]) -> dict[str, str]:
+    """Returns each row's backend if those differ, and the settings that distinguish the rows of one campaign."""
+    has_backends = len({own_settings(row.label, ()) for row in rows}) > 1
+    labels = {}
+    for alike in grouped(rows, lambda row: row.title).values():
+        for row in alike:
+            label = own_settings(row.label, (other.label for other in alike))
+            labels[row.key] = with_plain_options(label) if has_backends or len(alike) > 1 else ""
+    return labels
+
+
+def _table(lines: Sequence[CampaignLine]) -> Table:
+    columns = [
+        shown("campaign", lambda line: line.title, "first"),
+        shown("setup", lambda line: line.setup, "soft"),
+        shown("runs", lambda line: line.runs),
+        shown("longest outage", lambda line: line.outage, "number"),
+        shown("outage limit", lambda line: line.outage_limit, "labelled"),
+        shown("lost records", lambda line: line.lost, "number"),
+        shown("loss limit", lambda line: line.loss_limit, "labelled"),
+        shown(OTHER_LIMITS, lambda line: _joined(line.other_limits)),
+    ]
+    return Table("Campaigns", columns, lines, source="tables/runs.parquet", warns=lambda line: line.warns)
+
+
+def _runs(row: CampaignRow) -> Cell:
+    counts = verdicts(row.outcomes, row.known)
+    worst, _ = counts[0]
+    return Cell(", ".join(text for _, text in counts), worst)
+
+
+def _line(row: CampaignRow, setup: str, view: Summary) -> CampaignLine:
+    limits = Tables(view).limits().rows
+    on_outage = [limit for limit in limits if limit.limit == _OUTAGE_LIMIT]
+    on_loss = [limit for limit in limits if limit.limit in _LOSS_LIMITS]
+    others = [limit for limit in limits if limit not in (*on_outage, *on_loss)]
+    return CampaignLine(
+        title=row.title,
+        setup=setup,
+        runs=_runs(row),
+        outage=_outage(view, on_outage),
+        outage_limit=_joined([_beside_figure(limit) for limit in on_outage]),
+        lost=_lost(view),
+        loss_limit=_joined([_beside_figure(limit) for limit in on_loss]),
+        other_limits=tuple(map(_with_figure, others)),
+    )
+
+
+def _outage(view: Summary, limits: Sequence[LimitResult]) -> Cell:
+    by_fault = view.outages.by_fault
+    measured = [outage for outage in by_fault if outage.longest_us is not None]
+    if not measured:
+        return _NOT_MEASURED
+    worst = max(measured, key=lambda outage: (outage.longest_us, outage.unfinished))
+    longest_s = (worst.longest_us or 0) / 1e6
+    text = outage_length(worst) if longest_s else "none"
+    for limit in limits:
+        if (round(longest_s, 1) > limit.bound) != (longest_s > limit.bound):  # rounding would contradict the mark
+            text = outage_length(worst, amount_text(limit, rounded_beside(longest_s, limit.bound)))
+    runs = sum(entry.measured for entry in view.outages.coverage)
+    faults = sum(outage.measured for outage in by_fault)
+    applied = sum(outage.applied for outage in by_fault)
+    return Cell(text + (_share(runs, view.total, "run") or _share(faults, applied, "fault")))
+
+
+def _lost(view: Summary) -> Cell:
+    sums: list[Records | Writes] = [*view.records, *view.service.writes]
+    if not sums:
+        return _NOT_MEASURED
+    acknowledged = sum(entry.acknowledged for entry in sums)
+    lost = sum(map(count_lost, sums))
+    counted = sum(entry.runs - entry.uncounted for entry in sums)
+    if lost:
+        return Cell(f"{'at least ' if counted < view.total else ''}{lost:,} of {acknowledged:,}", "unknown")
+    if not counted:
+        return Cell("unknown", "unknown")
+    if not acknowledged:
+        return Cell("none acknowledged", "soft")
+    share = _share(counted, view.total, "run")
+    return Cell(f"0{share}" if share else f"0 of {acknowledged:,}")
+
+
+def _share(measured: int, total: int, noun: str) -> str:
+    return f" ({measured:,} of {pluralize(total, noun)} measured)" if measured < total else ""
+
+
+def _beside_figure(limit: LimitResult) -> Cell:
+    """Returns a limit whose figure is in the previous column. That column sums the losses, but a limit is per run."""
+    mark, style = LIMIT_MARKS[limit.result]
+    text = f"{mark} ≤ {amount_text(limit, limit.bound)}"
+    if limit.limit in _LOSS_LIMITS and limit.bound:
+        text += f" per run, worst {worst_text(limit)}"
+    return Cell(text + _exceptions(limit), style, subject=("invariant", limit.limit))
+
+
+def _with_figure(limit: LimitResult) -> Cell:
+    cell = limit_cell(limit)
+    worst = worst_text(limit) if limit.worst is None else f"worst {worst_text(limit)}"
+    return Cell(f"{cell.text}, {worst}{_exceptions(limit)}", cell.style)
+
+
+def _exceptions(limit: LimitResult) -> str:
+    return "" if limit.met == limit.runs else f": {runs_text(limit)}"
+
+
+def _joined(limits: Sequence[Cell]) -> Cell:
+    """Returns one cell with the style of the first limit, which is the worst."""
+    if len(limits) < 2:
+        return limits[0] if limits else _EMPTY
+    return Cell("; ".join(limit.text for limit in limits), limits[0].style)

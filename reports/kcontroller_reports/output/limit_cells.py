@@ -1,0 +1,43 @@
+"""Words for a limit of `[thresholds]` and its results."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.catalogue.limits import LIMITS
+from kcontroller_reports.aggregates.limits import LimitResult
+from kcontroller_reports.formatting import rounded_beside
+from kcontroller_reports.output.table import Cell
+from pytest_kcontroller.model.wording import pluralize
+
+#: The mark and the CSS class of each result of a limit.
+LIMIT_MARKS = {
+    "missed": ("✗", "violated"), "unknown": ("?", "unknown"), "not measured": ("?", "unknown"),
+    "known": ("≈", "known"), "met": ("✓", "held"),
+}  # fmt: skip
+_TIME_UNITS = {limit.name: f" {limit.unit}" for limit in LIMITS if limit.unit in ("ms", "s")}
+
+
+def amount_text(row: LimitResult, value: float) -> str:
+    """Returns a value in the limit's unit."""
+    return f"{value:,.12g}{_TIME_UNITS.get(row.limit, '')}"
+
+
+def limit_cell(row: LimitResult) -> Cell:
+    """Returns `✓ max_recovery_ms ≤ 500 ms`."""
+    mark, style = LIMIT_MARKS[row.result]
+    text = f"{mark} {row.limit} {'≥' if row.is_minimum else '≤'} {amount_text(row, row.bound)}"
+    return Cell(text, style, subject=("invariant", row.limit))
+
+
+def worst_text(row: LimitResult) -> str:
+    """Returns the worst value, or why there is none."""
+    if row.worst is None:
+        return "not recorded" if row.met else "not measured"
+    return amount_text(row, rounded_beside(row.worst, row.bound))
+
+
+def runs_text(row: LimitResult) -> str:
+    """Returns `missed in 1 of 4 runs, met in 3`."""
+    counts = {"missed": row.missed, "missed as expected": row.known, "met": row.met, "unknown": row.unknown}
+    counts["never exercised"] = row.never_exercised
+    first, *others = (f"{words} in {n:,}" for words, n in counts.items() if n)
+    return ", ".join((f"{first} of {pluralize(row.runs, 'run')}", *others))
