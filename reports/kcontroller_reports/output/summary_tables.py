@@ -130,10 +130,10 @@ class Tables:
         return Table("Limits", columns, rows, key="limits", row_type=LimitResult, warns=lambda row: row.result != "met")
 
     def shown_limits(self) -> Table:
-        """Returns the limits of one campaign, with the setup only if it has several."""
+        """Returns the limits, with their setup only if there are several."""
         whole = self.limits()
-        hidden = ("campaign",) if len(self._labels) > 1 else ("campaign", "setup")
-        return replace(whole, columns=[column for column in whole.columns if column.key not in hidden])
+        columns = [column for column in whole.columns if column.key != "setup" or len(self._labels) > 1]
+        return replace(whole, columns=columns)
 
     def invariants(self) -> Table:
         def name(stored_name: str) -> Cell:
