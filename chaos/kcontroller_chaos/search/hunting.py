@@ -55,7 +55,7 @@ class MutantResult(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class SetAside:
-    """A run that did not hold, although no plugin, rule or limit of the user failed."""
+    """A run that did not hold, although it shows no violation by a plugin, rule or limit of the user."""
 
     seed: int
     """The run's seed."""
@@ -107,6 +107,7 @@ class Hunt:
     own: OwnCode | None = field(default=None, init=False, repr=False, compare=False)
     """With `only_plugins`: the user's code."""
     _seeds: set[int] = field(default_factory=set, init=False, repr=False)
+    _has_own_unknown: bool = field(default=False, init=False, repr=False)
 
     def __post_init__(self) -> None:
         if not self.only_plugins:
@@ -160,9 +161,16 @@ class Hunt:
             codes.append(ExitCode.OK)
         elif self.counts[NOTHING_TESTED] or self.set_aside:
             codes.append(ExitCode.UNKNOWN)
-        if untested_strategy(self.plugin_calls):
+        if self.why_untested or self._has_own_unknown:
             codes.append(ExitCode.UNKNOWN)
         return worst_exit_code(codes)
+
+    @property
+    def why_untested(self) -> str | None:
+        """Why the finished runs say nothing about the user's code, or None if they do."""
+        if self.own is not None and self.runs and not self.own.was_tested(self.plugin_calls):
+            return "no run called a plugin of yours, or checked a rule or limit of yours"
+        return untested_strategy(self.plugin_calls)
 
     def search(
         self,
@@ -201,6 +209,10 @@ class Hunt:
             self.untested[without_numbers(reason)] = first, count + 1
         elif run.unexpected == Outcome.HELD:
             self.counts[run.verdict if run.verdict == Outcome.HELD else KNOWN] += 1
+        elif self.own is not None and (entry := self.own.hidden_unknown(run)):
+            self.counts[SET_ASIDE] += 1
+            self.set_aside.append(SetAside(run.spec.seed, Outcome.UNKNOWN, f"{entry['name']}: {entry['seen']}"))
+            self._has_own_unknown = True
         elif self.own is not None and not self.own.has_failed(run):
             self.counts[SET_ASIDE] += 1
             self.set_aside.append(SetAside(run.spec.seed, run.unexpected, failure_cause(run)))

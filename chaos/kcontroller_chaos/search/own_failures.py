@@ -51,6 +51,16 @@ class OwnCode:
             return self.has_actions
         return bool(self.failures(run.invariants, run.plugin_calls))
 
+    def hidden_unknown(self, run: RunSummary) -> InvariantEntry | None:
+        """Returns a rule or limit of the user that is unknown in a run whose violations are all of another origin."""
+        own = self.failures(run.invariants, run.plugin_calls) if run.unexpected == Outcome.VIOLATED else []
+        return own[0] if own and all(entry["verdict"] == Outcome.UNKNOWN for entry in own) else None
+
+    def was_tested(self, calls: Iterable[PluginCalls]) -> bool:
+        """Whether runs with these calls could have failed through the user's code."""
+        was_called = any(call["calls"] and call["name"] in self.plugin_names for call in calls)
+        return was_called or self.has_rules or self.has_actions
+
     def failures(self, entries: Iterable[InvariantEntry], calls: Sequence[PluginCalls]) -> list[InvariantEntry]:
         """Returns a run's invariants that are violated or unknown through the user's code, without known failures."""
         kinds = {call["kind"] for call in calls if call["name"] in self.plugin_names}

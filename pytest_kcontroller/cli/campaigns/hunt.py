@@ -147,7 +147,6 @@ def _speed(hunt: Hunt, seconds: float) -> str:
 
 def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> None:
     from kcontroller_chaos.catalogue.loading import MUTANTS
-    from kcontroller_chaos.evaluation.plugin_calls import untested_strategy
     from kcontroller_chaos.invariants.no_internal_errors import NoInternalErrors
     from kcontroller_chaos.search.describe import ALL_RUNS, plugin_lines
     from kcontroller_chaos.search.hunting import KNOWN, MAX_FAILURES, MutantResult, has_too_many_failures
@@ -165,7 +164,7 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
             screen.print(line)
     for line in plugin_lines(hunt.plugin_calls, ALL_RUNS, implied=implied_reasons_of(hunt.spec), verbose=args.verbose):
         screen.print(line)
-    if problem := untested_strategy(hunt.plugin_calls):
+    if problem := hunt.why_untested:
         screen.print(printable_lines(f"unknown: {problem}"))
     if (mutant := load_plugins((*hunt.spec.plugins, MUTANTS)).mutant(hunt.spec.mutant)) is not None:
         calls = ", ".join(f"{seam} {hunt.mutant_calls[seam]}" for seam, _ in mutant.replacements)

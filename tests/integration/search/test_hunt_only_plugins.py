@@ -170,6 +170,30 @@ def test_a_rule_that_raises_is_unknown(project):
 
 
 @pytest.mark.slow
+def test_a_rule_that_raises_is_unknown_beside_a_bug_of_the_nodes(project):
+    options = ["--selector=all=rule-raises", "--mutant=KAFKA-3143", "--only-plugins"]
+
+    document, text = hunt(project, "builtin:mutants/KAFKA-3143", *options, runs=1)
+
+    assert document["status"] == 4
+    assert [run["verdict"] for run in document["set_aside"]] == ["unknown"]
+    assert document["shrunk"] is None
+    assert "KeyError" in text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("choice", [exhaustive([]), ["--assignment=rejects"]], ids=["not chosen", "never called"])
+def test_a_hunt_that_reaches_no_code_of_the_user_is_unknown(project, choice):
+    fixed = '[campaign]\nname = "fixed"\nduration_s = 1\n[[topics]]\nname = "orders"\nreplicas = [[0, 1]]\n'
+    (project / "fixed.toml").write_text(fixed)
+
+    document, text = hunt(project, "fixed.toml", *choice, "--only-plugins", runs=1)
+
+    assert document["status"] == 4
+    assert "unknown: no run called a plugin of yours" in text
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [exhaustive("never"), "leader-in-isr"], ids=["new name", "built-in name"])
 def test_an_invariant_of_the_user_fails_the_hunt(project, name):
     (project / "never.py").write_text(OWN_INVARIANT.format(name=name))
