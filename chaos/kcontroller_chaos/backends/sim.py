@@ -16,6 +16,7 @@ from kcontroller_chaos.audit.session import Audit
 from kcontroller_chaos.backends.livelock import LivelockGuard
 from kcontroller_chaos.backends.run import ENGINE, Run, failure_event, perform, run_timeout_error
 from kcontroller_chaos.catalogue.loading import MUTANTS
+from kcontroller_chaos.evaluation.fault_lengths import SIMULATED
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
 from kcontroller_chaos.history.read import History, build_history
@@ -298,7 +299,7 @@ def check(zookeeper_image: str | None, release: str | None = None) -> None:
 
 
 def versions(zookeeper_image: str | None, release: str | None = None) -> dict[str, str]:
-    return {"zookeeper": "simulated"}
+    return {"zookeeper": SIMULATED}
 
 
 def start_of(now: RunStart) -> RunStart:

@@ -77,12 +77,11 @@ def with_defaults(campaign: Campaign, settings: ClusterSettings, *, apache: bool
     if campaign.program is not None:
         document["cluster"] = {name: value for name, value in cluster.items() if name not in BUILTIN_ONLY_KEYS}
         document["system"] = _stated(document["system"], keys.SYSTEM.keys)
-    clients = {kind: workload.keys for kind, workload in campaign.catalogue.workloads.items()}
     document |= {
         "topics": [
             topic if "replicas" in topic else _stated(topic, keys.TOPICS.keys) for topic in document.get("topics", ())
         ],
-        "workload": [_stated(workload, clients.get(workload["kind"], ())) for workload in document.get("workload", ())],
+        "workload": [_stated_workload(workload, campaign) for workload in document.get("workload", ())],
         "invariants": [
             _stated(invariant, invariants.keys_of(invariant["kind"])) for invariant in document.get("invariants", ())
         ],
@@ -102,6 +101,15 @@ def with_strict_policies(campaign: Campaign) -> str:
     first_line = campaign.text.partition("\n")[0]
     comment = [first_line] if first_line.startswith("#") else []  # it identifies a shrunk campaign
     return "".join(f"{line}\n" for line in [*comment, *document_lines(document)])
+
+
+def _stated_workload(table: Mapping[str, Any], campaign: Campaign) -> dict[str, Any]:
+    """Adds the defaults of a client workload. An admin action stays as it is."""
+    kind = campaign.catalogue.workloads.get(table["kind"])
+    if kind is None:
+        return dict(table)
+    implied = {name: value for name, value in kind.declared.implied_keys(table).items() if name not in table}
+    return _stated({**table, **implied}, kind.keys)
 
 
 def _stated(table: Mapping[str, Any], declared: Iterable[Key]) -> dict[str, Any]:

@@ -83,7 +83,15 @@ FAULT_KEYS = (
     ),
     Key("after_ms", "number", "delay after the `when` trigger", 0, "ms", minimum=0, maximum=DAY_S * 1000),
     Key("still_ms", "number", "how long a node stays paused at its crash point", 0, "ms", minimum=0, maximum=10_000),
-    Key("duration_s", "number", "time until healing; default: heal once observed", None, "s", minimum=0, maximum=DAY_S),
+    Key(
+        "duration_s",
+        "number",
+        "time until healing, which also waits until the fault is observed; default: heal once observed",
+        None,
+        "s",
+        minimum=0,
+        maximum=DAY_S,
+    ),
     Key("until", "string", "a trigger that heals the fault, instead of duration_s; as for `when`"),
     Key(
         "if_possible", "boolean", "skip the fault instead of failing the run if its target or trigger is missing", False

@@ -37,6 +37,7 @@ class WorkloadKind:
     def workload(self, arguments: Mapping[str, Any]) -> Workload:
         """Returns the workload with these keys and defaults for the rest. Raises InvalidKeyError."""
         values = check_values(self.declared.kind, self.keys, arguments)
+        values = {**self.call(lambda: self.declared.implied_keys(values)), **values}
         names = field_names(self.declared)
         return self.call(lambda: self.declared(**{names[key]: value for key, value in values.items()}))
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kcontroller_chaos.analysis.clients.analysis import RecordCounts
+from kcontroller_chaos.analysis.clients.analysis import RecordCounts, analyse
 from kcontroller_chaos.analysis.clients.outages import PartitionOutages
 from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES, read_anomalies
 from kcontroller_chaos.analysis.clients.write_availability import missed_while_down, stuck_clients, write_availability
@@ -19,8 +19,9 @@ from kcontroller_chaos.analysis.ownership.znodes import has_ended
 from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Verdict
 from kcontroller_chaos.evaluation.documents import Recovery
+from kcontroller_chaos.evaluation.fault_lengths import OUTAGE_LIMITS, Overrun
 from kcontroller_chaos.evaluation.figures import Figures, awaiting_first_leader_s, leaderless_exceeded_us, unmeasured
-from kcontroller_chaos.evaluation.outage_limit import check_longest_outage
+from kcontroller_chaos.evaluation.outage_limit import check_longest_outage, describe_stored
 from kcontroller_chaos.evaluation.recovery import elapsed_us
 from kcontroller_chaos.evaluation.service_figures import write_figures
 from kcontroller_chaos.history.read import History
@@ -28,6 +29,7 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.invariant import RUN_LONGER, unchecked
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import RunStarted
+from pytest_kcontroller.model.wording import abridge
 
 _TIME_UNITS = ("ms", "s")
 _NO_FINAL_READ = "no write was acknowledged, or the workload has no `final_command`"
@@ -47,6 +49,7 @@ class Measurements:
     records: RecordCounts | None = None
     failovers: Sequence[Failover] = ()
     outages: PartitionOutages | None = None
+    overruns: Sequence[Overrun] = ()
 
 
 def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[InvariantEntry]:
@@ -68,8 +71,18 @@ def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[Invaria
             verdict = Verdict.unknown("ZooKeeper's log is unreadable")
         else:
             verdict = _check(limit, maximum, measured)
+        if limit.name in OUTAGE_LIMITS and verdict.witness is not None:
+            verdict = _with_overruns(verdict, verdict.witness, measured.overruns)
         entries.append(verdict.entry(limit.name, LIVENESS, _expected(limit, maximum)))
     return entries
+
+
+def _with_overruns(violation: Verdict, witness: Mapping[str, Any], overruns: Sequence[Overrun]) -> Verdict:
+    """Adds the real length of the faults that outlasted their `duration_s`. A single outage names its own faults."""
+    relevant = [overrun for overrun in overruns if "faults" not in witness or overrun.fault.fault in witness["faults"]]
+    if not relevant:
+        return violation
+    return replace(violation, seen=f"{violation.seen}; {abridge(list(map(str, relevant)), '; ', limit=3)}")
 
 
 class ClientLimit(Invariant):
@@ -180,6 +193,9 @@ def _exceeded(limit: Limit, maximum: float, value: float, measured: Measurements
         seen += f"; {read_anomalies(measured.history)[limit.figure].example}"
     if limit.figure == "leaderless_partition_s" and (creation_s := awaiting_first_leader_s(measured.history)):
         seen += f"; the figure includes {creation_s:.3f} s from the creation of partitions to their first leaders"
+    if limit.figure == "client_unavailable_s" and measured.outages is not None:
+        stored = sum(map(len, analyse(measured.history).stored_after_timeout.values()))
+        seen += f"; {describe_stored(stored)}" if stored else ""
     if causes := _causes(limit, measured.records):
         witness["causes"] = causes
         seen += f" ({', '.join(f'{cause}: {count}' for cause, count in causes.items())})"

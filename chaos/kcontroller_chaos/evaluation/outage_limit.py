@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from operator import attrgetter
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.analysis.clients.applications import applications
 from kcontroller_chaos.analysis.clients.gaps import Gap, Outage
 from kcontroller_chaos.analysis.clients.outages import PartitionOutages
@@ -15,7 +16,7 @@ from kcontroller_chaos.analysis.ownership.znodes import has_ended
 from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.model.wording import abridge, pluralize
 
 _BLIND_LIMITS = {
     "max_recovery_ms": "counts only elections, without the wait for a session to expire",
@@ -44,7 +45,7 @@ def check_longest_outage(history: History, outages: PartitionOutages | None, lim
     limit_us = round(limit_s * 1e6)
     too_long = [outage for outage in outages.outages if _certain_us(history, outage, limit_us) > limit_us]
     if too_long:
-        return _violation(outages, max(too_long, key=attrgetter("length_us")), limit_s)
+        return _violation(history, outages, max(too_long, key=attrgetter("length_us")), limit_s)
 
     gap = max(outages.gaps, key=attrgetter("length_us"))
     if gap.length_us > limit_us:
@@ -84,13 +85,17 @@ def _certain_us(history: History, outage: Outage, limit_us: int) -> int:
     return length_us
 
 
-def _violation(outages: PartitionOutages, outage: Outage, limit_s: float) -> Verdict:
+def _violation(history: History, outages: PartitionOutages, outage: Outage, limit_s: float) -> Verdict:
     faults = {fault.fault: fault.name for fault in outages.faults_during(outage)}
     during = f"during {', '.join(faults.values())}" if faults else "outside all faults"
     length = f"at least {seconds(outage.length_us)}" if outage.unfinished else seconds(outage.length_us)
+    seen = f"{outage.partition} acknowledged no write for {length}, {during}; the limit is {limit_s:.12g} s"
+    sends = analyse(history).stored_after_timeout.get(outage.partition, ())
+    if stored := sum(outage.from_us <= send.t_us <= outage.to_us for send in sends):
+        seen += f"; {describe_stored(stored)}"
     return Verdict.violated(
         1,
-        seen=f"{outage.partition} acknowledged no write for {length}, {during}; the limit is {limit_s:.12g} s",
+        seen=seen,
         where=f"{seconds(outage.from_us)} into the run",
         witness={
             "partition": outage.partition,
@@ -100,6 +105,12 @@ def _violation(outages: PartitionOutages, outage: Outage, limit_s: float) -> Ver
             "t_us": outage.from_us,
         },
     )
+
+
+def describe_stored(writes: int) -> str:
+    """Says that some writes of an outage were stored without an acknowledgement."""
+    sends = "its send" if writes == 1 else "their sends"
+    return f"{pluralize(writes, 'write')} reached the log, but {sends} ran into the producer's timeout"
 
 
 def _describe_doubt(history: History, gap: Gap, limit_us: int) -> str:

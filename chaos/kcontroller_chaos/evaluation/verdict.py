@@ -25,6 +25,7 @@ from kcontroller_chaos.evaluation.coverage import (
     unexercised_notes,
 )
 from kcontroller_chaos.evaluation.documents import Verdicts
+from kcontroller_chaos.evaluation.fault_lengths import overrun_notes, overruns, restart_notes
 from kcontroller_chaos.evaluation.host_trouble import host_trouble
 from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.evaluation.limits import Measurements, check_limits
@@ -163,8 +164,9 @@ def evaluate_history(
         measured = measure_program(history, faults, run, plan)
     else:
         measured = measure_cluster(history, faults, elected, converged=ended and _liveness_held(entries))
+    overran = overruns(history, faults, plan) if measured.outages is not None else []
     measurements = Measurements(
-        history, measured.figures, measured.recovery, measured.records, measured.failovers, measured.outages
+        history, measured.figures, measured.recovery, measured.records, measured.failovers, measured.outages, overran
     )
     limits = check_limits(run, measurements)
     entries = sorted((*entries, *limits), key=lambda entry: entry["name"])
@@ -185,6 +187,7 @@ def evaluate_history(
     # Build the document.
     plugin_values, plugin_notes = measure_plugin_figures(history, plugin_figures)
     notes = list(_notes(history, run, invariants, entries, measured, plugin_notes))
+    notes += [*overrun_notes(overran), *restart_notes(history, run, plan)]
     notes += [note for note in unexercised if note not in parts["invariants"]["detail"]]
     verdicts = Verdicts(
         schema=SCHEMA,

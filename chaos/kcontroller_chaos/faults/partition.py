@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import ClassVar
+from dataclasses import asdict, dataclass
+from typing import Any, ClassVar
 
 from kcontroller_chaos import effects
-from kcontroller_chaos.faults import _shapes
+from kcontroller_chaos.faults import _shapes, parameter
 from kcontroller_chaos.faults._links import (
     BOTH,
     CutFault,
@@ -63,6 +63,14 @@ duration_s = 3
     to_zookeeper: ClassVar[bool] = False
 
     direction: str = direction_parameter()
+    probe: bool = parameter(
+        False, "observe a cut from ZooKeeper with a probe, so that it does not last until the node notices it"
+    )
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """Omits the default of `probe`, so that the schedules of earlier releases stay as they are."""
+        return {name: value for name, value in asdict(self).items() if (name, value) != ("probe", False)}
 
     def declared_effects(self) -> Sequence[effects.Effect]:
         links = (effects.CONTROL, effects.DATA) * self.to_nodes + (effects.ZOOKEEPER,) * self.to_zookeeper
@@ -96,15 +104,15 @@ duration_s = 3
     async def observe(self, on: Injection) -> Evidence:
         """Waits until probes over the links get no response.
 
-        For ZooKeeper, a built-in node must report its disconnection. For other nodes, a probe over their link must
-        fail.
+        For ZooKeeper, a built-in node must report its disconnection, which takes up to two thirds of the session
+        timeout. With `probe`, and for other nodes, a probe over the node's link must fail.
         """
         evidence: Evidence = {}
         if pairs := self.opened(on) + self.accepted(on):
             evidence["silent_links"] = await wait_links_silent(on, pairs, self.planes(on))
         if not self.to_zookeeper:
             return evidence
-        if not on.cluster.has(REPORTS, on.node):
+        if self.probe or not on.cluster.has(REPORTS, on.node):
             return evidence | await wait_zookeeper_silent(on)
         event = await on.feed.wait(lambda e: _ends_connection(e, on.node), since=on.since)
         if event["kind"] == ProcessExited.kind:  # it was shutting down, and can no longer report

@@ -29,7 +29,10 @@ from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 
 
 class Restart(SignalFault):
-    """Stops the node with SIGTERM and restarts it as soon as it has exited, like one step of a rolling restart."""
+    """Stops the node with SIGTERM and restarts it as soon as it has exited, like one step of a rolling restart.
+
+    A simulated node starts in no time. To measure outages there, use `graceful_stop` with a `duration_s`.
+    """
 
     kind = "restart"
     example = """\

@@ -54,6 +54,7 @@ ADDED_FIELDS: Mapping[str, Mapping[str, int]] = {
     "selector.bad-answer": {"reason": 9, "traceback": 9, "input": 9},
     "selector.no-leader": {"partitions": 11},
     "strategy.bad-answer": {"traceback": 9, "input": 9},
+    "workload.started": {"request_timeout_s": 17, "session_timeout_ms": 17},
 }
 """Kind -> field -> the schema that added it. Older events are valid without such a field, so read it with `get`.
 

@@ -19,7 +19,7 @@ from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
 from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.workloads.workload import Workload, recorded_keys
-from pytest_kcontroller.cluster.capabilities import REPORTS
+from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
@@ -90,9 +90,7 @@ class WorkloadRunner:
 
             self._expected = ExpectedMessages(self._cluster, self._clock, self._recorder, commands)
         for spec in specs:
-            self._record(
-                WorkloadStarted(workload=spec.id, name=spec.workload.kind, arguments=recorded_keys(spec.workload))
-            )
+            self._record_start(spec)
             self._ids.append(spec.id)
             if isinstance(spec.workload, Command) and spec.workload.consumes:
                 self._consumers[spec.id] = spec.workload
@@ -116,6 +114,18 @@ class WorkloadRunner:
                 running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
             if type(spec.workload).final_read is not Workload.final_read:
                 self._final.append((spec, self._process(spec, seed, 0, final=True)))
+
+    def _record_start(self, spec: WorkloadSpec) -> None:
+        workload = spec.workload
+        self._record(
+            WorkloadStarted(
+                workload=spec.id,
+                name=workload.kind,
+                arguments=recorded_keys(workload),
+                request_timeout_s=workload.effective_request_timeout_s() if isinstance(workload, Produce) else None,
+                session_timeout_ms=self._cluster.session_timeout_ms if self._cluster.has(BROKERS) else None,
+            )
+        )
 
     def _add_copy(self, command: Command, process: Process) -> Copy:
         copy = Copy(process._ready)

@@ -18,6 +18,7 @@ from kcontroller_chaos.checking import Outcome, plain_name, plain_text
 from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
 from kcontroller_chaos.evaluation.documents import Part, PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.explain import by_importance
+from kcontroller_chaos.evaluation.fault_lengths import GENERATED_ID_PREFIX
 from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.plugin_calls import total_by_plugin, total_calls
 from kcontroller_chaos.evaluation.server_lines import server_line
@@ -30,7 +31,6 @@ from pytest_kcontroller.model.wording import inflect, pluralize
 from pytest_kcontroller.plugin.child_processes import shell_command
 from pytest_kcontroller.plugin.options import encode_choice
 
-GENERATED_ID_PREFIX = "drawn-"
 ALL_RUNS = " in all runs"
 #: A note of a run. Reports recognise it in stored runs, so keep its text.
 ONLY_FAILURES_KEPT = "pytest kept only the runs of failed tests"

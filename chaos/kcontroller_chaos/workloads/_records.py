@@ -49,12 +49,17 @@ class RecordWorkload(Workload):
     def stop_s(self) -> float:
         return self.timeout_s + 1
 
+    def effective_request_timeout_s(self) -> float:
+        """Returns how long a client waits for one response: half of `timeout_s`, which leaves time to retry."""
+        return scaled(self.timeout_s) / 2
+
     @contextmanager
-    def _client(self, on: Process) -> Iterator[tuple[Client, TopicPartition]]:
-        """Yields the process's client and partition. A request gets half of the timeout, which leaves time to retry."""
+    def _client(self, on: Process, *, whole_timeout: bool = False) -> Iterator[tuple[Client, TopicPartition]]:
+        """Yields the process's client and partition."""
         name = f"{on.workload}-{on.number}"
-        timeout_s = scaled(self.timeout_s) / 2
-        with closing(Client(on.cluster, client_id=name, request_timeout_s=timeout_s)) as client:
+        timeout_s = self.effective_request_timeout_s()
+        client = Client(on.cluster, client_id=name, request_timeout_s=timeout_s, whole_timeout=whole_timeout)
+        with closing(client):
             yield client, on.partitions[on.number % len(on.partitions)]
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
+from typing import Any
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import FAIL, OK
@@ -15,6 +16,9 @@ from kcontroller_chaos.workloads.process import Process
 from pytest_kcontroller.cluster.records import ACKS_ALL, Producer
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.wire.errors import ErrorCode
+
+DELIVERY_TIMEOUT_S = 120
+"""The default of Java's `delivery.timeout.ms`."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,6 +35,28 @@ class Produce(RecordWorkload):
     ready_s: float = parameter(
         0, "how long the schedule waits for each client's first acknowledgement", unit="s", least=0, most=3600
     )
+    request_timeout_s: float = parameter(
+        0,
+        "Java's `request.timeout.ms`; with it, `timeout_s` defaults to 120; 0 means half of `timeout_s`",
+        unit="s",
+        least=0,
+        most=600,
+    )
+
+    @classmethod
+    def implied_keys(cls, given: Mapping[str, Any]) -> Mapping[str, Any]:
+        """As in Java, the default delivery timeout is at least the request timeout."""
+        if request_timeout_s := given.get("request_timeout_s"):
+            return {"timeout_s": float(max(DELIVERY_TIMEOUT_S, request_timeout_s))}
+        return {}
+
+    def effective_request_timeout_s(self) -> float:
+        return self.request_timeout_s or super().effective_request_timeout_s()
+
+    @property
+    def _send_timeout_s(self) -> float:
+        """With `request_timeout_s`, the timeouts describe a user's client, so KC_TIMEOUT_SCALE leaves them alone."""
+        return self.timeout_s if self.request_timeout_s else scaled(self.timeout_s)
 
     @property
     def _acks(self) -> int:
@@ -41,10 +67,13 @@ class Produce(RecordWorkload):
             return "idempotent", "an idempotent producer needs acks=all", 'set `acks = "all"`, or remove `idempotent`'
         if self.ready_s and self._acks == 0:
             return "ready_s", "a producer with acks=0 gets no acknowledgement", "change `acks`, or remove `ready_s`"
+        if self.request_timeout_s > self.timeout_s:
+            what = f"a request cannot have {self.request_timeout_s:g} s if the whole send has {self.timeout_s:g} s"
+            return "request_timeout_s", what, f"remove `timeout_s`, which then defaults to {DELIVERY_TIMEOUT_S} s"
         return super().check(topics)
 
     async def run(self, on: Process) -> None:
-        with self._client(on) as (client, partition):
+        with self._client(on, whole_timeout=bool(self.request_timeout_s)) as (client, partition):
             producer = Producer(client, acks=self._acks, idempotent=self.idempotent)
             numbers = count()
             needs_key = False
@@ -58,7 +87,7 @@ class Produce(RecordWorkload):
                         partition,
                         data,
                         timestamp_ms=on.clock.wall_ms(),
-                        timeout_s=scaled(self.timeout_s),
+                        timeout_s=self._send_timeout_s,
                     )
                     sent = await send(data if needs_key else None)
                     if not needs_key and (sent.type, sent.error) == (FAIL, ErrorCode.INVALID_RECORD.name):

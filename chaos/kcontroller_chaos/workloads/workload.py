@@ -29,6 +29,11 @@ class Workload(ABC):
     needs: ClassVar[tuple[Capability[object], ...]] = ()
     """The optional backend capabilities that the workload requires (`cluster.capabilities`)."""
 
+    @classmethod
+    def implied_keys(cls, given: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Returns the defaults that depend on the `given` keys. They replace those of the fields."""
+        return {}
+
     def check(self, topics: Mapping[str, int]) -> KeyProblem | None:
         """Returns (key, error message, hint) if the keys are invalid. `topics` has the sizes of the `[[topics]]`."""
         return None

@@ -47,14 +47,24 @@ class _Topic:
 
 
 class Client:
-    """The state of one client process. Raises NotOnThisBackend if the nodes are not brokers."""
+    """The state of one client process. Raises NotOnThisBackend if the nodes are not brokers.
+
+    With `whole_timeout`, `request_timeout_s` acts as Java's `request.timeout.ms`: every request gets all of it, and so
+    does the leader for its followers.
+    """
 
     def __init__(
-        self, cluster: Cluster, *, client_id: str = "kcontroller", request_timeout_s: float = REQUEST_TIMEOUT_S
+        self,
+        cluster: Cluster,
+        *,
+        client_id: str = "kcontroller",
+        request_timeout_s: float = REQUEST_TIMEOUT_S,
+        whole_timeout: bool = False,
     ) -> None:
         check_supported(cluster)
         self.cluster = cluster
         self.request_timeout_s = request_timeout_s
+        self.whole_timeout = whole_timeout
         self._client_id = client_id
         self._connections: dict[int, Connection] = {}
         self._topics: dict[str, _Topic] = {}
@@ -130,8 +140,9 @@ class Client:
     async def _refresh(self, topic: str) -> None:
         connection = self.connection(self._next_node())
         request = MetadataRequest(topics=[MetadataRequestTopic(name=topic)], allow_auto_topic_creation=False)
+        share = 1 if self.whole_timeout else self._metadata_share
         try:
-            response = await connection.request(request, self.request_timeout_s * self._metadata_share)
+            response = await connection.request(request, self.request_timeout_s * share)
         except ClientError:
             self._avoid(connection.node)
             self._metadata_share = min(1.0, 2 * self._metadata_share)

@@ -201,10 +201,11 @@ class Producer:
             base_sequence=sequence.next,
         )
         timeout_s = self._client.request_timeout_s
+        share = 1 if self._client.whole_timeout else BROKER_TIMEOUT_SHARE
         data = PartitionProduceData(index=batch.partition.partition, records=records)
         request = ProduceRequest(
             acks=self._acks,
-            timeout_ms=round(timeout_s * BROKER_TIMEOUT_SHARE * 1000),
+            timeout_ms=round(timeout_s * share * 1000),
             topic_data=[TopicProduceData(name=batch.partition.topic, partition_data=[data])],
         )
         if self._acks == 0:

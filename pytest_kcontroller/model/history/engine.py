@@ -307,6 +307,10 @@ class WorkloadStarted(EngineEvent):
     workload: Annotated[str, About("the id of the workload, such as produce-0")]
     name: Annotated[str, About("the kind of the workload")]
     arguments: Annotated[Mapping[str, Any], About("the keys of the workload, with their defaults")]
+    request_timeout_s: Annotated[
+        float | None, About("how long a `produce` workload waits for a response; null for others", unit="seconds")
+    ] = None
+    session_timeout_ms: Annotated[int | None, About("the nodes' session timeout", unit="milliseconds")] = None
 
 
 @event

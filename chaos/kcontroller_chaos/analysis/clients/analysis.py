@@ -24,6 +24,7 @@ from kcontroller_chaos.analysis.clients.outages import PartitionOutages
 from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stuck import producer_outages
 from kcontroller_chaos.analysis.clients.tally import Tally
+from kcontroller_chaos.analysis.clients.timeouts import stored_after_timeout
 from kcontroller_chaos.analysis.faults import applied_faults, workload_faults
 from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
@@ -126,6 +127,10 @@ class Analysis:
         sends = ledger.availability.sends
         is_unsupported = self._missing_feature and not self.counts["acknowledged"]
         self.outages = PartitionOutages(history, sends) if sends and not is_unsupported else None
+        self.stored_after_timeout = {
+            str(tp): stored_after_timeout(history, partition) for tp, partition in logs.partitions.items()
+        }
+        """For each partition: the sends that timed out, although the final log has their records."""
         self._command_notes = [*_command_notes(history, commands), *_forced_stop_notes(history)]
 
     @property

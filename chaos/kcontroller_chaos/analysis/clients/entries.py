@@ -87,6 +87,8 @@ class Produced:
     """See `Sighting`. False after a second `ok`, which may have been paired with another send's invoke."""
     oks: list[tuple[Sighting, int | None]] = field(default_factory=list)
     """Each acknowledgement that a command reported, with its partition."""
+    error: str | None = None
+    """Why the send of a built-in workload was not acknowledged."""
 
     def add_send(self, step: Operation, invoked_us: int) -> None:
         """Adds a step of a command. The latest `ok` becomes the `acknowledgement`."""

@@ -158,6 +158,7 @@ class Ledger:
         )
         produced.outcome = step["type"]
         produced.t_us = step["t_us"]
+        produced.error = step.get("error")
         if step["type"] == INVOKE:
             produced.invocations += 1
         resends = step.get("resends")

@@ -6,11 +6,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from operator import attrgetter
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from kcontroller_chaos.analysis.clients.availability import Send
 from kcontroller_chaos.analysis.clients.gaps import Gap, Outage, find_gaps
 from kcontroller_chaos.analysis.clients.lifetimes import clip_sends, find_lifetimes
+from kcontroller_chaos.analysis.clients.timeouts import request_timeouts_s, session_timeout_s
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span
@@ -38,6 +39,9 @@ class OutageSummary(TypedDict):
     longest: list[LongestOutage]
     resolution_us: int
     topics_without_producer: list[str]
+    request_timeouts_s: NotRequired[list[float | None]]
+    """The distinct request timeouts of the producers. None stands for one that is not known, as for a `command`."""
+    session_timeout_s: NotRequired[float | None]
 
 
 class PartitionOutages:
@@ -47,6 +51,7 @@ class PartitionOutages:
         self._history = history
         self._faults = [fault for fault in all_fault_periods(history) if fault.fault is not None]
         self._period = self._measured_period(sends)
+        self._workloads = {send.workload for of_topic in sends.values() for send in of_topic}
         self.gaps: list[Gap] = []
         """The gaps that have or could hide an outage, and the longest of each partition."""
         self.outages: list[Outage] = []
@@ -110,7 +115,11 @@ class PartitionOutages:
         if during[None]:
             entries.append(_entry(None, _longest(during[None])))
         return OutageSummary(
-            longest=entries, resolution_us=self.resolution_us, topics_without_producer=self.without_producer
+            longest=entries,
+            resolution_us=self.resolution_us,
+            topics_without_producer=self.without_producer,
+            request_timeouts_s=request_timeouts_s(self._history, self._workloads),
+            session_timeout_s=session_timeout_s(self._history),
         )
 
     def _measured_period(self, sends: Mapping[str, Sequence[Send]]) -> Span:
