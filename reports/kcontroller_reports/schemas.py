@@ -116,7 +116,11 @@ VERDICTS_JSON: Final = _struct(
     plugin_figures=ArrayType(_struct(name=_TEXT, **_FIGURE)),
     plugin_calls=ArrayType(_struct(**_PLUGIN_CALLS)),
     outages=_struct(
-        longest=ArrayType(_struct(**_OUTAGE)), resolution_us=_NUMBER, topics_without_producer=ArrayType(_TEXT)
+        longest=ArrayType(_struct(**_OUTAGE)),
+        resolution_us=_NUMBER,
+        topics_without_producer=ArrayType(_TEXT),
+        request_timeouts_s=ArrayType(DoubleType()),
+        session_timeout_s=DoubleType(),
     ),
 )
 

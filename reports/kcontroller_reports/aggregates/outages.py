@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pyspark.sql import DataFrame, Row
@@ -37,6 +38,8 @@ class OutageCoverage:
     runs_with_idle_topics: int = 0
     idle_topics: tuple[str, ...] = ()  # topics and partitions without a producer
     is_apache_kafka: bool = False  # its brokers do not record when an election ends
+    request_timeouts_s: tuple[float | None, ...] = (None,)  # those of the measured runs; None is one that is not known
+    session_timeouts_s: tuple[float | None, ...] = (None,)
 
     @property
     def unmeasured(self) -> int:
@@ -59,6 +62,9 @@ _APPLIED = """array_distinct(transform(
     f -> named_struct('id', f.id, 'fault', concat_ws(':', f.kind, f.mode))))"""
 # Each run has one row without a fault. It gets the outage outside all faults, and counts the run.
 _NO_FAULT = "array(named_struct('id', '', 'fault', string(NULL)))"
+_NOT_KNOWN = -1
+"""Stands for a timeout that was not stored, because Spark's sets omit nulls."""
+_REQUEST_TIMEOUTS = f"transform(coalesce(request_timeouts_s, array(NULL)), s -> coalesce(s, {_NOT_KNOWN}))"
 _TOTAL_S = "coalesce(result.records.client_unavailable_s, result.figures.client_unavailable_s)"
 
 
@@ -89,6 +95,8 @@ def summarize_outages(runs: DataFrame) -> Outages:
         total_s="max(total_s)",
         with_idle_topics="count_if(size(topics_without_producer) > 0)",
         idle_topics="array_distinct(flatten(collect_set(if(fault IS NULL, topics_without_producer, NULL))))",
+        request_timeouts_s=f"flatten(collect_set(if(longest IS NULL, NULL, {_REQUEST_TIMEOUTS})))",
+        session_timeouts_s=f"collect_set(if(longest IS NULL, NULL, coalesce(session_timeout_s, {_NOT_KNOWN})))",
     ).collect()
     rows.sort(key=lambda row: (row["setup"], row["fault"] or ""))
     return Outages(
@@ -122,4 +130,13 @@ def _coverage(row: Row) -> OutageCoverage:
         total_max_us=None if row["total_s"] is None else round(row["total_s"] * 1e6),
         runs_with_idle_topics=row["with_idle_topics"],
         idle_topics=tuple(sorted(filter(None, row["idle_topics"]))),
+        request_timeouts_s=_timeouts(row["request_timeouts_s"]),
+        session_timeouts_s=_timeouts(row["session_timeouts_s"]),
     )
+
+
+def _timeouts(values: Sequence[float]) -> tuple[float | None, ...]:
+    """Returns the distinct timeouts in ascending order, after None if one is not known or not a positive number."""
+    known = sorted({value for value in values if 0 < value <= MAX_VALUE})
+    is_complete = bool(known) and all(value in known for value in values)
+    return tuple(known) if is_complete else (None, *known)

@@ -15,6 +15,7 @@ from kcontroller_reports.output.loss_lines import loss_lines
 from kcontroller_reports.output.setup_labels import with_chosen_labels
 from kcontroller_reports.output.summary_tables import NO_END_NOTE
 from kcontroller_reports.output.table import Cell, Table, nonzero, shown
+from kcontroller_reports.output.timeouts import timeout_lines
 from pytest_kcontroller.model.wording import abridge, inflect, pluralize
 
 SHOWN_FAULTS = 5
@@ -30,7 +31,7 @@ _FAILOVER = "A failover is timed from the fault on a leader until the next leade
 class Impact:
     """Covers the current setups of one campaign."""
 
-    outages: tuple[str, ...]  # the longest outage, and the totals of runs that recorded no single ones
+    outages: tuple[str, ...]  # the longest outage, its timeouts, and the totals of runs that recorded no single ones
     losses: tuple[Cell, ...]
     worst: Table
     others: Table  # the rows that are folded
@@ -57,7 +58,7 @@ def build_impact(summary: Summary) -> Impact:
     if len(losses) > _SHOWN_LINES:
         losses[_SHOWN_LINES:] = [Cell("The sections Records and Writes have the other setups.", "soft")]
     return Impact(
-        outages=(*_longest(rows, labels), *_totals(coverage, labels)),
+        outages=(*_longest(rows, labels), *timeout_lines(coverage, labels), *_totals(coverage, labels)),
         losses=tuple(losses),
         worst=replace(table, rows=rows[:SHOWN_FAULTS]),
         others=replace(table, title=pluralize(len(others), "more row"), rows=others),
@@ -67,14 +68,14 @@ def build_impact(summary: Summary) -> Impact:
 
 
 def impact_notes(view: Summary, campaigns: Mapping[str, str]) -> list[Cell]:
-    """Returns what a table of campaigns cannot show: the causes of losses, totals of outages, and what was not measured.
+    """Returns what a table of campaigns cannot show: the causes of losses, timeouts, totals, and what was not measured.
 
     `campaigns` has the name of each setup of `view`.
     """
     labels = {setup: f"campaign {name}" for setup, name in campaigns.items()}
     coverage = view.outages.coverage
     losses = [line for line in loss_lines(view, labels) if line.style]
-    lines = (*_totals(coverage, labels), *_gaps(coverage, campaigns))
+    lines = (*timeout_lines(coverage, campaigns), *_totals(coverage, labels), *_gaps(coverage, campaigns))
     return [*losses[:_SHOWN_LINES], *map(Cell, lines)]
 
 
@@ -193,9 +194,9 @@ def _gaps(coverage: Sequence[OutageCoverage], campaigns: Mapping[str, str]) -> I
 
 def _definitions(rows: Sequence[_Row], coverage: Sequence[OutageCoverage]) -> Iterator[str]:
     if rows and any(entry.measured for entry in coverage):
-        yield "An outage lasts from a producer's first unacknowledged send to a partition until its next acknowledgement."
-        if resolution_us := max(entry.resolution_us or 0 for entry in coverage):
-            yield f"Producers idled for up to {_rounded(resolution_us)}, so an outage can be off by that much."
+        resolution_us = max(entry.resolution_us or 0 for entry in coverage)
+        accuracy = f", to within {_rounded(resolution_us)}" if resolution_us else ""
+        yield f"An outage is a producer's wait for an acknowledgement{accuracy}."
     if any(row.election for row in rows):
         yield _ELECTION
     if any(row.election and math.isinf(row.leader_change_us) for row in rows):

@@ -162,7 +162,13 @@ def test_outages_are_aggregated_by_fault_with_what_was_measured(spark, tmp_path)
     first = outages(("k", 30, "a-0", True), ("p", None, None, False), (None, 7, "a-1", True), idle=["y", "x"])
     second = outages(("p", 0, None, False), ("k", 50, "a-2", False), resolution_us=20, idle=["x"])
     runs = [
-        run("new", 1, outages=first, records={"client_unavailable_s": 9}, **injected),
+        run(
+            "new",
+            1,
+            outages=first | {"request_timeouts_s": [30, None, 0.5], "session_timeout_s": 6},
+            records={"client_unavailable_s": 9},
+            **injected,
+        ),
         run("new", 2, outages=second, **injected),
         run("old", 3, records={"client_unavailable_s": 2.5}, **injected),
         run("no-producer", 4),
@@ -181,10 +187,10 @@ def test_outages_are_aggregated_by_fault_with_what_was_measured(spark, tmp_path)
         ("sim", "partition:all", 1, 0, None, False, None),
     ]
     assert rows(found.coverage) == [
-        ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False),
-        ("process · Kafka 3.9.1", 1, False, 0, None, 0, None, 0, (), True),
-        ("process · program mine", 1, True, 0, None, 1, 1_000_000, 0, (), False),
-        ("sim", 1, False, 0, None, 0, None, 0, (), False),
+        ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False, (None, 0.5, 30), (None, 6)),
+        ("process · Kafka 3.9.1", 1, False, 0, None, 0, None, 0, (), True, (None,), (None,)),
+        ("process · program mine", 1, True, 0, None, 1, 1_000_000, 0, (), False, (None,), (None,)),
+        ("sim", 1, False, 0, None, 0, None, 0, (), False, (None,), (None,)),
     ]
 
 

@@ -152,3 +152,21 @@ def test_the_limit_on_outages_has_its_unit():
     limit = LimitResult(SETUP, "smoke", "max_longest_outage_s", 5, 1, 0, 1, 0, 0, 0, 7.9)
     for text in first_screens(summary(limits=(limit,))):
         assert "✗ max_longest_outage_s ≤ 5 s 7.9 s missed in 1 of 1 run" in text
+
+
+@pytest.mark.parametrize(
+    ("request_s", "session_s", "shown", "warns"),
+    [
+        ((0.5,), (18,), "request timeout 0.5 s, session timeout 18 s.", True),
+        ((30,), (6,), "request timeout 30 s, session timeout 6 s.", True),
+        ((30, 60), (18,), "request timeout 30 to 60 s, session timeout 18 s.", False),
+        ((None,), (18,), "request timeout not known, session timeout 18 s.", False),
+        ((None, 2), (None,), "request timeout 2 s or not known, session timeout not known.", True),
+    ],
+)
+def test_an_outage_has_its_timeouts_even_if_there_was_none(request_s, session_s, shown, warns):
+    coverage = replace(MEASURED, request_timeouts_s=request_s, session_timeouts_s=session_s)
+
+    for text in first_screens(summary(outages=Outages((replace(PAUSE, longest_us=0),), (coverage,)))):
+        assert f"Outages were measured with: {shown}" in text
+        assert ("With Kafka's defaults of 30 s and 18 s, clients can wait longer." in text) == warns

@@ -1,0 +1,48 @@
+"""The timeouts with which outages were measured, and whether clients with default settings can wait longer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from kcontroller_reports.aggregates.groups import grouped
+from kcontroller_reports.aggregates.outages import OutageCoverage
+from pytest_kcontroller.model.wording import abridge
+
+DEFAULT_REQUEST_TIMEOUT_S = 30
+DEFAULT_SESSION_TIMEOUT_S = 18
+"""Kafka's defaults of `request.timeout.ms` and `zookeeper.session.timeout.ms`."""
+_DEFAULTS = f"{DEFAULT_REQUEST_TIMEOUT_S} s and {DEFAULT_SESSION_TIMEOUT_S} s"
+_WARNING = f"With Kafka's defaults of {_DEFAULTS}, clients can wait longer."
+_NOT_KNOWN = "not known"
+_SHOWN_LINES = 4
+_SHOWN_NAMES = 3
+
+Timeouts = Sequence[float | None]
+
+
+def timeout_lines(coverage: Sequence[OutageCoverage], names: Mapping[str, str]) -> Iterator[str]:
+    """Yields a line for each pair of timeouts. `names` has the text for each setup, which may be empty."""
+    measured = [entry for entry in coverage if entry.measured]
+    groups = list(grouped(measured, lambda entry: (entry.request_timeouts_s, entry.session_timeouts_s)).values())
+    if len(groups) > _SHOWN_LINES:
+        groups[_SHOWN_LINES - 1 :] = [[entry for group in groups[_SHOWN_LINES - 1 :] for entry in group]]
+    for group in groups:
+        request = [timeout for entry in group for timeout in entry.request_timeouts_s]
+        session = [timeout for entry in group for timeout in entry.session_timeouts_s]
+        subjects = [names[entry.setup] for entry in group if names[entry.setup]]
+        scope = f" of {abridge(subjects, limit=_SHOWN_NAMES)}" if subjects else ""
+        line = f"Outages{scope} were measured with: request timeout {_format(request)}, session timeout {_format(session)}."
+        is_short = _is_below(request, DEFAULT_REQUEST_TIMEOUT_S) or _is_below(session, DEFAULT_SESSION_TIMEOUT_S)
+        yield f"{line} {_WARNING}" if is_short else line
+
+
+def _is_below(timeouts: Timeouts, default_s: float) -> bool:
+    return any(timeout < default_s for timeout in timeouts if timeout is not None)
+
+
+def _format(timeouts: Timeouts) -> str:
+    known = sorted({timeout for timeout in timeouts if timeout is not None})
+    if not known:
+        return _NOT_KNOWN
+    text = f"{known[0]:g} s" if len(known) == 1 else f"{known[0]:g} to {known[-1]:g} s"
+    return f"{text} or {_NOT_KNOWN}" if None in timeouts else text
