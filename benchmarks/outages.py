@@ -1,153 +1,238 @@
-"""Compares the outages that a producer sees on `sim`, `process` and Kafka's brokers.
+"""Compares the outages of the manual's producer on `sim` with those of default clients on Kafka 3.9.1.
 
-    python benchmarks/outages.py [--rounds 3] [--backends sim process kafka] [--out DIR] [--json]
+    python benchmarks/outages.py [--rounds 3] [--backends sim kafka] [--out DIR] [--json]
 
-One campaign has three nodes, one partition with three replicas, and a session timeout of 6 s. An idempotent producer sends
-five records per second, with a timeout of 1 s. Five faults target a follower, and the same five then target the leader,
-which may also be the controller. Each lasts 12 s, and starts 3 s after the cluster has converged from the previous one.
+The brokers have Kafka's session timeout of 18 s. Each client sends two records per second to its own partition with
+three replicas. On Kafka, the clients are Kafka's Java producer and librdkafka, with default settings. It needs a JDK.
 
-A round runs the campaign with one seed. The backends run side by side, because the real ones mostly wait. A cell is the
-median and the range of the longest outage during its fault, from verdicts.json. A run that did not hold is an error.
+Six faults of 90 s follow each other. First, the other brokers are paused so that node 3 becomes the controller. Before
+each fault, a preferred election restores the leaders. A session's expiry depends on the time since its last ping, so
+each round starts its faults at another point of the ping interval. The rounds run side by side, as they mostly wait.
+
+A cell is the median and the range of the longest outage during its fault. A run that did not hold is an error.
 """
 
 from __future__ import annotations
 
 import argparse
+import asyncio
 import json
 import os
+import shlex
 import statistics
 import subprocess
 import sys
 import tempfile
+from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import NamedTuple
 
-BACKENDS = {
-    "sim": ("--backend", "sim"),
-    "process": ("--backend", "process"),
-    "kafka": ("--kafka-release", "3.9.1"),
-}
+from kcontroller_chaos.analysis.clients.analysis import analyse
+from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
+from kcontroller_chaos.evaluation.recovery import elections
+from kcontroller_chaos.history.read import History, read_history
+from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
+
+ROOT = Path(__file__).resolve().parents[1]
+CLIENT_SOURCES = ROOT / "benchmarks/clients"
+RELEASE = "3.9.1"
+BACKENDS = {"sim": ("--backend", "sim"), "kafka": ("--kafka-release", RELEASE)}
+CLIENTS = {"sim": ("sim",), "kafka": ("java", "librdkafka")}
+CONTROLLER = 3
+REPLICAS = {"plain": [0, 1, 2], "controller": [CONTROLLER, 0, 1]}
+"""Each client has a topic for each of these."""
+PING_INTERVAL_MS = 6000
+QUIET_MS = 12_000
+CLOSE_S = 3.0
+"""A median within this distance of Java's counts as agreeing."""
+
+
+class Fault(NamedTuple):
+    keys: str
+    node: int
+    topic: str = "plain"
+
+
 FAULTS = {
-    "kill": 'kind = "kill"',
-    "pause": 'kind = "pause"',
-    "isolation": 'kind = "partition"\nmode = "all"',
-    "expiry": 'kind = "session_expiry"',
-    "stop": 'kind = "graceful_stop"',
+    "paused-leader": Fault('kind = "pause"', 0),
+    "isolated-leader": Fault('kind = "partition"\nmode = "all"', 0),
+    "leader-without-zookeeper": Fault('kind = "partition"\nmode = "zookeeper"', 0),
+    "paused-follower": Fault('kind = "pause"', 2),
+    "killed-leader": Fault('kind = "kill"', 0),
+    "paused-leader-and-controller": Fault('kind = "pause"', CONTROLLER, "controller"),
 }
-TARGETS = {"follower": "node:2", "leader": "leader-of:orders-0"}
-"""The follower comes first, while node 0 is still the leader."""
-CLOSE_S = 2.0
-"""A median within this distance of Kafka's counts as agreeing."""
 CAMPAIGN = """\
 [campaign]
 name = "outages"
-duration_s = 150
+duration_s = 120
 
 [cluster]
-nodes = 3
-session_timeout_ms = 6000
-config = { "auto.leader.rebalance.enable" = false }
+nodes = 4
+racks = { 0 = "a", 1 = "a", 2 = "a", 3 = "b" }
+session_timeout_ms = 18000
 
+[[faults]]
+id = "choose-controller"
+kind = "pause"
+target = "rack:a"
+at_s = 1
+duration_s = 25
+"""
+TOPIC = """
 [[topics]]
-name = "orders"
-replicas = [[0, 1, 2]]
-
+name = "{name}"
+replicas = [{replicas}]
+"""
+PRODUCER = """
 [[workload]]
 kind = "produce"
+topic = "{topic}"
 idempotent = true
-timeout_s = 1
-rate = 5
-ready_s = 60
+request_timeout_s = 30
+rate = 2
+ready_s = 30
+"""
+COMMAND = """
+[[workload]]
+kind = "command"
+command = {command}
+ready = 'log:"ok"'
+ready_s = 180
 """
 FAULT = """
+[[workload]]
+kind = "admin"
+action = "elect_preferred"
+when = "converged:{previous}"
+
 [[faults]]
-id = "{id}"
-{keys}
-target = "{target}"
-{trigger}
-duration_s = 12
+id = "{name}"
+{fault.keys}
+target = "node:{fault.node}"
+when = "converged:{previous}"
+after_ms = {after_ms}
+duration_s = 90
 """
 
-Outages = dict[str, list[float]]
-"""For each fault's id, the seconds in each round."""
+Outages = dict[str, dict[str, list[float]]]
+"""Client -> fault -> the seconds in each round."""
 
 
-def build_campaign() -> str:
+def build_campaign(backend: str, after_ms: int) -> str:
     text = CAMPAIGN
-    trigger = "at_s = 10"
-    for role, target in TARGETS.items():
-        for name, keys in FAULTS.items():
-            fault = f"{name}-{role}"
-            text += FAULT.format(id=fault, keys=keys, target=target, trigger=trigger)
-            trigger = f'when = "converged:{fault}"\nafter_ms = 3000'
+    for client in CLIENTS[backend]:
+        for role, replicas in REPLICAS.items():
+            topic = f"{client}-{role}"
+            text += TOPIC.format(name=topic, replicas=replicas) + build_workload(client, topic)
+    previous = "choose-controller"
+    for name, fault in FAULTS.items():
+        text += FAULT.format(name=name, fault=fault, previous=previous, after_ms=after_ms)
+        previous = name
     return text
 
 
-def measure(campaign: Path, backend: str, rounds: int, out: Path) -> Outages:
-    command = [Path(sys.executable).with_name("kcontroller"), "campaign", "run", campaign, *BACKENDS[backend]]
-    command += ["--seeds", f"1..{rounds}", "--out", out]
-    earlier = set(out.glob("outages/*/verdicts.json"))
+def build_workload(client: str, topic: str) -> str:
+    if client == "sim":
+        return PRODUCER.format(topic=topic)
+    if client == "java":
+        jars = asyncio.run(release_jars(RELEASE, KafkaJarPaths.of()))
+        options = [
+            "-Xmx128m",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:+UseSerialGC",
+            "-cp",
+            f"{ROOT / 'benchmarks/clients'}:{jars}/*",
+        ]
+        program = ["java", *options, str(CLIENT_SOURCES / "DefaultProducer.java")]
+    else:
+        program = [sys.executable, str(ROOT / "docs/examples/outage/producer.py")]
+    return COMMAND.format(command=json.dumps(f"{shlex.join(program)} {{bootstrap}} {topic}"))
+
+
+def run_round(campaign: str, backend: str, seed: int, out: Path) -> Path:
+    """Returns the directory of the run."""
+    out.mkdir(parents=True, exist_ok=True)
+    file = out / f"outages-{seed}.toml"
+    file.write_text(campaign)
+    command = [Path(sys.executable).with_name("kcontroller"), "campaign", "run", file, *BACKENDS[backend]]
+    command += ["--seeds", str(seed), "--out", out, "--json"]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     if result.returncode:
-        sys.exit(f"{backend}: status {result.returncode}\n{result.stdout}\n{result.stderr}")
-    return read_outages(sorted(set(out.glob("outages/*/verdicts.json")) - earlier))
+        sys.exit(f"{backend}: status {result.returncode}\n{result.stderr}")
+    return Path(json.loads(result.stdout)["runs"][0]["directory"])
 
 
-def read_outages(paths: list[Path]) -> Outages:
-    outages: Outages = {}
-    for path in paths:
-        for entry in json.loads(path.read_text())["outages"]["longest"]:
-            if entry["fault"] is None:
-                continue
-            if entry["outage_us"] is None:
-                sys.exit(f"{path}: the outage during {entry['fault']} was not measured")
-            outages.setdefault(entry["fault"], []).append(entry["outage_us"] / 1e6)
-    return outages
+def add_outages(measured: Outages, run: Path, backend: str) -> None:
+    history = read_history(run / "history")
+    outages = analyse(history).outages
+    assert outages is not None
+    for period in applied_faults(history):
+        if period.fault not in FAULTS:
+            continue
+        for client in CLIENTS[backend]:
+            partition = f"{client}-{FAULTS[period.fault].topic}-0"
+            check_roles(history, period, partition, run)
+            own = [outage for outage in outages.outages if outage.partition == partition]
+            lengths_us = [outage.length_us for outage in own if period in outages.faults_during(outage)]
+            measured[client][period.fault].append(max(lengths_us, default=0) / 1e6)
+
+
+def check_roles(history: History, period: FaultPeriod, partition: str, run: Path) -> None:
+    """Exits unless the fault met the planned controller, leader and ISR."""
+    replicas = REPLICAS[FAULTS[str(period.fault)].topic]
+    controllers = [entry["node"] for entry in elections(history) if entry["elected_us"] < period.asked_us]
+    changes = [change for change in facts_of(history).states if str(change.tp) == partition]
+    state = [change.state for change in changes if change.write.t_us < period.asked_us][-1]
+    assert state is not None
+    if (controllers[-1], state.leader, set(state.isr)) != (CONTROLLER, replicas[0], set(replicas)):
+        sys.exit(f"{run}: {period.fault} met the controller {controllers[-1]}, and {partition} had {state}")
 
 
 def format_cell(seconds: list[float]) -> str:
     return f"{statistics.median(seconds):.1f} ({min(seconds):.1f} to {max(seconds):.1f})"
 
 
-def print_table(measured: dict[str, Outages]) -> None:
-    print(f"{'outage in seconds':<20}" + "".join(f"{backend:>22}" for backend in measured))
-    for name in FAULTS:
-        for role in TARGETS:
-            fault = f"{name}-{role}"
-            print(f"{fault:<20}" + "".join(f"{format_cell(outages[fault]):>22}" for outages in measured.values()))
+def print_table(measured: Outages) -> None:
+    print(f"{'outage in seconds':<30}" + "".join(f"{client:>22}" for client in measured))
+    for fault in FAULTS:
+        print(f"{fault:<30}" + "".join(f"{format_cell(outages[fault]):>22}" for outages in measured.values()))
 
 
-def print_agreement(measured: dict[str, Outages]) -> None:
-    kafka = measured["kafka"]
-    for backend, outages in measured.items():
-        if backend == "kafka":
-            continue
-        distances = [abs(statistics.median(outages[fault]) - statistics.median(kafka[fault])) for fault in kafka]
-        close = sum(distance <= CLOSE_S for distance in distances)
-        print(f"{backend}: {close} of {len(distances)} medians are within {CLOSE_S:g} s of Kafka's")
+def print_agreement(simulated: dict[str, list[float]], java: dict[str, list[float]]) -> None:
+    distances = [abs(statistics.median(simulated[fault]) - statistics.median(java[fault])) for fault in FAULTS]
+    close = sum(distance <= CLOSE_S for distance in distances)
+    print(f"sim: {close} of {len(distances)} medians are within {CLOSE_S:g} s of Java's")
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="compare a producer's outages on the built-in brokers and on Kafka")
+    parser = argparse.ArgumentParser(description="compare the outages on sim with those of default clients on Kafka")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--backends", nargs="+", choices=BACKENDS, default=list(BACKENDS))
     parser.add_argument("--out", type=Path, metavar="DIR", help="keep the run directories here")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
-    with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as pool:
-        campaign = Path(directory, "outages.toml")
-        campaign.write_text(build_campaign())
-        out = args.out or Path(directory)
-        runs = {name: pool.submit(measure, campaign, name, args.rounds, out / name) for name in args.backends}
-        measured = {name: run.result() for name, run in runs.items()}
-    load = os.getloadavg()[2]
+
+    measured: Outages = defaultdict(lambda: defaultdict(list))
+    with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor(args.rounds) as pool:
+        for backend in args.backends:
+            out = (args.out or Path(directory)) / backend
+            rounds = []
+            for number in range(args.rounds):
+                campaign = build_campaign(backend, QUIET_MS + number * PING_INTERVAL_MS // args.rounds)
+                rounds.append(pool.submit(run_round, campaign, backend, number + 1, out))
+            for finished in rounds:
+                add_outages(measured, finished.result(), backend)
+
+    load = os.getloadavg()[1]
     if args.json:
         print(json.dumps({"rounds": args.rounds, "load": load, "outages_s": measured}))
         return
-    print(f"rounds {args.rounds}, load {load:.1f} in the last 15 minutes\n")
+    print(f"rounds {args.rounds}, load {load:.1f} in the last 5 minutes\n")
     print_table(measured)
-    if "kafka" in measured:
-        print_agreement(measured)
+    if measured.keys() >= {"sim", "java"}:
+        print_agreement(measured["sim"], measured["java"])
 
 
 if __name__ == "__main__":
