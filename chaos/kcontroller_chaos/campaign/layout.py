@@ -1,4 +1,4 @@
-"""Reads a cluster's topics and replicas from the output of `kafka-topics.sh --describe`, or from reassignment JSON.
+"""Reads a cluster's replicas from the output of `kafka-topics.sh --describe` or `kcat -L`, or from reassignment JSON.
 
 docs/3-reference/campaigns.md (Layout files) lists what is reproduced, and what is an error.
 """
@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from kcontroller_chaos.campaign import kcat_output
 from kcontroller_chaos.campaign.describe_output import (
     DELETIONS,
     LEADERS,
@@ -23,9 +24,11 @@ from kcontroller_chaos.campaign.reassignment_json import CURRENT, LOG_DIRS, OBJE
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import file_kinds
 
-FORMATS = "use the output of `kafka-topics.sh --describe`, or JSON of `kafka-reassign-partitions.sh`"
+FORMATS = "use the output of `kafka-topics.sh --describe` or `kcat -L`, or JSON of `kafka-reassign-partitions.sh`"
 ALL_OR_NONE = "list all partitions of a topic, or none"
-MIXED = "replica counts differ within these topics (output of --zookeeper does not mark reassignments in progress)"
+MIXED = (
+    "replica counts differ within these topics (output of --zookeeper or kcat does not mark reassignments in progress)"
+)
 _FOR_PLANS = {
     MOVING: "the plan assumes that these reassignments in progress have completed, so wait for them",
     OFFLINE: "these partitions have offline replicas or no leader, so their moves may not complete",
@@ -58,12 +61,16 @@ class Layout:
 
 
 def read_layout(path: Path) -> Layout:
-    """Reads a layout file in either format. Raises UsageError with the place of the first error."""
+    """Reads a layout file in any of the formats. Raises UsageError with the place of the first error."""
     with file_kinds.expecting(path, "a layout file"):
         return _layout(_listing(read_pasted(path), path), path)
 
 
 def _listing(text: str, path: Path) -> Listing:
+    if kcat_output.TEXT.search(text):
+        return kcat_output.parse_kcat_text(text, path)
+    if '"isrs"' in text and kcat_output.JSON.search(text) and not PARTITION.search(text):
+        return kcat_output.parse_kcat_json(text, path)
     has_json = '"partitions"' in text
     if has_json:
         is_json = text.lstrip().startswith("{") or not PARTITION.search(text)

@@ -12,7 +12,7 @@ from pytest_kcontroller.model.text_files import MIB, read_text
 from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 from pytest_kcontroller.model.wording import abridge
 
-MAX_LISTING_BYTES = 16 * MIB
+MAX_LISTING_BYTES = 64 * MIB
 MAX_REPLICAS = 1000
 """The limit for one partition, which keeps the time for checking its replicas negligible."""
 MAX_NAMED = 5

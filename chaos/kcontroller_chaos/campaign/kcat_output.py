@@ -1,0 +1,119 @@
+"""Parses the metadata that `kcat -L` prints, as text or, with `-J`, as JSON. It has no configs and no racks."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+from kcontroller_chaos.campaign.describe_output import LEADERS, OFFLINE, SHRUNK
+from kcontroller_chaos.campaign.listing import ListedPartition, Listing, TopicHeader
+from kcontroller_chaos.catalogue.key import short_repr
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text_files import parse_json
+
+TEXT = re.compile(r'^ *+topic "[^"\n]{1,1000}+" with [0-9]{1,10}+ partitions:', re.MULTILINE)
+JSON = re.compile(r'\{\s*+"(?:originating_broker|brokers|controllerid|query)"')
+"""Matches the start of the document, also after a tool has sorted its keys."""
+
+_NUMBER = "[0-9]{1,10}+"
+_IDS = f"(?:{_NUMBER}(?:,{_NUMBER})*+)?"
+_COUNT = re.compile(f"({_NUMBER}) topics:")
+_TOPIC = re.compile(f'topic "([^"]++)" with ({_NUMBER}) partitions: *+(.*)')
+_PARTITION = re.compile(
+    f"partition ({_NUMBER}), leader (-?{_NUMBER}), replicas: *+({_IDS}), isrs: *+({_IDS})(?:, *+(.*))?"
+)
+_INCOMPLETE = "Replica not available"
+"""Brokers omit the offline replicas from old versions of the Metadata response, and set this error."""
+_SAVE_AGAIN = "save the output of `kcat -L` again"
+
+
+def parse_kcat_text(text: str, path: Path) -> Listing:
+    """Returns the topics and partitions, and skips all other lines. Raises UsageError with the line of the first error."""
+    listing = Listing()
+    topic = None
+    announced = 0
+    for number, line in enumerate(map(str.strip, text.split("\n")), start=1):
+        where = f"{path}:{number}"
+        if found := _COUNT.fullmatch(line):
+            announced += int(found[1])
+        elif found := _TOPIC.fullmatch(line):
+            topic = found[1]
+            _add_topic(listing, where, topic, int(found[2]), found[3])
+        elif topic is not None and (found := _PARTITION.fullmatch(line)):
+            partition = ListedPartition(where, topic, int(found[1]), _ids(found[3]))
+            _add_partition(listing, partition, int(found[2]), _ids(found[4]), found[5] or "")
+        elif line.startswith(("partition ", 'topic "')):
+            raise UsageError(f"cannot parse {short_repr(line)}", where=where, hint="was the line wrapped or cut?")
+    if len(listing.headers) < announced:
+        what = f"announces {announced} topics, but lists {len(listing.headers)}"
+        raise UsageError(what, where=str(path), hint=f"{_SAVE_AGAIN}, or delete the line with the count")
+    return listing
+
+
+def parse_kcat_json(text: str, path: Path) -> Listing:
+    """Returns the topics and partitions, and skips the text around the document. Raises UsageError."""
+    found = JSON.search(text)
+    assert found is not None
+    start = found.start()
+    try:
+        document, _ = json.JSONDecoder().raw_decode(text, start)
+    except (ValueError, RecursionError):
+        parse_json(text[start:], path, first_line=text.count("\n", 0, start) + 1)  # raises with the place
+        raise
+    topics = document.get("topics")
+    if not isinstance(topics, list):
+        raise UsageError('has no list "topics"', where=str(path), hint=f"{_SAVE_AGAIN}, with -J")
+    listing = Listing()
+    for index, topic in enumerate(topics):
+        _add_json_topic(listing, f"{path}: `topics[{index}]`", topic)
+    return listing
+
+
+def _add_json_topic(listing: Listing, where: str, topic: Any) -> None:
+    match topic:
+        case {"topic": str(name), "partitions": list(partitions)}:
+            _add_topic(listing, where, name, len(partitions), str(topic.get("error", "")))
+        case _:
+            raise UsageError(f"{short_repr(topic)} is not a topic", where=where, hint=_SAVE_AGAIN)
+    for entry in partitions:
+        match entry:
+            case {"partition": int(number), "leader": int(leader), "replicas": list(replicas), "isrs": list(isr)}:
+                partition = ListedPartition(where, name, number, _json_ids(replicas, where))
+                _add_partition(listing, partition, leader, _json_ids(isr, where), str(entry.get("error", "")))
+            case _:
+                raise UsageError(f"{short_repr(entry)} is not a partition", where=where, hint=_SAVE_AGAIN)
+
+
+def _json_ids(brokers: list[Any], where: str) -> tuple[int, ...]:
+    ids = []
+    for broker in brokers:
+        if not isinstance(broker, dict) or type(broker.get("id")) is not int:
+            raise UsageError(f"{short_repr(broker)} is not a broker", where=where, hint=_SAVE_AGAIN)
+        ids.append(broker["id"])
+    return tuple(ids)
+
+
+def _add_topic(listing: Listing, where: str, name: str, partitions: int, error: str) -> None:
+    if error and not partitions:
+        what = f"kcat got no partitions for the topic {name!r}: {error}"
+        raise UsageError(what, where=where, hint="check the topic's name and your permissions")
+    listing.headers.append(TopicHeader(where, name, partitions, None, None))
+
+
+def _add_partition(listing: Listing, partition: ListedPartition, leader: int, isr: tuple[int, ...], error: str) -> None:
+    if _INCOMPLETE in error:
+        what = f"the replicas of {partition.name} may be incomplete: {error}"
+        raise UsageError(what, where=partition.where, hint="use the output of `kafka-topics.sh --describe`")
+    if leader < 0:
+        listing.omit(OFFLINE, partition.name)
+    elif partition.replicas[:1] != (leader,):
+        listing.omit(LEADERS, partition.name)
+    if any(broker not in isr for broker in partition.replicas):
+        listing.omit(SHRUNK, partition.name)
+    listing.partitions.append(partition)
+
+
+def _ids(text: str) -> tuple[int, ...]:
+    return tuple(map(int, text.split(","))) if text else ()

@@ -1,0 +1,53 @@
+"""The output of `kcat -L` as a layout."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.campaign.layout import read_layout
+from pytest_kcontroller.errors import UsageError
+
+CAPTURED = Path(__file__).parents[2] / "data/layouts/kcat"
+TEXT = (CAPTURED / "stopped-broker.txt").read_text()
+JSON = (CAPTURED / "stopped-broker.json").read_text()
+WARNING = "%3|1700000000.000|FAIL|rdkafka#producer-1| [thrd:kafka-7:9092/7]: Connect to ipv4#127.0.0.1:9092 failed\n"
+SAVED = {
+    "text": TEXT,
+    "JSON": JSON,
+    "text with a prompt and a warning": f"$ kcat -L\n{WARNING}{TEXT}$ ",
+    "JSON with a prompt and a warning": f"$ kcat -L -J\n{WARNING}{JSON}$ ",
+    "text from Windows": "\ufeff" + TEXT.replace("\n", "\r\n"),
+    "sorted and indented JSON": json.dumps(json.loads(JSON), indent=2, sort_keys=True),
+}
+
+
+def read(tmp_path, text):
+    (tmp_path / "layout").write_bytes(text.encode())
+    return read_layout(tmp_path / "layout")
+
+
+@pytest.mark.parametrize("text", SAVED.values(), ids=SAVED)
+def test_both_formats_give_the_replicas_and_the_stopped_broker(tmp_path, text):
+    layout = read(tmp_path, text)
+
+    assert layout.brokers == (7, 1001, 1002)
+    assert layout.topics == {"offline": ((7,),), "orders": ((1002, 7), (7, 1001))}
+    assert [note.rpartition(": ")[2] for note in layout.plan_notes] == ["offline-0", "orders-0, orders-1"]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (TEXT[: TEXT.index('  topic "orders"')], "announces 2 topics, but lists 1"),
+        (TEXT[: TEXT.index("    partition 1")], "orders"),
+        (TEXT[: TEXT.rindex(", isrs")], "layout:10: cannot parse"),
+        (TEXT.replace("Leader not available", "Replica not available"), "may be incomplete"),
+        (JSON[:-30], "layout:1"),
+        (JSON.replace('{"id":7}', "7"), "7 is not a broker"),
+    ],
+    ids=["missing topic", "missing partition", "cut line", "omitted replicas", "cut JSON", "edited JSON"],
+)
+def test_incomplete_output_is_an_error(tmp_path, text, message):
+    with pytest.raises(UsageError, match=message):
+        read(tmp_path, text)
