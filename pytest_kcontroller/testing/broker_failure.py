@@ -31,7 +31,7 @@ PATIENCE = 10
 
 @dataclass(slots=True)
 class BrokerFailure:
-    """The elections for the partitions whose first replica is `broker`."""
+    """The elections for the partitions whose first replica is `broker`, or a preferred election of all partitions."""
 
     broker: int
     reason: ElectionReason
@@ -79,8 +79,14 @@ def _context(layout: Layout, racks: Sequence[str], failed: int, reason: Election
     return context
 
 
-def _affected(context: Context, failure: BrokerFailure) -> list[TopicPartition]:
-    """Only a crash causes an election for a partition with one replica."""
+def _affected(context: Context, failure: BrokerFailure, *, defines_preferred: bool) -> list[TopicPartition]:
+    """Returns the partitions that the controller passes to the selector.
+
+    Only the selector can tell which leaders it prefers, so one that defines them gets every partition. Otherwise, only a
+    crash causes an election for a partition with one replica.
+    """
+    if defines_preferred:
+        return list(context.partitions())
     affected = []
     for tp in context.hosted_by(failure.broker):
         first, *followers = context.assignments[tp].replicas
@@ -105,7 +111,7 @@ def _elect(
     chosen = {reason: plugins.selectors.make(choice)}
     elections = Elections(chosen, {reason: builtin}, record, limit_s=limit_s, judges={reason: judge})
     configs = {topic: config_input(layout.configs.get(topic)) for topic in layout.topics}
-    affected = _affected(context, failure)
+    affected = _affected(context, failure, defines_preferred=elections.defines_preferred_leader)
     failure.calls = len(affected)
     counts = context.leader_counts()
     with closing(BatchCluster(context, configs if elections.needs_config(context, reason) else None)) as cluster:

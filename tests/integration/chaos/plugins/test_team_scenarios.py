@@ -9,6 +9,7 @@ import pytest
 from kcontroller_chaos.campaign.layout import Layout
 from kcontroller_chaos.search import RunSpec
 from pytest_kcontroller.cli import main
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.testing.broker_failure import fail_busiest_broker
@@ -24,6 +25,7 @@ import time
 
 from kcontroller_plugins import RankingSelector
 from pytest_kcontroller.hookspecs import hookimpl
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.assignment import AssignmentError
 
 class Cordon:
@@ -132,6 +134,16 @@ def test_a_slow_batch_hides_no_other_breach():
     assert "of 400 calls returned within plugin_limit_s" in problems["time"].problem
     with pytest.raises(AssertionError, match="the last partition"):
         run_test("\n".join(regression_test(problems["own-rule"], "sleepy", [MODULE])))
+
+
+@pytest.mark.parametrize(("selector", "calls"), [("preferred", 6), ("correct", 10)])
+def test_a_selector_that_defines_the_preferred_leader_is_timed_with_every_partition(selector, calls):
+    layout = Layout((7, 8), {"orders": ((7, 8),) * 6 + ((8, 7),) * 4})
+    plugins = load_plugins(["tests.tools.hunted_plugins"])
+
+    failure = fail_busiest_broker(plugins, selector, ElectionReason.PREFERRED, layout, (), limit_s=scaled(60))
+
+    assert failure.calls == calls
 
 
 @pytest.mark.parametrize("name", ["outage", "degraded", "healthy", "placement"])
