@@ -60,6 +60,8 @@ from pytest_kcontroller.seams import Mutant
 
 BUILTIN_PACKAGE = "kcontroller_plugins"
 HOOKS = tuple(sorted(name for name in vars(hookspecs) if name.startswith(f"{PROJECT}_")))
+_SELECTOR_KIND = "leader selector"
+_STRATEGY_KIND = "assignment strategy"
 
 T = TypeVar("T")
 
@@ -74,6 +76,8 @@ class Offers(Generic[T]):
         self._plugins: dict[str, str] = {}
         self.replaced: dict[str, Any] = {}
         """The built-in objects whose names another plugin has taken."""
+        self.confusable: Offers[Any] | None = None
+        """The registry of the kind that users mix up with this one."""
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -109,6 +113,8 @@ class Offers(Generic[T]):
     def get(self, name: str, *, where: str = "") -> Any:
         """Returns the registered class or instance. Raises UsageError with a spelling suggestion."""
         if name not in self._offers:
+            if self.confusable is not None and name in self.confusable.names:
+                raise wrong_kind_error(name, self.confusable.kind, where)
             hint = _unknown_name_hint(name, self.names, where)
             raise UsageError(f"unknown {self.kind} {name!r}", where=where, hint=hint)
         return self._offers[name]
@@ -159,6 +165,15 @@ class Offers(Generic[T]):
         return instance
 
 
+def wrong_kind_error(name: str, kind: str, where: str = "") -> UsageError:
+    """Returns the error for a selector that is given as a strategy, or the reverse. `kind` is what the plugin is."""
+    if kind == _SELECTOR_KIND:
+        hint = "choose it as a selector: with --selector, or under `selectors`"
+        return UsageError(f"{name!r} is a {_SELECTOR_KIND}, not an {_STRATEGY_KIND}", where=where, hint=hint)
+    hint = "choose it as a strategy: with --assignment, or as `assignment`"
+    return UsageError(f"{name!r} is an {_STRATEGY_KIND}, not a {_SELECTOR_KIND}", where=where, hint=hint)
+
+
 def _unknown_name_hint(name: str, known: Iterable[str], where: str) -> str:
     if "run.json" in where:  # a stored run takes no --plugin
         return nearest(name, known)
@@ -182,8 +197,10 @@ class Plugins:
 
     def __init__(self, manager: pluggy.PluginManager) -> None:
         self._manager = manager
-        self.selectors: Offers[LeaderSelector] = Offers("leader selector", SELECTOR_POLICIES)
-        self.assignments: Offers[AssignmentStrategy] = Offers("assignment strategy", STRATEGY_POLICIES)
+        self.selectors: Offers[LeaderSelector] = Offers(_SELECTOR_KIND, SELECTOR_POLICIES)
+        self.assignments: Offers[AssignmentStrategy] = Offers(_STRATEGY_KIND, STRATEGY_POLICIES)
+        self.selectors.confusable = self.assignments
+        self.assignments.confusable = self.selectors
         self.mutants: Offers[Mutant] = Offers("mutant")
         self._collect("kcontroller_leader_selectors", self.selectors)
         self._collect("kcontroller_assignment_strategies", self.assignments)

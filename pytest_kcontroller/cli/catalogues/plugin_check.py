@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 from dataclasses import asdict, replace
 from functools import partial
 from itertools import cycle
@@ -24,6 +25,7 @@ HELP = "check a leader selector or an assignment strategy against its contract, 
 
 _SELECTOR = "selector"
 _STRATEGY = "strategy"
+_RACK_MODES = ("auto", "spread", "any")
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -63,8 +65,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--broker-racks", action="append", default=[], metavar="RACKS", help=text)
     parser.add_argument(
         "--racks",
-        choices=("auto", "spread", "any"),
         default="auto",
+        metavar="{auto,spread,any}",
         help="whether a strategy must spread replicas over racks; auto: if it uses racks (default: %(default)s)",
     )
     parser.add_argument("--balanced", action="store_true", help="also check a strategy's leader and replica balance")
@@ -101,6 +103,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.testing.selector_rules import SelectorRules
     from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
+    _accept_broker_racks(args)
     plugins = load_plugins(args.plugin)
     choice = arguments.choice_with_options(args.name, args.option)
     args.name = choice["name"]
@@ -146,6 +149,18 @@ def run(args: argparse.Namespace) -> int:
     else:
         print("\n".join(map(printable, _lines(subject, report))))
     return ExitCode.VIOLATED if report.violations else ExitCode.UNKNOWN if report.checked_nothing else ExitCode.OK
+
+
+def _accept_broker_racks(args: argparse.Namespace) -> None:
+    """Takes a value of `--racks` for one of `--broker-racks` if it is a file or has pairs, as for `rebalance`."""
+    if args.racks in _RACK_MODES:
+        return
+    is_file = os.path.exists(args.racks)  # noqa: PTH110 - Path.exists raises if the text is too long for a file name
+    if not is_file and not args.racks[:1].isdigit():
+        hint = f"use {', '.join(_RACK_MODES)}; --broker-racks takes the brokers' racks, and --rack-names their names"
+        raise UsageError(f"{args.racks!r} is neither a mode nor a file", where="--racks", hint=hint)
+    args.broker_racks = [*args.broker_racks, args.racks]
+    args.racks = "auto"
 
 
 def _split(texts: list[str]) -> list[str]:
@@ -201,11 +216,15 @@ def _layout_racks(names: Names, racks: dict[int, str]) -> dict[int, str | None]:
 def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
     """Returns the kind of plugin that NAME refers to. Raises UsageError, also for an option of the other kind."""
     from pytest_kcontroller.model.suggestions import nearest
+    from pytest_kcontroller.plugin.manager import wrong_kind_error
 
     names = {_SELECTOR: plugins.selectors.names, _STRATEGY: plugins.assignments.names}
     names = {args.kind: names[args.kind]} if args.kind else names
     kinds = [kind for kind in names if args.name in names[kind]]
     if not kinds:
+        other = plugins.assignments if args.kind == _SELECTOR else plugins.selectors
+        if args.name in other.names:
+            raise UsageError(wrong_kind_error(args.name, other.kind).what, where="--kind", hint="omit the option")
         hint = nearest(args.name, [name for kind in names for name in names[kind]])
         raise UsageError(f"unknown {' or '.join(names)} {args.name!r}", hint=f"{hint}; --plugin MODULE loads a plugin")
     if len(kinds) > 1:
