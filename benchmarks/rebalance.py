@@ -1,4 +1,4 @@
-"""Measures `kcontroller rebalance` on production-sized layouts, with `fewest-moves` and with `take_turns`.
+"""Measures `kcontroller rebalance` on production-sized layouts, with two strategies and a selector.
 
     python benchmarks/rebalance.py [--brokers 30] [--partitions 5000]
 
@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import json
 import resource
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -18,6 +19,7 @@ from pathlib import Path
 
 from layout import FIRST_ID, RACKS, describe
 
+DEMOTE = Path(__file__).resolve().parents[1] / "docs/examples/demote/demote.py"
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 PLUGIN = """
 from kcontroller_plugins import RankingStrategy
@@ -48,6 +50,7 @@ def main() -> None:
                 moved, cpu_s, wall_s = measure(file, brokers, "--assignment", "fewest-moves")
                 print(f"{topics:>8}{change:>9}{moved:>7}{cpu_s:>9.1f}{wall_s:>10.1f}")
         measure_growth(file, args.brokers)
+        measure_selector(file, args.brokers)
 
 
 def measure_growth(file: Path, brokers: int) -> None:
@@ -62,10 +65,26 @@ def measure_growth(file: Path, brokers: int) -> None:
     print(f"ratio: {times[1] / times[0]:.1f}")
 
 
+def measure_selector(file: Path, brokers: int) -> None:
+    """Orders the replicas for the manual's selector, which has an own rule. Ten times the partitions should take at
+    most 12 times as long.
+    """
+    shutil.copy(DEMOTE, file.parent)
+    times = []
+    for partitions in (10_000, 100_000):
+        file.write_text("".join(describe(brokers, partitions, partitions // 20)))
+        options = ("--plugin", "demote", "--selector", f"demote:brokers=[{FIRST_ID}]", "--strict")
+        _, cpu_s, _ = measure(file, range(brokers), *options)
+        times.append(cpu_s)
+        print(f"demote, {partitions} partitions: {cpu_s:.1f} CPU s")
+    print(f"ratio: {times[1] / times[0]:.1f}")
+
+
 def measure(file: Path, brokers: range, *options: str) -> tuple[int, float, float]:
     """Returns the replicas moved, and the CPU and wall-clock seconds."""
     command = [sys.executable, "-c", PROGRAM, "rebalance", str(file), *options, "--json"]
-    command += ["--brokers", ",".join(str(FIRST_ID + n) for n in brokers)]
+    if "--selector" not in options:
+        command += ["--brokers", ",".join(str(FIRST_ID + n) for n in brokers)]
     command += ["--racks", ",".join(f"{FIRST_ID + n}={RACKS[n % len(RACKS)]}" for n in brokers)]
     cpu_s, started = children_cpu_s(), timeit.default_timer()
     output = subprocess.run(command, stdout=subprocess.PIPE, check=True, cwd=file.parent).stdout

@@ -42,6 +42,8 @@ NEWER = {
     "--broker-racks": (1, 1),
     "--strict": (1, 1),  # of `rebalance`
     "--only-plugins": (1, 2),
+    "--selector": (1, 2),  # of `rebalance`
+    "--keep-replicas": (1, 2),
 }
 """The release that added an option. A shared abbreviation means the oldest one, so `up --node 3` is `--nodes`."""
 

@@ -44,6 +44,18 @@ class PlanViews:
         return self._succession.copy() if view is self._current else count_succession(view)
 
 
+class FinishedPlan:
+    """Supplies `request.topics` with every other partition at its place in a finished plan."""
+
+    def __init__(self, topics: Mapping[str, Sequence[Replicas]]) -> None:
+        placed = {topic: dict(enumerate(topics[topic])) for topic in sorted(topics)}
+        self._views = PlanViews(topics, placed, Succession())
+
+    def without(self, topic: str, numbers: range) -> LazyTopics:
+        """Returns the topics of the request for these partitions."""
+        return LazyTopics(grouped=_OtherPartitions(self._views, topic, numbers))
+
+
 class _OtherPartitions(Topics):
     """Has the new replicas of the partitions before a request, and the old replicas of those after it."""
 

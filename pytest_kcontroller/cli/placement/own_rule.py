@@ -1,19 +1,22 @@
-"""Applies a strategy's own rule to a finished plan, which the rule therefore cannot change."""
+"""Applies a plugin's own rule to a finished plan, which the rule therefore cannot change."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
+from pytest_kcontroller.model.cluster_view import LazyTopics, were_topics_read
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.plugin.plan_views import FinishedPlan
 from pytest_kcontroller.plugin.rebalancing import Topics
+from pytest_kcontroller.plugin.requests import copy_request
 from pytest_kcontroller.runtime.own_rule import METHOD, OwnRule, Ruling
 from pytest_kcontroller.runtime.scale import scale_timeout
 
@@ -61,18 +64,32 @@ class PlanVerdict:
 
     def lines(self) -> list[str]:
         """Describes the findings, with the breaches last."""
+        total = pluralize(self.requests, "request")
         return [
-            *self._describe("the strategy's own rule gave no verdict", self.undecided, limit=1),
-            *self._describe("the plan breaks the strategy's own rule", self.breaches, limit=_MAX_LISTED),
+            *_describe(
+                f"the strategy's own rule gave no verdict in {len(self.undecided)} of {total}", self.undecided, 1
+            ),
+            *_describe(f"the plan breaks the strategy's own rule in {len(self.breaches)} of {total}", self.breaches),
         ]
 
-    def _describe(self, what: str, findings: Sequence[Finding], limit: int) -> list[str]:
-        if not findings:
-            return []
-        heading = f"{what} in {len(findings)} of {pluralize(self.requests, 'request')}"
-        ending = ", such as:" if len(findings) > limit else ":"
-        listed = [printable(f"  {finding.describe()}") for finding in findings[:limit]]
-        return [heading + ending, *listed]
+
+class OrderVerdict(PlanVerdict):
+    """The verdict of a selector's rule. `requests` are elections, and `undecided` has one finding for each batch."""
+
+    def lines(self) -> list[str]:
+        total = pluralize(self.requests, "election")
+        return [
+            *_describe("the selector's own rule gave no verdict", self.undecided, 1),
+            *_describe(f"the plan breaks the selector's own rule in {len(self.breaches)} of {total}", self.breaches),
+        ]
+
+
+def _describe(heading: str, findings: Sequence[Finding], limit: int = _MAX_LISTED) -> list[str]:
+    if not findings:
+        return []
+    ending = ", such as:" if len(findings) > limit else ":"
+    listed = [printable(f"  {finding.describe()}") for finding in findings[:limit]]
+    return [heading + ending, *listed]
 
 
 def judge_plan(
@@ -80,7 +97,8 @@ def judge_plan(
 ) -> PlanVerdict:
     """`create` makes a second instance for the rule. `rebalance` takes a strategy and `limit_s`, and produced `placed`.
 
-    The requests are built again, because keeping each one's view of the cluster could take quadratic memory.
+    The requests are built again, because keeping each one's view of the cluster could take quadratic memory. A request
+    has the later topics at their old places, so a rule that reads them is applied again with the finished placement.
     """
     replay = _Replay(strategy, _load_rule(create), placed, strict=strict)
     rebalance(replay, limit_s=None)  # `OwnRule` limits each call of the rule
@@ -103,6 +121,7 @@ class _Replay:
         self._elapsed_s = stopwatch()
         self._rule = rule
         self._placed = placed
+        self._finished = FinishedPlan(placed)
         self.needs_config = needs_config(strategy)
         self.assign_all = None if getattr(strategy, "assign_all", None) is None else self._assign_all
         self.verdict = PlanVerdict()
@@ -111,7 +130,12 @@ class _Replay:
         topic = request.topic
         numbers = range(request.first_partition, request.first_partition + request.partitions)
         placement = {number: self._placed[topic][number] for number in numbers}
-        self.verdict.add(topic, self._judge(request, dict(placement)))
+        others = request.topics if isinstance(request.topics, LazyTopics) else LazyTopics(grouped=request.topics)
+        ruling = self._judge(copy_request(replace(request, topics=others)), dict(placement))
+        if were_topics_read(others) and not ruling.problem:
+            finished = replace(request, topics=self._finished.without(topic, numbers))
+            ruling = self._judge(copy_request(finished), dict(placement))
+        self.verdict.add(topic, ruling)
         return placement
 
     def _judge(self, request: AssignmentRequest, placement: dict[int, tuple[int, ...]]) -> Ruling:

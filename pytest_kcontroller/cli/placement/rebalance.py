@@ -9,9 +9,8 @@ import traceback
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, redirect_stdout
 from dataclasses import asdict
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json, tolerant_stdout
@@ -21,33 +20,38 @@ from pytest_kcontroller.errors import ExitCode, UsageError
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.layout import Layout
     from pytest_kcontroller.cli.placement.own_rule import PlanVerdict
+    from pytest_kcontroller.cli.placement.proposal import Proposal
     from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 
-HELP = "write a reassignment plan that drains or adds brokers, without a cluster"
+HELP = "write a reassignment plan from a strategy or a selector, without a cluster"
 LIMIT_S = 10.0
 OUT_HINT = "delete it, or choose another file with -o"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    text = "output of kafka-topics --describe, or reassignment JSON with all partitions"
+    text = "output of kafka-topics --describe or kcat -L, or reassignment JSON with all partitions"
     parser.add_argument("layout", type=arguments.nonempty_path, metavar="LAYOUT", help=text)
     text = "assignment strategy, such as fewest-moves, with options as NAME:KEY=VALUE,..."
-    parser.add_argument("--assignment", required=True, metavar="NAME", help=text)
+    parser.add_argument("--assignment", metavar="NAME", help=text)
+    text = "leader selector, in place of --assignment: only reorder the replicas, so that Kafka elects its choices"
+    parser.add_argument("--selector", metavar="NAME", help=text)
+    text = "let a RankingStrategy keep every allowed replica in its position, and place only the rest"
+    parser.add_argument("--keep-replicas", action="store_true", help=text)
     text = "brokers of the new placement, such as 1,2,5-8; all others are drained (default: those with replicas)"
     parser.add_argument("--brokers", action="append", metavar="IDS", help=text)
     text = (
         "racks, such as 1=a,2=b, or a file with such pairs or the output of kafka-broker-api-versions; may be repeated"
     )
-    parser.add_argument("--racks", action="append", default=[], metavar="RACKS", help=text)
+    parser.add_argument("--racks", "--broker-racks", action="append", default=[], metavar="RACKS", help=text)
     text = "output of kafka-log-dirs --describe, for the partition sizes and the brokers' load; may be repeated"
     parser.add_argument("--log-dirs", action="append", type=arguments.nonempty_path, metavar="FILE", help=text)
     text = "new file for the plan (default: stdout, with the summary on stderr)"
     parser.add_argument("-o", "--out", type=arguments.nonempty_path, metavar="FILE", help=text)
     arguments.add_plugin(parser)
     parser.add_argument("--seed", type=int, default=0, metavar="N", help="seed of a random strategy (default: 0)")
-    text = "timeout of each call of the strategy (default: %(default)g)"
+    text = "timeout of each call of a strategy, or of 1,000 calls of a selector (default: %(default)g)"
     parser.add_argument("--limit-s", type=arguments.seconds, default=LIMIT_S, metavar="S", help=text)
-    text = "write no plan if the strategy's own rule, kcontroller_check, is broken or gives no verdict"
+    text = "write no plan if the plugin's own rule, kcontroller_check, is broken or gives no verdict"
     parser.add_argument("--strict", action="store_true", help=text)
     arguments.add_json(parser)
     arguments.add_epilog(
@@ -55,115 +59,109 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         examples=[
             """echo '{"partitions": [{"topic": "t", "partition": 0, "replicas": [1, 3]}]}' > layout.json""",
             "kcontroller rebalance layout.json --assignment fewest-moves --brokers 1,2 --racks 1=a,2=b -o plan.json",
+            "kcontroller rebalance layout.json --selector same-rack --racks 1=a,3=b -o order.json",
         ],
-        statuses="0 a plan was written, 1 the strategy failed or rejected a topic, 2 invalid option or file;\n"
-        "with --strict also: 1 the plan breaks the strategy's own rule, 4 that rule gave no verdict",
+        statuses="0 a plan was written, 1 the plugin failed or rejected a topic, 2 invalid option or file;\n"
+        "with --strict also: 1 the plan breaks the plugin's own rule, 4 that rule gave no verdict",
     )
 
 
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.layout import read_layout
-    from pytest_kcontroller.cli.placement.brokers import combine_brokers, parse_racks
-    from pytest_kcontroller.cli.placement.summary import figures_of, plan_of, plan_text, summary_lines
+    from pytest_kcontroller.cli.placement import selector_plan, strategy_plan
+    from pytest_kcontroller.cli.placement.layout_elections import SelectorFailedError
+    from pytest_kcontroller.cli.placement.summary import figures_of
     from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
 
-    arguments.check_seed(args.seed, "--seed")
-    if args.out is not None and os.path.lexists(args.out):  # an executed plan is still needed for --verify
-        raise UsageError("already exists", where=str(args.out), hint=OUT_HINT)
+    _check_options(args)
     layout = read_layout(args.layout)
-    used = sorted({broker for partitions in layout.topics.values() for replicas in partitions for broker in replicas})
-    brokers = used if args.brokers is None else combine_brokers(args.brokers)
-    _check_enough(layout.topics, brokers)
-    racks = parse_racks(args.racks)
-    notes = layout.plan_notes
-    # A file lists the whole cluster, which may include brokers that an earlier plan has drained.
-    from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
-    notes += _check_racks(racks, brokers, layout.brokers, allow_unused=from_files)
+    brokers, racks, rack_notes = _read_brokers(args, layout)
     sizes, fixed_bytes, size_notes = (
         _read_sizes(args.log_dirs, layout.topics, brokers) if args.log_dirs else ({}, {}, [])
     )
-    notes += size_notes
+    broker_racks = {broker: racks.get(broker) for broker in brokers}
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
-            name, placed, allowed, verdict, strategy_notes = _place(
-                args, layout, {broker: racks.get(broker) for broker in brokers}, sizes, fixed_bytes
-            )
-    except StrategyFailedError as error:
+            if args.selector is None:
+                proposal = strategy_plan.propose(args, layout, broker_racks, sizes, fixed_bytes)
+            else:
+                proposal = selector_plan.propose(args, layout, broker_racks)
+    except (StrategyFailedError, SelectorFailedError) as error:
         with tolerant_stdout():
             _report_failure(args, error, error.details)
         return ExitCode.VIOLATED
-    notes += strategy_notes
+
+    notes = [*layout.plan_notes, *rack_notes, *size_notes, *proposal.notes]
+    verdict = proposal.verdict
     if args.strict and verdict is not None and verdict.strict_status != ExitCode.OK:
         with tolerant_stdout():
             _report_refusal(args, verdict, notes)
         return verdict.strict_status
-    plan = plan_of(layout.topics, placed)
-    figures = figures_of(layout.topics, placed, allowed, racks, sizes, fixed_bytes)
-    if not plan["partitions"]:
+    figures = figures_of(layout.topics, proposal.placed, proposal.brokers, racks, sizes, fixed_bytes)
+    if not figures["partitions_changed"]:
         notes.append("the plan is empty: there is nothing to execute")
-    elif not racks:
+    if not racks and (figures["partitions_changed"] or args.selector is not None):
         notes.append("racks were not considered; if the brokers have racks, pass --racks")
-    if args.out is not None:
-        write_new(args.out, plan_text(plan), OUT_HINT)
-    lines = [*summary_lines(name, figures), *(f"note: {note}" for note in notes)]
-    findings = [] if verdict is None else verdict.lines()
-    with nullcontext() if args.out is None else tolerant_stdout():  # without --out, stdout has the only copy
-        if args.json:
-            own_rule = None if verdict is None else asdict(verdict)
-            results = {"notes": notes, "plan": plan, "own_rule": own_rule}
-            print_json({**_header(ExitCode.OK), "assignment": name, **figures, **results})
-        elif args.out is None:
-            print(plan_text(plan), end="", flush=True)
-            print("\n".join([*lines, *findings]), file=sys.stderr)
-        else:
-            print("\n".join([*lines, f"wrote {args.out}", *findings]))
+    _write_plan(args, layout, proposal, figures, notes)
     return ExitCode.OK
 
 
-def _place(
-    args: argparse.Namespace,
-    layout: Layout,
-    racks: Mapping[int, str | None],
-    sizes: Sizes,
-    fixed_bytes: Mapping[int, int],
-) -> tuple[str, Topics, list[int], PlanVerdict | None, list[str]]:
-    """Returns the strategy's name, its placement, the brokers that it allowed, its own rule's verdict, and notes."""
-    from pytest_kcontroller.cli.placement.own_rule import judge_plan
-    from pytest_kcontroller.model.config_input import needs_config
-    from pytest_kcontroller.plugin.manager import load_plugins
-    from pytest_kcontroller.plugin.rebalancing import rebalance
-    from pytest_kcontroller.runtime.own_rule import METHOD, has_own_rule
-    from pytest_kcontroller.runtime.rng import NamedRng
-    from pytest_kcontroller.runtime.scale import scale_timeout
+def _check_options(args: argparse.Namespace) -> None:
+    if args.assignment is None and args.selector is None:
+        raise UsageError("no plugin is chosen", hint="pass --assignment NAME, such as fewest-moves, or --selector NAME")
+    if args.selector is not None:
+        moving = {"--assignment": args.assignment, "--brokers": args.brokers, "--keep-replicas": args.keep_replicas}
+        for flag, value in moving.items():
+            if value:
+                hint = "a selector's plan moves no replica; move them first, with another plan"
+                raise UsageError(f"cannot be used with {flag}", where="--selector", hint=hint)
+    arguments.check_seed(args.seed, "--seed")
+    if args.out is not None and os.path.lexists(args.out):  # an executed plan is still needed for --verify
+        raise UsageError("already exists", where=str(args.out), hint=OUT_HINT)
 
-    choice = arguments.plugin_choice(args.assignment, "--assignment")
-    create = partial(load_plugins(args.plugin).assignments.make, choice, where="--assignment")
-    strategy = create()
-    draw = NamedRng(args.seed).stream("assignment").randrange
-    limit_s = scale_timeout(args.limit_s)
-    allowed: set[int] = set()
-    place = partial(
-        rebalance,
-        topics=layout.topics,
-        racks=racks,
-        sizes=sizes,
-        draw=draw,
-        fixed_bytes=fixed_bytes,
-        configs=layout.configs,
-    )
-    placed = place(strategy, limit_s=limit_s, on_allowed=allowed.update)
-    verdict = judge_plan(strategy, create, placed, place, strict=args.strict) if has_own_rule(strategy) else None
-    notes = []
-    if args.strict and verdict is None:
-        notes.append(f"--strict checked nothing, because the strategy has no method {METHOD}")
-    missing = [topic for topic in layout.topics if topic not in layout.configs]
-    if missing and needs_config(strategy):
-        notes.append(
-            f"the strategy got an empty `config` for {len(missing)} of {len(layout.topics)} topics, such as "
-            f"{missing[0]!r}; only the output of kafka-topics --describe has configs"
-        )
-    brokers = [broker for broker in racks if broker in allowed] or list(racks)  # `assign_all` excludes none
-    return strategy.name, placed, brokers, verdict, notes
+
+def _read_brokers(args: argparse.Namespace, layout: Layout) -> tuple[list[int], dict[int, str], list[str]]:
+    """Returns the brokers of the new placement, the racks, and notes on them. Raises UsageError."""
+    from pytest_kcontroller.cli.placement.brokers import combine_brokers, parse_racks
+
+    used = sorted({broker for partitions in layout.topics.values() for replicas in partitions for broker in replicas})
+    brokers = used if args.brokers is None else combine_brokers(args.brokers)
+    _check_enough(layout.topics, brokers)
+    racks = parse_racks(args.racks)
+    if args.selector is not None:  # a broker without a replica is still part of the cluster
+        brokers = sorted({*used, *racks})
+    # A file lists the whole cluster, which may include brokers that an earlier plan has drained.
+    from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
+    return brokers, racks, _check_racks(racks, brokers, layout.brokers, allow_unused=from_files)
+
+
+def _write_plan(
+    args: argparse.Namespace, layout: Layout, proposal: Proposal, figures: Mapping[str, Any], notes: Sequence[str]
+) -> None:
+    """Writes the plan, and prints its summary."""
+    from pytest_kcontroller.cli.placement.next_commands import next_commands
+    from pytest_kcontroller.cli.placement.summary import plan_of, plan_text, summary_lines
+
+    plan = plan_of(layout.topics, proposal.placed)
+    lines = [*summary_lines(proposal.name, figures), *proposal.lines, *(f"note: {note}" for note in notes)]
+    if args.out is not None:
+        write_new(args.out, plan_text(plan), OUT_HINT)
+        lines.append(f"wrote {args.out}")
+    if plan["partitions"]:
+        lines += next_commands(args.out, moves_data=figures["replicas_moved"] > 0)
+    if proposal.verdict is not None:
+        lines += proposal.verdict.lines()
+
+    with nullcontext() if args.out is None else tolerant_stdout():  # without --out, stdout has the only copy
+        if args.json:
+            own_rule = None if proposal.verdict is None else asdict(proposal.verdict)
+            results = {"notes": notes, "plan": plan, "own_rule": own_rule, **proposal.fields}
+            print_json({**_header(ExitCode.OK), proposal.kind: proposal.name, **figures, **results})
+        elif args.out is None:
+            print(plan_text(plan), end="", flush=True)
+            print("\n".join(lines), file=sys.stderr)
+        else:
+            print("\n".join(lines))
 
 
 def _header(status: int) -> dict[str, object]:
@@ -171,14 +169,13 @@ def _header(status: int) -> dict[str, object]:
 
 
 def _report_failure(args: argparse.Namespace, error: Exception, details: Sequence[str]) -> None:
-    from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
+    from pytest_kcontroller.runtime.plugin_guard import is_timeout
 
     if os.environ.get("KCONTROLLER_DEBUG") == "1":
         traceback.print_exception(error)
-    hint = (
-        "\n  -> if the strategy is only slow, raise --limit-s" if isinstance(error.__cause__, CallTimeoutError) else ""
-    )
-    print(f"{args.assignment} failed, so no plan was written: {error}{hint}", file=sys.stderr)
+    kind = "strategy" if args.selector is None else "selector"
+    hint = f"\n  -> if the {kind} is only slow, raise --limit-s" if is_timeout(str(error)) else ""
+    print(f"{args.selector or args.assignment} failed, so no plan was written: {error}{hint}", file=sys.stderr)
     for line in details:
         print(f"  {line}", file=sys.stderr)
     if args.json:

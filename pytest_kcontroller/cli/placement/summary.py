@@ -52,6 +52,17 @@ def figures_of(
     }
 
 
+def moves(before: Topics, after: Topics) -> int:
+    """Returns the number of replicas that a broker must copy."""
+    return sum(len(set(new) - set(old)) for _, _, old, new in _changes(before, after))
+
+
+def fewest_moves(before: Topics, after: Topics) -> int:
+    """Returns the fewest moves after which each broker has as many replicas as in `after`."""
+    gains = BrokerLoads(after, {}).replicas - BrokerLoads(before, {}).replicas
+    return gains.total()
+
+
 def _changes(before: Topics, after: Topics) -> Iterator[tuple[str, int, tuple[int, ...], tuple[int, ...]]]:
     for topic in sorted(before):
         for number, (old, new) in enumerate(zip(before[topic], after[topic], strict=True)):
@@ -88,13 +99,13 @@ def _balance(
     }
 
 
-def summary_lines(strategy: str, figures: Mapping[str, Any]) -> list[str]:
+def summary_lines(plugin: str, figures: Mapping[str, Any]) -> list[str]:
     """Formats the result of `figures_of`."""
     moved = figures["replicas_moved"]
     sized = figures["bytes_moved"] is not None
     volume = f" ({_size(figures['bytes_moved'])})" if sized else ""
     lines = [
-        f"{strategy} moves {pluralize(moved, 'replica')}{volume} and changes"
+        f"{plugin} moves {pluralize(moved, 'replica')}{volume} and changes"
         f" {figures['partitions_changed']} of {figures['partitions']} partitions"
         f" ({figures['preferred_leaders_changed']} with a new preferred leader)"
     ]

@@ -72,9 +72,31 @@ class Together(Ruled):
         return [self.assign(request, draw) for request in requests]
 
 
+class Apart:
+    """Moves `payments` to the leader of `clicks`, although its rule for `clicks` forbids that."""
+
+    name = "apart"
+
+    def assign(self, request, draw):
+        numbers = range(request.first_partition, request.first_partition + request.partitions)
+        step = -1 if request.topic == "payments" else 1
+        return {number: request.existing[number][::step] for number in numbers}
+
+    def kcontroller_check(self, request, placement):
+        if request.topic == "clicks" and 0 in placement and "payments" in request.topics:
+            assert placement[0][0] != request.topics["payments"][0].replicas[0], "shared leader"
+
+
+class ApartTogether(Apart):
+    name = "apart-together"
+
+    def assign_all(self, requests, draw):
+        return [self.assign(request, draw) for request in requests]
+
+
 @hookimpl
 def kcontroller_assignment_strategies():
-    return [Ruled, Together]
+    return [Ruled, Together, Apart, ApartTogether]
 
 
 @pytest.fixture(autouse=True)
@@ -95,7 +117,7 @@ def rebalance(strategy, *flags):
 @pytest.mark.parametrize(
     ("does", "status", "last_line"),
     [
-        ("nothing", 0, "note: racks were not considered"),
+        ("nothing", 0, "kafka-leader-election.sh"),
         ("payments", 1, "topic 'payments': misplaced"),
         ("exit", 4, "raised SystemExit(3)"),
         ("hang", 4, "did not return"),
@@ -122,8 +144,8 @@ def test_only_strict_lets_the_rule_withhold_the_plan(does, status, last_line, ca
 def test_the_rule_sees_the_strategys_inputs_once_the_plan_is_complete(strategy):
     CALLS.clear()
     assert rebalance(f"{strategy}:does=record") == 0
-    assert [call[0] for call in CALLS] == ["assign"] * 3 + ["check"] * 3
-    assert [call[1:] for call in CALLS[:3]] == [call[1:] for call in CALLS[3:]]
+    assert [call[0] for call in CALLS] == ["assign"] * 3 + ["check"] * 6  # it reads the topics, so it runs twice
+    assert [call[1:] for call in CALLS[:3]] == [call[1:] for call in CALLS[3::2]]
 
 
 def test_only_strict_waits_for_a_slow_check(capsys, monkeypatch):
@@ -170,3 +192,27 @@ def test_a_breach_in_the_layouts_series_is_a_note(capsys, monkeypatch, tmp_path)
 def test_broker_racks_must_cover_a_layout(flags, error, capsys):
     assert main(["plugins", "check", "striped", "--broker-racks", "1=a", *flags]) == 2
     assert error in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("strategy", ["apart", "apart-together"])
+def test_a_rule_about_two_topics_sees_the_finished_plan(capsys, strategy):
+    command = ["rebalance", "layout.json", "--plugin", __name__, "--assignment", strategy]
+
+    assert main([*command, "--strict"]) == 1
+    assert "shared leader" in capsys.readouterr().err
+    assert main(command) == 0
+
+
+@pytest.mark.exhaustive
+def test_both_commands_accept_both_spellings_of_a_racks_file(capsys):
+    Path("racks.txt").write_text("1=east,2=west,3=east,4=west")
+    commands = ["rebalance layout.json --assignment rack-aware", "plugins check rack-aware --layout layout.json --json"]
+
+    for command in commands:
+        outputs = []
+        for flag in ("--racks", "--broker-racks"):
+            assert main([*command.split(), flag, "racks.txt"]) == 0
+            outputs.append(capsys.readouterr())
+        assert outputs[0] == outputs[1]
+    assert main([*commands[1].split(), "--racks", "east,west"]) == 2
+    assert "--rack-names" in capsys.readouterr().err

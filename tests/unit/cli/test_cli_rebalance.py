@@ -93,7 +93,7 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
     assert run(*DRAIN) == 0
     out, err = capsys.readouterr()
     assert json.loads(out) == PLAN
-    assert err.splitlines() == [
+    assert err.splitlines()[:-4] == [
         "fewest-moves moves 1 replica and changes 1 of 3 partitions (1 with a new preferred leader)",
         "  broker     rack  replicas  preferred leaders",
         "  1          a     1 -> 1    1 -> 1",
@@ -103,7 +103,9 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
         "  max - min        1 -> 2    1 -> 0",
         "most leaders on one broker after any one broker fails: 2 -> 2",
         "partitions in fewer racks than possible: 0 -> 0",
+        "fewest moves that give each broker this number of replicas: 1",
     ]
+    assert "--reassignment-json-file plan.json --execute --throttle 50000000\n" in err
 
 
 @pytest.mark.slow

@@ -1,0 +1,95 @@
+"""Compares the elections that Kafka holds in a layout with those of a selector, in four kinds of failure."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.cli.placement.layout_elections import Failure, LayoutElections, States, state_of
+from pytest_kcontroller.cli.placement.replica_order import OnElections
+from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.text import printable
+
+SITUATIONS = {
+    "crash": "a broker crashes",
+    "shutdown": "a broker shuts down",
+    "rack": "a rack fails",
+    "out-of-sync": "a leader crashes, second replica out of sync",
+}
+
+
+@dataclass(slots=True)
+class Agreement:
+    """The elections of one situation that have at least two candidates."""
+
+    situation: str
+    elections: int = 0
+    same: int = 0
+    example: str | None = None
+    """The first election in which the leaders differ."""
+
+
+def compare_elections(cluster: LayoutElections, on_kafka_elections: OnElections) -> list[Agreement]:
+    """Returns a row for each situation. Each failure starts from the same cluster, in which the first replicas lead."""
+    rows = {situation: Agreement(situation) for situation in SITUATIONS}
+    for situation, failure, states in _failures(cluster):
+        candidates = {tp: [broker for broker in states[tp].isr if broker not in failure.brokers] for tp in states}
+        possible = {tp: state for tp, state in states.items() if candidates[tp]}
+        if possible and cluster.has_own_rule and failure.reason in cluster.reasons:
+            _, events = cluster.elect(cluster.judged_kafka, failure, possible)
+            on_kafka_elections(failure, len(possible), events)
+
+        contested = [tp for tp in possible if len(candidates[tp]) > 1]
+        if not contested:
+            continue
+        chosen, _ = cluster.elect(cluster.selector, failure, possible)
+        row = rows[situation]
+        row.elections += len(contested)
+        for tp in contested:
+            by_kafka = candidates[tp][0]
+            if chosen.get(tp) == by_kafka:
+                row.same += 1
+            elif row.example is None:
+                replicas = list(cluster.context.assignments[tp].replicas)
+                leaders = f"Kafka elects {by_kafka}, and {cluster.name} {chosen.get(tp, 'no leader')}"
+                row.example = f"{tp} {replicas}, {failure.description}: {leaders}"
+    return list(rows.values())
+
+
+def _failures(cluster: LayoutElections) -> Iterator[tuple[str, Failure, States]]:
+    """Yields each situation's failures, with the states of the partitions that lose their leader."""
+    by_broker = defaultdict[int, dict[TopicPartition, LeaderAndIsr]](dict)
+    by_rack = defaultdict[str, dict[TopicPartition, LeaderAndIsr]](dict)
+    for tp, _ in cluster.replicas():
+        state = cluster.context.leadership[tp]
+        by_broker[state.leader][tp] = state
+        if (rack := cluster.racks[state.leader]) is not None:
+            by_rack[rack][tp] = state
+
+    for broker, states in sorted(by_broker.items()):
+        crash = Failure(ElectionReason.OFFLINE, (broker,), f"when broker {broker} crashes")
+        yield "crash", crash, states
+        shutdown = Failure(ElectionReason.CONTROLLED_SHUTDOWN, (broker,), f"when broker {broker} shuts down")
+        yield "shutdown", shutdown, states
+        lagging = crash._replace(description=f"{crash.description} and the second replica is out of sync")
+        yield "out-of-sync", lagging, {tp: state_of((broker, *state.isr[2:])) for tp, state in states.items()}
+    for rack, states in sorted(by_rack.items()):
+        brokers = tuple(broker for broker, own in cluster.racks.items() if own == rack)
+        yield "rack", Failure(ElectionReason.OFFLINE, brokers, f"when rack {rack} fails"), states
+
+
+def agreement_lines(name: str, rows: Sequence[Agreement], controller: int) -> Iterable[str]:
+    """Formats the result of `compare_elections`."""
+    table = [["situation", "elections", "same leader", "other leader"]]
+    for row in rows:
+        counts = (row.elections, row.same, row.elections - row.same)
+        table.append([SITUATIONS[row.situation], *map(str, counts)])
+    return [
+        f"Kafka's elections with this order, compared with {name}'s, where two or more replicas could lead:",
+        *columns(table, indent="  "),
+        *(printable(f"  for example, {row.example}") for row in rows if row.example),
+        f"assumed controller: broker {controller}, and after its crash the live broker with the lowest id",
+    ]

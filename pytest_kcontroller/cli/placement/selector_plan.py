@@ -1,0 +1,90 @@
+"""The proposal of `rebalance --selector`: a new order of each partition's replicas, and how well it fits the selector."""
+
+from __future__ import annotations
+
+import argparse
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict
+from functools import partial
+
+from kcontroller_chaos.analysis.breaches import rule_label
+from kcontroller_chaos.campaign.layout import Layout
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.placement.layout_elections import FLAG, Failure, LayoutElections
+from pytest_kcontroller.cli.placement.order_comparison import agreement_lines, compare_elections
+from pytest_kcontroller.cli.placement.own_rule import Finding, OrderVerdict
+from pytest_kcontroller.cli.placement.proposal import Proposal, config_notes
+from pytest_kcontroller.cli.placement.replica_order import order_replicas
+from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginRuleFailed
+from pytest_kcontroller.model.selection import ALL_REASONS
+from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
+from pytest_kcontroller.runtime.scale import scale_timeout
+
+
+def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | None]) -> Proposal:
+    """Returns the order for the brokers in `racks`. Raises UsageError or SelectorFailedError."""
+    plugins = load_plugins(args.plugin)
+    choice = arguments.plugin_choice(args.selector.removeprefix(f"{ALL_REASONS}="), FLAG)
+    cluster = LayoutElections(plugins, choice, layout, racks, scale_timeout(args.limit_s))
+    findings = _Findings(cluster.name)
+    order_replicas(cluster, partial(findings.add, cluster.name))
+    agreements = compare_elections(cluster, partial(findings.add, "Kafka"))
+
+    placed: dict[str, list[tuple[int, ...]]] = {topic: [] for topic in layout.topics}
+    for tp, replicas in cluster.replicas():
+        placed[tp.topic].append(replicas)
+    notes = [*plugins.declaration_notes({ALL_REASONS: choice}, None), *findings.notes()]
+    if args.strict and not cluster.has_own_rule:
+        notes.append(f"--strict checked nothing, because the selector has no method {METHOD}")
+    if cluster.needs_config:
+        notes += config_notes("selector", layout)
+    if not cluster.defines_preferred_leader:
+        notes.append("the first replicas stay, because the selector does not set `defines_preferred_leader`")
+    controller = min(racks)
+    return Proposal(
+        kind="selector",
+        name=cluster.name,
+        placed=placed,
+        brokers=sorted({broker for _, replicas in cluster.replicas() for broker in replicas}),
+        verdict=findings.verdict if cluster.has_own_rule else None,
+        notes=notes,
+        lines=list(agreement_lines(cluster.name, agreements, controller)),
+        fields={"elections": list(map(asdict, agreements)), "controller": controller},
+    )
+
+
+class _Findings:
+    """Collects what the controller's judge records."""
+
+    def __init__(self, name: str) -> None:
+        self.verdict = OrderVerdict()
+        self._name = name
+        self._counts = Counter[str]()
+        self._examples: dict[str, str] = {}
+
+    def add(self, chooser: str, failure: Failure, elections: int, events: Sequence[HistoryEvent]) -> None:
+        """Takes a batch of elections in which `chooser`, the selector or Kafka, chose the leaders."""
+        self.verdict.requests += elections
+        for event in events:
+            if isinstance(event, PluginRuleFailed):
+                self.verdict.undecided.append(Finding(event.topic, event.why, event.traceback))
+            elif isinstance(event, PluginBreach):
+                problem = f"partition {event.partition}, {chooser}'s choice {failure.description}: {event.why}"
+                self._add_breach(event.rule, Finding(event.topic, problem, event.traceback))
+
+    def _add_breach(self, rule: str, finding: Finding) -> None:
+        if rule == OWN_RULE:
+            self.verdict.breaches.append(finding)
+        else:
+            self._counts[rule] += 1
+            self._examples.setdefault(rule, finding.describe())
+
+    def notes(self) -> Iterator[str]:
+        """Yields a note for each general rule that the selector broke. An order carries only its choice of a leader."""
+        for rule, count in self._counts.items():
+            broke = f"{self._name} broke {rule_label(rule)} in {pluralize(count, 'call')}"
+            yield printable(f"{broke}, such as for {self._examples[rule]}")
