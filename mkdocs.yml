@@ -86,7 +86,7 @@ nav:
       - Run a plugin on Kafka's brokers: 2-other-uses/real-brokers.md
       - Hunt for bugs: 2-other-uses/hunting.md
       - Compare plugins and settings: 2-other-uses/comparing.md
-      - Drain a broker: 2-other-uses/draining.md
+      - Change a real cluster: 2-other-uses/draining.md
       - Extend the harness: 2-other-uses/extending.md
       - Spark clusters: 2-other-uses/spark.md
       - Test against a cluster: 2-other-uses/cluster-tool.md

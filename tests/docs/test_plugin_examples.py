@@ -137,10 +137,10 @@ def test_the_report_shows_the_bug_in_the_guides_strategy(docs_project: Callable[
 @pytest.mark.simulated
 def test_the_guide_drains_a_broker_and_compares_two_plans(docs_project: Callable[..., Any]) -> None:
     page = blocks(ROOT / "docs/2-other-uses/draining.md")
-    project = docs_project(page)
-    fewest, striped, comparison = [block for block in page if block.language == "console"]
-    run_as_shown(project, fewest)
-    run_as_shown(project, striped)
+    project = docs_project([*page, *starter_files("demote.py")])
+    *plans, comparison = [block for block in page if block.language == "console"]
+    for plan in plans:
+        run_as_shown(project, plan)
     command, *shown = comparison.text.splitlines()
     ran = project.kcontroller(*command.split()[2:])
     assert ran.returncode == 0, ran.stdout + ran.stderr

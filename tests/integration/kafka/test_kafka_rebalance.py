@@ -8,6 +8,7 @@ import pytest
 
 from pytest_kcontroller import KafkaReleases
 from tests.tools.backend_runs import run_on_kafka
+from tests.tools.tiers import exhaustive
 
 DRAIN = """
 import json
@@ -51,10 +52,42 @@ def test_drain(kcluster, kafka_release, capsys):
     kcluster.wait_until_converged()
     assert placement() == before | planned
 """
+SELECTOR = """
+from itertools import permutations
+
+import pytest
+
+from tests.tools.selector_plan_on_kafka import check_plan
+
+RACKS = {racks}
+
+
+@pytest.mark.kcontroller(nodes=list(RACKS), racks=RACKS, session_timeout_ms=18000)
+def test_selector(kcluster, kafka_release):
+    assignment = dict(enumerate(permutations(RACKS, 3)))
+    check_plan(kcluster, kafka_release("3.9.1"), {selector!r}, RACKS, assignment, rolls_back={rolls_back})
+"""
+THREE_BROKERS = {1001: "a", 1002: "b", 1003: "a"}
+FOUR_BROKERS = {**THREE_BROKERS, 1004: "b"}
 
 
 @pytest.mark.exhaustive
 def test_kafka_executes_a_plan_that_drains_a_broker(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("3.9.1")  # skips the test if the release is unavailable
     ran = run_on_kafka(DRAIN, tmp_path)
+    assert ran.returncode == 0 and "1 passed" in ran.stdout, ran.stdout + ran.stderr
+
+
+@pytest.mark.parametrize(
+    ("selector", "racks", "rolls_back"),
+    [
+        ("demote", THREE_BROKERS, False),
+        exhaustive("demote", FOUR_BROKERS, True),
+        exhaustive("same-rack", FOUR_BROKERS, True),
+    ],
+    ids=["small", "demote", "same-rack"],
+)
+def test_kafka_elects_the_selectors_choices_after_its_plan(kafka_release, tmp_path, selector, racks, rolls_back):
+    kafka_release("3.9.1")  # skips the test if the release is unavailable
+    ran = run_on_kafka(SELECTOR.format(selector=selector, racks=racks, rolls_back=rolls_back), tmp_path)
     assert ran.returncode == 0 and "1 passed" in ran.stdout, ran.stdout + ran.stderr
