@@ -13,6 +13,8 @@ DEFAULT_SESSION_TIMEOUT_S = 18
 """Kafka's defaults of `request.timeout.ms` and `zookeeper.session.timeout.ms`."""
 _DEFAULTS = f"{DEFAULT_REQUEST_TIMEOUT_S} s and {DEFAULT_SESSION_TIMEOUT_S} s"
 _WARNING = f"With Kafka's defaults of {_DEFAULTS}, clients can wait longer."
+_SECOND_TIMEOUT = "Kafka's own clients can wait for a second request timeout."
+"""benchmarks/outages.py shows this for Java and librdkafka."""
 _NOT_KNOWN = "not known"
 _SHOWN_LINES = 4
 _SHOWN_NAMES = 3
@@ -33,7 +35,11 @@ def timeout_lines(coverage: Sequence[OutageCoverage], names: Mapping[str, str]) 
         scope = f" of {abridge(subjects, limit=_SHOWN_NAMES)}" if subjects else ""
         line = f"Outages{scope} were measured with: request timeout {_format(request)}, session timeout {_format(session)}."
         is_short = _is_below(request, DEFAULT_REQUEST_TIMEOUT_S) or _is_below(session, DEFAULT_SESSION_TIMEOUT_S)
-        yield f"{line} {_WARNING}" if is_short else line
+        if is_short:
+            line += f" {_WARNING}"
+        elif any(request):
+            line += f" {_SECOND_TIMEOUT}"
+        yield line
 
 
 def _is_below(timeouts: Timeouts, default_s: float) -> bool:
