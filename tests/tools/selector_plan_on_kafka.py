@@ -96,6 +96,10 @@ def check_plan(kcluster, release, selector, racks, assignment, *, rolls_back):
 
 
 def leaders_after_crash(kcluster, dead):
+    def has_failed_over():
+        """A new controller first shrinks the ISRs, and elects the leaders in a second step."""
+        return all(dead not in one["isr"] and one["leader"] in one["isr"] for one in kcluster.describe()["partitions"])
+
     kcluster.kill(dead, end_session=True)
-    wait_until(lambda: all(dead not in isr for isr in partitions(kcluster, "isr").values()), timeout_s=scaled(60))
+    wait_until(has_failed_over, timeout_s=scaled(60))
     return partitions(kcluster, "leader")
