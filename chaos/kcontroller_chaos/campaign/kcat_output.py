@@ -53,22 +53,26 @@ def parse_kcat_text(text: str, path: Path) -> Listing:
 
 
 def parse_kcat_json(text: str, path: Path) -> Listing:
-    """Returns the topics and partitions, and skips the text around the document. Raises UsageError."""
-    found = JSON.search(text)
-    assert found is not None
-    start = found.start()
+    """Returns the topics and partitions of all documents, and skips the text around them. Raises UsageError."""
+    listing = Listing()
+    end = 0
+    while found := JSON.search(text, end):
+        document, end = _decode(text, found.start(), path)
+        topics = document.get("topics")
+        if not isinstance(topics, list):
+            raise UsageError('has no list "topics"', where=str(path), hint=f"{_SAVE_AGAIN}, with -J")
+        for index, topic in enumerate(topics):
+            _add_json_topic(listing, f"{path}: `topics[{index}]`", topic)
+    return listing
+
+
+def _decode(text: str, start: int, path: Path) -> tuple[Any, int]:
+    """Returns the JSON document at `start`, and the position after it."""
     try:
-        document, _ = json.JSONDecoder().raw_decode(text, start)
+        return json.JSONDecoder().raw_decode(text, start)
     except (ValueError, RecursionError):
         parse_json(text[start:], path, first_line=text.count("\n", 0, start) + 1)  # raises with the place
         raise
-    topics = document.get("topics")
-    if not isinstance(topics, list):
-        raise UsageError('has no list "topics"', where=str(path), hint=f"{_SAVE_AGAIN}, with -J")
-    listing = Listing()
-    for index, topic in enumerate(topics):
-        _add_json_topic(listing, f"{path}: `topics[{index}]`", topic)
-    return listing
 
 
 def _add_json_topic(listing: Listing, where: str, topic: Any) -> None:

@@ -95,11 +95,15 @@ def run(args: argparse.Namespace) -> int:
     verdict = proposal.verdict
     if args.strict and verdict is not None and verdict.strict_status != ExitCode.OK:
         with tolerant_stdout():
+            if args.selector is not None:  # they name the assumed controller, on which the verdict can depend
+                print("\n".join(proposal.lines), file=sys.stderr)
             _report_refusal(args, verdict, notes)
         return verdict.strict_status
     figures = figures_of(layout.topics, proposal.placed, proposal.brokers, racks, sizes, fixed_bytes)
     if not figures["partitions_changed"]:
         notes.append("the plan is empty: there is nothing to execute")
+        if args.selector is not None:
+            notes.append("if a partition's current leader is not its first replica, run a preferred election")
     if not racks and (figures["partitions_changed"] or args.selector is not None):
         notes.append("racks were not considered; if the brokers have racks, pass --racks")
     _write_plan(args, layout, proposal, figures, notes)
@@ -207,7 +211,7 @@ def _check_racks(
         hint = "correct or remove it; to add a broker, list it in --brokers too"
         raise UsageError(f"unknown broker {unknown[0]}: it has no replica in the layout", where="--racks", hint=hint)
     if racks and (missing := [broker for broker in brokers if broker not in racks]):
-        hint = "give a rack to every broker that is not drained"
+        hint = "give a rack to every broker that has replicas after the plan"
         raise UsageError(f"brokers without a rack: {missing}", where="--racks", hint=hint)
     return [f"these brokers stay empty, because --brokers does not list them: {unknown}"] if unknown else []
 

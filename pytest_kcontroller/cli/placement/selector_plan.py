@@ -16,6 +16,8 @@ from pytest_kcontroller.cli.placement.order_comparison import agreement_lines, c
 from pytest_kcontroller.cli.placement.own_rule import Finding, OrderVerdict
 from pytest_kcontroller.cli.placement.proposal import Proposal, config_notes
 from pytest_kcontroller.cli.placement.replica_order import order_replicas
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginRuleFailed
 from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.model.text import printable
@@ -28,6 +30,9 @@ from pytest_kcontroller.runtime.scale import scale_timeout
 def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | None]) -> Proposal:
     """Returns the order for the brokers in `racks`. Raises UsageError or SelectorFailedError."""
     plugins = load_plugins(args.plugin)
+    reason, equals, name = args.selector.partition("=")
+    if equals and reason in tuple(ElectionReason):
+        raise UsageError("an order serves all election reasons", where=FLAG, hint=f"pass only {printable(name)}")
     choice = arguments.plugin_choice(args.selector.removeprefix(f"{ALL_REASONS}="), FLAG)
     cluster = LayoutElections(plugins, choice, layout, racks, scale_timeout(args.limit_s))
     findings = _Findings(cluster.name)
@@ -43,7 +48,13 @@ def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | 
     if cluster.needs_config:
         notes += config_notes("selector", layout)
     if not cluster.defines_preferred_leader:
-        notes.append("the first replicas stay, because the selector does not set `defines_preferred_leader`")
+        notes.append(
+            "the first replicas stay; to choose them, set `defines_preferred_leader` and the reason `preferred`"
+        )
+    if ElectionReason.OFFLINE not in cluster.reasons:
+        notes.append(
+            "the further replicas keep their order, because the selector does not declare the reason `offline`"
+        )
     controller = min(racks)
     return Proposal(
         kind="selector",

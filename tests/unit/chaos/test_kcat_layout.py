@@ -36,6 +36,13 @@ def test_both_formats_give_the_replicas_and_the_stopped_broker(tmp_path, text):
     assert [note.rpartition(": ")[2] for note in layout.plan_notes] == ["offline-0", "orders-0, orders-1"]
 
 
+@pytest.mark.parametrize("text", [TEXT, JSON], ids=["text", "JSON"])
+def test_appended_outputs_are_all_read(tmp_path, text):
+    layout = read(tmp_path, text + text.replace("orders", "carts").replace("offline", "logs"))
+
+    assert sorted(layout.topics) == ["carts", "logs", "offline", "orders"]
+
+
 @pytest.mark.parametrize(
     ("text", "message"),
     [

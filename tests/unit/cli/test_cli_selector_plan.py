@@ -147,6 +147,12 @@ def test_a_reason_that_the_selector_does_not_declare_follows_kafkas_rule(capsys)
     assert rows["shutdown"]["elections"] == rows["shutdown"]["same"] == 3
 
 
+def test_an_empty_plan_still_mentions_the_preferred_election(capsys):
+    document = plan(capsys, "highest", layout={("orders", 0): [3, 2, 1]})
+
+    assert any("run a preferred election" in note for note in document["notes"])
+
+
 def test_the_summary_shows_a_difference_the_controller_and_the_next_commands(capsys):
     plan(capsys, "highest")
 
@@ -186,6 +192,7 @@ def test_strict_writes_a_plan_only_if_the_rule_held(capsys, selector, status):
     ("command", "message"),
     [
         ("rebalance layout.json", "no plugin is chosen"),
+        ("rebalance layout.json --selector offline=same-rack", "pass only same-rack"),
         ("rebalance layout.json --selector longest-log", "needs log ends"),
         ("rebalance layout.json --selector same-rack --assignment striped", "cannot be used with --assignment"),
         ("rebalance layout.json --selector same-rack --brokers 1-3", "cannot be used with --brokers"),
