@@ -10,7 +10,7 @@ from typing import NamedTuple
 from kcontroller_chaos.campaign.layout import Layout
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.batch_cluster import BatchCluster
-from pytest_kcontroller.controller.decide.judge import ChoiceJudge
+from pytest_kcontroller.controller.decide.judge import ChoiceJudge, OwnRuleJudge
 from pytest_kcontroller.controller.decide.leader import Elections
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition
@@ -82,7 +82,8 @@ class LayoutElections:
         judges = {reason: ChoiceJudge(for_rule, kafka[reason], reason, record) for reason in self.reasons}
         self.judged_selector = Elections(chosen, kafka, record, limit_s=limit_s, judges=judges)
         self.selector = Elections(chosen, kafka, record, limit_s=limit_s)
-        self.judged_kafka = Elections(kafka, kafka, record, judges=judges)
+        rules = {reason: OwnRuleJudge(for_rule, kafka[reason], reason, record) for reason in self.reasons}
+        self.judged_kafka = Elections(kafka, kafka, record, judges=rules)
         """Kafka's rule, with the selector's own rule applied to its choices."""
 
         self.context = Context(epoch=1, epoch_version=1)

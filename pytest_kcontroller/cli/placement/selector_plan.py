@@ -23,6 +23,7 @@ from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.runtime.garbage import rare_collections
 from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
 from pytest_kcontroller.runtime.scale import scale_timeout
 
@@ -36,8 +37,9 @@ def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | 
     choice = arguments.plugin_choice(args.selector.removeprefix(f"{ALL_REASONS}="), FLAG)
     cluster = LayoutElections(plugins, choice, layout, racks, scale_timeout(args.limit_s))
     findings = _Findings(cluster.name)
-    order_replicas(cluster, partial(findings.add, cluster.name))
-    agreements = compare_elections(cluster, partial(findings.add, "Kafka"))
+    with rare_collections():
+        order_replicas(cluster, partial(findings.add, cluster.name))
+        agreements = compare_elections(cluster, partial(findings.add, "Kafka"))
 
     placed: dict[str, list[tuple[int, ...]]] = {topic: [] for topic in layout.topics}
     for tp, replicas in cluster.replicas():

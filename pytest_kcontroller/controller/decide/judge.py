@@ -18,7 +18,7 @@ from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model import situations
 from pytest_kcontroller.model.choice_rules import choice_problems
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
-from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.history import PluginBreach, PluginJudged, PluginRuleFailed, Record, SelectorDiffered
 from pytest_kcontroller.model.policies import SELECTOR_POLICIES, SETTLED_PREFERENCE, declared_waivers
 from pytest_kcontroller.model.selection import defines_preferred_leader
@@ -70,7 +70,7 @@ class ChoiceJudge:
             if not call.valid:
                 continue
             if self._own_rule is not None:
-                for_own_rule.append(call._replace(view=_snapshot(call.view)))
+                for_own_rule.append(_with_snapshot(call))
 
             builtin = self.builtin.select(call.view, self._reason)
             is_first_leader = call.tp not in context.leadership
@@ -147,6 +147,21 @@ class ChoiceJudge:
         if breaches[rule] <= MAX_INPUTS:
             breach = replace(breach, traceback=ruling.traceback, input=encode_view(call.view))
         self._record(breach)
+
+
+class OwnRuleJudge(ChoiceJudge):
+    """Applies only the selector's own rule, to choices that a built-in selector made in its place."""
+
+    def judge(self, context: Context, calls: Iterable[Call]) -> None:
+        self._apply_own_rule(list(map(_with_snapshot, calls)), Counter())
+
+
+def _with_snapshot(call: Call) -> Call:
+    """Returns the call with the present leader counts."""
+    table = call.view.brokers
+    counts = MappingProxyType(dict(table.leader_counts))
+    view = replace(call.view, brokers=BrokerTable(table.brokers, counts, table.racks))
+    return Call(call.tp, view, call.choice, call.valid)
 
 
 def _leader(choice: LeaderChoice | None, otherwise: int) -> int:
