@@ -75,7 +75,7 @@ def restart_notes(history: History, run: Mapping[str, Any], plan: Plan | None) -
     if names:
         yield (
             f"a simulated broker starts in no time, so the outages omit the start-up after {abridge(list(names))}; "
-            "use `graceful_stop` with a `duration_s` as long as your brokers' restart"
+            "only `graceful_stop` with a `duration_s` keeps it down, so give that the length of your brokers' restart"
         )
 
 

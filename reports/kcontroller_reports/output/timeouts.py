@@ -13,7 +13,7 @@ DEFAULT_SESSION_TIMEOUT_S = 18
 """Kafka's defaults of `request.timeout.ms` and `zookeeper.session.timeout.ms`."""
 _DEFAULTS = f"{DEFAULT_REQUEST_TIMEOUT_S} s and {DEFAULT_SESSION_TIMEOUT_S} s"
 _WARNING = f"With Kafka's defaults of {_DEFAULTS}, clients can wait longer."
-_SECOND_TIMEOUT = "Kafka's own clients can wait for a second request timeout."
+_SECOND_TIMEOUT = "With the same timeouts, Kafka's own clients can wait about twice as long."
 """benchmarks/outages.py shows this for Java and librdkafka."""
 _NOT_KNOWN = "not known"
 _SHOWN_LINES = 4
