@@ -33,7 +33,11 @@ NOT_DRAWN = {
     },
     "sim has no fault on ZooKeeper's servers": {"target zookeeper", "target server-of"},
     "the nodes would have bugs": {"cluster.kafka_compat"},
-    "it concerns a user's plugin": {"cluster.strict_policies", "thresholds.choices_differed"},
+    "it concerns a user's plugin": {
+        "cluster.strict_policies",
+        "cluster.assignment_fallback",
+        "thresholds.choices_differed",
+    },
     "it needs Kafka's brokers": {"cluster.controllers"},
     "random times reach the same moments": {"workload.when", "when converged", "produce.ready_s"},
     "sim ignores it": {"cluster.kafka_release"},
