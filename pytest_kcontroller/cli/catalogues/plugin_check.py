@@ -28,6 +28,15 @@ _STRATEGY = "strategy"
 _RACK_MODES = ("auto", "spread", "any")
 
 
+class _OpenChoices(tuple[str, ...]):
+    """Choices that argparse lists but does not enforce, because the command interprets other values itself."""
+
+    __slots__ = ()
+
+    def __contains__(self, value: object) -> bool:
+        return True
+
+
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "name", metavar="NAME", help="a leader selector or an assignment strategy, or NAME:KEY=VALUE,..."
@@ -65,8 +74,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--broker-racks", action="append", default=[], metavar="RACKS", help=text)
     parser.add_argument(
         "--racks",
+        choices=_OpenChoices(_RACK_MODES),
         default="auto",
-        metavar="{auto,spread,any}",
         help="whether a strategy must spread replicas over racks; auto: if it uses racks (default: %(default)s)",
     )
     parser.add_argument("--balanced", action="store_true", help="also check a strategy's leader and replica balance")
