@@ -36,6 +36,8 @@ def test_the_count_of_reintroduced_bugs() -> None:
 
 
 def test_the_outages_are_those_of_the_performance_page() -> None:
-    claim = re.compile(r"In ((?:\d+ of the|all) \d+) .{,200}? within ([\d.]+) s of Kafka's")
+    claim = re.compile(
+        r"In ((?:\d+ of the|all) \d+) .{,200}? within ([\d.]+) s of (?:Java's|the one that Kafka's Java)"
+    )
     (measured,) = claim.findall(text_of("docs/3-reference/performance.md"))
     assert claim.findall(text_of("README.md")) == [measured]
