@@ -14,9 +14,10 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import parse_json
 
 TEXT = re.compile(r'^ *+topic "[^"\n]{1,1000}+" with [0-9]{1,10}+ partitions:', re.MULTILINE)
-JSON = re.compile(r'\{\s*+"(?:originating_broker|brokers|controllerid|query)"')
+_JSON = re.compile(r'\{\s*+"(?:originating_broker|brokers|controllerid|query)"')
 """Matches the start of the document, also after a tool has sorted its keys."""
 
+_REPLICA_OBJECTS = re.compile(r'"replicas"\s*+:\s*+\[\s*+\{')
 _NUMBER = "[0-9]{1,10}+"
 _IDS = f"(?:{_NUMBER}(?:,{_NUMBER})*+)?"
 _COUNT = re.compile(f"({_NUMBER}) topics:")
@@ -27,6 +28,11 @@ _PARTITION = re.compile(
 _INCOMPLETE = "Replica not available"
 """Brokers omit the offline replicas from old versions of the Metadata response, and set this error."""
 _SAVE_AGAIN = "save the output of `kcat -L` again"
+
+
+def is_json(text: str) -> bool:
+    """Whether the text has output of `kcat -L -J`. Its replicas are objects, while reassignment JSON has numbers."""
+    return bool(_JSON.search(text) and _REPLICA_OBJECTS.search(text))
 
 
 def parse_kcat_text(text: str, path: Path) -> Listing:
@@ -56,7 +62,7 @@ def parse_kcat_json(text: str, path: Path) -> Listing:
     """Returns the topics and partitions of all documents, and skips the text around them. Raises UsageError."""
     listing = Listing()
     end = 0
-    while found := JSON.search(text, end):
+    while found := _JSON.search(text, end):
         document, end = _decode(text, found.start(), path)
         topics = document.get("topics")
         if not isinstance(topics, list):

@@ -67,9 +67,9 @@ def read_layout(path: Path) -> Layout:
 
 
 def _listing(text: str, path: Path) -> Listing:
-    if kcat_output.TEXT.search(text):
+    if kcat_output.TEXT.search(text) and not PARTITION.search(text):
         return kcat_output.parse_kcat_text(text, path)
-    if '"isrs"' in text and kcat_output.JSON.search(text) and not PARTITION.search(text):
+    if kcat_output.is_json(text) and not PARTITION.search(text):
         return kcat_output.parse_kcat_json(text, path)
     has_json = '"partitions"' in text
     if has_json:

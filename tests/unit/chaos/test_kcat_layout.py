@@ -43,6 +43,12 @@ def test_appended_outputs_are_all_read(tmp_path, text):
     assert sorted(layout.topics) == ["carts", "logs", "offline", "orders"]
 
 
+def test_reassignment_json_with_kcats_key_names_is_still_read(tmp_path):
+    partition = {"topic": "t", "partition": 0, "replicas": [1, 2], "isrs": [1]}
+
+    assert read(tmp_path, json.dumps({"brokers": [], "partitions": [partition]})).topics == {"t": ((1, 2),)}
+
+
 @pytest.mark.parametrize(
     ("text", "message"),
     [
@@ -50,10 +56,11 @@ def test_appended_outputs_are_all_read(tmp_path, text):
         (TEXT[: TEXT.index("    partition 1")], "orders"),
         (TEXT[: TEXT.rindex(", isrs")], "layout:10: cannot parse"),
         (TEXT.replace("Leader not available", "Replica not available"), "may be incomplete"),
+        (f"Topic: t Partition: 0 Leader: 1 Replicas: 1 Isr: 1\n{TEXT}", "cannot parse"),
         (JSON[:-30], "layout:1"),
         (JSON.replace('{"id":7}', "7"), "7 is not a broker"),
     ],
-    ids=["missing topic", "missing partition", "cut line", "omitted replicas", "cut JSON", "edited JSON"],
+    ids=["missing topic", "missing partition", "cut line", "omitted replicas", "two tools", "cut JSON", "edited JSON"],
 )
 def test_incomplete_output_is_an_error(tmp_path, text, message):
     with pytest.raises(UsageError, match=message):
