@@ -47,6 +47,8 @@ def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | 
     notes = [*plugins.declaration_notes({ALL_REASONS: choice}, None), *findings.notes()]
     if args.strict and not cluster.has_own_rule:
         notes.append(f"--strict checked nothing, because the selector has no method {METHOD}")
+    elif args.strict and not findings.verdict.requests:
+        notes.append("--strict checked nothing, because no election had one of the selector's reasons and a candidate")
     if cluster.needs_config:
         notes += config_notes("selector", layout)
     if not cluster.defines_preferred_leader:

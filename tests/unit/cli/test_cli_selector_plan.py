@@ -147,6 +147,14 @@ def test_a_reason_that_the_selector_does_not_declare_follows_kafkas_rule(capsys)
     assert rows["shutdown"]["elections"] == rows["shutdown"]["same"] == 3
 
 
+def test_strict_says_when_the_rule_saw_no_election(capsys):
+    def notes(layout):
+        return " ".join(plan(capsys, "highest-offline", "--strict", layout=layout)["notes"])
+
+    assert "--strict checked nothing" in notes({("logs", 0): [1]})
+    assert "--strict checked nothing" not in notes(LAYOUT)
+
+
 def test_an_empty_plan_still_mentions_the_preferred_election(capsys):
     document = plan(capsys, "highest", layout={("orders", 0): [3, 2, 1]})
 
