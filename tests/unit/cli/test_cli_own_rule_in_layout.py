@@ -203,7 +203,7 @@ def test_a_rule_about_two_topics_sees_the_finished_plan(capsys, strategy):
     assert main(command) == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_both_commands_accept_both_spellings_of_a_racks_file(capsys):
     Path("racks.txt").write_text("1=east,2=west,3=east,4=west")
     commands = ["rebalance layout.json --assignment rack-aware", "plugins check rack-aware --layout layout.json --json"]

@@ -119,7 +119,7 @@ def test_pytest_fails_a_session_in_which_the_strategy_placed_nothing(more, statu
     assert (PLACED_NOTHING in done.stdout) == bool(status)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_compare_leaves_out_a_run_that_the_default_strategy_placed():
     pytest.importorskip("numpy", reason="compare needs its extra")
     write_campaign(FITTING_TOPIC)
