@@ -37,7 +37,7 @@ KNOWN = "known"
 NOTHING_TESTED = "nothing tested"
 SET_ASIDE = "set aside"
 _NOTHING_OWN = (
-    "no violation can fail this hunt, because it has no plugin, rule or limit of yours; "
+    "no violation can fail this hunt, because you chose no plugin, rule or limit; "
     "pass --selector or --assignment, or remove --only-plugins"
 )
 
@@ -169,7 +169,7 @@ class Hunt:
     def why_untested(self) -> str | None:
         """Why the finished runs say nothing about the user's code, or None if they do."""
         if self.own is not None and self.runs and not self.own.was_tested(self.plugin_calls):
-            return "no run called a plugin of yours, or checked a rule or limit of yours"
+            return "no run called your plugins, or checked your rules or limits"
         return untested_strategy(self.plugin_calls)
 
     def search(

@@ -190,7 +190,7 @@ def test_a_hunt_that_reaches_no_code_of_the_user_is_unknown(project, choice):
     document, text = hunt(project, "fixed.toml", *choice, "--only-plugins", runs=1)
 
     assert document["status"] == 4
-    assert "unknown: no run called a plugin of yours" in text
+    assert "unknown: no run called your plugins" in text
 
 
 @pytest.mark.slow
