@@ -14,6 +14,7 @@ from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome, plain_na
 from kcontroller_chaos.evaluation.documents import FailureWindow, FaultEntry, Findings, Verdicts, Window, WindowEvent
 from kcontroller_chaos.evaluation.recovery import fault_failed
 from kcontroller_chaos.history.clocks import WallClockConverter
+from pytest_kcontroller.infra.zk_proxy.probe_ids import names_probe
 from pytest_kcontroller.model.history.event import Writer
 from pytest_kcontroller.model.text import format_value, printable, printable_lines
 from pytest_kcontroller.model.wording import inflect
@@ -23,6 +24,8 @@ MAX_EVENTS = 20
 WIDTH = 180
 
 _TIME = re.compile(r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)[,.](\d{3})")
+_STATUS_POLL = re.compile(r" - Processing (cons|dump|srvr|wchc) command from ")
+"""ZooKeeper's line for a four-letter word that the harness polls. A program's own request causes the same line."""
 _READY = '{"ready": true'
 
 
@@ -153,6 +156,8 @@ def log_excerpts(directory: Path, times: WallClockConverter, from_us: int, to_us
             continue
         kept = [line for line in lines if line.strip() and not line.startswith(_READY)]
         shown = list(_between(kept, times, from_us, to_us)) if any(map(_TIME.match, kept)) else kept
+        if len(shown) > MAX_LOG_LINES:
+            shown = [line for line in shown if not _STATUS_POLL.search(line)]
         if shown:
             count = f"the last {MAX_LOG_LINES} of {len(shown)}" if len(shown) > MAX_LOG_LINES else f"{len(shown)}"
             text = printable_lines("\n".join(shown[-MAX_LOG_LINES:]))  # a log may quote a plugin's exception
@@ -161,14 +166,18 @@ def log_excerpts(directory: Path, times: WallClockConverter, from_us: int, to_us
 
 
 def _between(lines: Sequence[str], times: WallClockConverter, from_us: int, to_us: int) -> Iterator[str]:
-    """Selects log lines by time. A line without a timestamp, as in a stack trace, belongs to the line before it."""
-    inside = False
+    """Selects log lines by time. A line without a timestamp, as in a stack trace, belongs to the line before it.
+
+    Omits the lines about the probes of `zk_proxy`, which ZooKeeper logs as wrong passwords and expired sessions.
+    """
+    selected = False
     for line in lines:
         if match := _TIME.match(line):
             at = datetime.fromisoformat(f"{match[1]}T{match[2]}.{match[3]}").replace(tzinfo=UTC)
             times_us = times.of_log(round(at.timestamp() * 1000))
             inside = any(from_us - LOG_RESOLUTION_US <= t_us <= to_us + LOG_RESOLUTION_US for t_us in times_us)
-        if inside:
+            selected = inside and not names_probe(line)
+        if selected:
             yield line
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import secrets
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Self
@@ -17,6 +16,7 @@ from kazoo.protocol.serialization import CloseInstance, Connect, ReplyHeader, in
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.limits import MAX_SESSION_MS
+from pytest_kcontroller.infra.zk_proxy.probe_ids import new_probe_id
 from pytest_kcontroller.infra.zk_proxy.traffic import Traffic
 from pytest_kcontroller.infra.zookeeper.access import Identity, connect_request, frame, read_frame
 from pytest_kcontroller.model.cluster import Address
@@ -56,7 +56,7 @@ class Probe:
     def __init__(self, traffic: Traffic, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
-        self._session_id = secrets.randbits(62) | 1 << 62
+        self._session_id = new_probe_id()
         self.trace = traffic.trace(self._session_id)
         self._round_trip_s: float | None = None
 

@@ -12,6 +12,7 @@ from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.clocks import WallClockConverter
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.infra.zk_proxy.probe_ids import new_probe_id
 from pytest_kcontroller.runtime.real import RunStart
 from tests.tools.histories.cluster_zxids import GOOD, engine
 
@@ -54,6 +55,26 @@ def test_log_excerpt_is_escaped_line_by_line(tmp_path: Path) -> None:
     ((title, text),) = log_excerpts(tmp_path, WallClockConverter(RunStart.now()), 0, 1)
     assert title == "node-0.log: 3 lines of that time"
     assert text == "Traceback\nraw \\x1b[31m \\u202e\nand more"
+
+
+def test_log_excerpt_has_earlier_lines_instead_of_a_probes(tmp_path: Path) -> None:
+    start = RunStart(10**18, 0)
+    of_program = [f"2001-09-09 01:46:40,000 Invalid session {session:#x}" for session in range(25)]
+    of_probe = [f"2001-09-09 01:46:40,000 Close of session {new_probe_id():#x}", "java.net.SocketException"]
+    (tmp_path / "zookeeper.log").write_text("\n".join(of_program + of_probe), encoding="utf-8")
+    ((title, text),) = log_excerpts(tmp_path, WallClockConverter(start), 0, 1)
+    assert title == "zookeeper.log: the last 20 of 25 lines of that time"
+    assert text.splitlines() == of_program[5:]
+
+
+@pytest.mark.parametrize(("polls", "shown"), [(19, 20), (20, 1)])
+def test_log_excerpt_omits_status_polls_only_if_it_is_full(tmp_path: Path, polls: int, shown: int) -> None:
+    expiry = "2001-09-09 01:46:40,000 INFO  ZooKeeperServer - Expiring session 0x1"
+    poll = "2001-09-09 01:46:40,000 INFO  NIOServerCnxn - Processing cons command from /127.0.0.1:52218"
+    lines = [expiry, *[poll] * polls]
+    (tmp_path / "zookeeper.log").write_text("\n".join(lines), encoding="utf-8")
+    ((_, text),) = log_excerpts(tmp_path, WallClockConverter(RunStart(10**18, 0)), 0, 1)
+    assert text.splitlines() == lines[:shown]
 
 
 def test_log_excerpt_accounts_for_clock_steps(tmp_path: Path) -> None:
