@@ -8,6 +8,7 @@
         ├── StartError          6  a process did not become ready; includes the tail of its log
         ├── WaitTimeoutError    6  a condition was not met in time; also a TimeoutError
         ├── TimeLimitError      6  a campaign's `ready_s` or `overtime_s` has passed
+        ├── ProduceError        6  `kcluster.produce` did not get an acknowledgement for every record
         ├── WorkloadError       6  a method of a workload failed
         └── BypassError         6  a program connected around zk_proxy, or around the proxy of a link
     InvariantError                 an invariant is violated; an AssertionError
@@ -24,13 +25,18 @@ from __future__ import annotations
 
 import errno
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from enum import IntEnum
+from itertools import groupby
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pytest_kcontroller import shell
 from pytest_kcontroller.compat.imports import add_former_names, with_former_names
+
+if TYPE_CHECKING:
+    from pytest_kcontroller import ProducedRecord
 
 __all__ = [
     "BypassError",
@@ -43,6 +49,7 @@ __all__ = [
     "NeverExercisedWarning",
     "NoControllerWarning",
     "NotOnThisBackend",
+    "ProduceError",
     "StartError",
     "UnknownVerdictWarning",
     "UsageError",
@@ -50,6 +57,10 @@ __all__ = [
     "install_hint",
     "write_failure",
 ]
+
+_MAX_RANGES = 8
+"""The number of record ranges that a ProduceError lists."""
+_OUTCOMES = {"ok": "acknowledged", "fail": "not written", "info": "may have been written"}
 
 add_former_names(__name__)
 
@@ -183,6 +194,20 @@ class BypassError(EnvironmentFailure):
     """A client or a node connected without going through the proxies."""
 
 
+class ProduceError(EnvironmentFailure):
+    """`kcluster.produce` did not get an acknowledgement for every record."""
+
+    def __init__(self, records: Sequence[ProducedRecord], cause: str) -> None:
+        self.records = list(records)
+        """The outcome of each record, in the order of `values`."""
+        missing = sum(record.outcome != "ok" for record in records)
+        lines = list(_describe_outcomes(records))
+        if len(lines) > _MAX_RANGES:
+            lines[_MAX_RANGES:] = ["..."]
+        summary = f"{missing} of {len(records)} records for {records[0].topic!r} were not acknowledged: {cause}"
+        super().__init__("\n  ".join([summary, *lines]), hint="this error's `records` has the outcome of each record")
+
+
 class InvariantError(AssertionError):
     """An invariant is violated or could not be evaluated. `reason` is a one-line summary of the message."""
 
@@ -263,6 +288,16 @@ def _install_url() -> str:
     if url.startswith("file:"):
         return ""
     return f"{url}#subdirectory={origin['subdirectory']}" if "subdirectory" in origin else url
+
+
+def _describe_outcomes(records: Sequence[ProducedRecord]) -> Iterator[str]:
+    """Yields a line for each range of records with the same outcome."""
+    start = 0
+    for (outcome, error), same in groupby((record.outcome, record.error) for record in records):
+        end = start + len(list(same))
+        which = f"values[{start}]" if end == start + 1 else f"values[{start}:{end}]"
+        yield f"{which}: {_OUTCOMES[outcome]}{f' ({error})' if error else ''}"
+        start = end
 
 
 def _indented(lines: list[str]) -> str:
