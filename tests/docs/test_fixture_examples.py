@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -31,6 +32,28 @@ def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     examples = [block for block in of("python") if block.page in pages and "(zookeeper" not in block.text]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
     passed(ran, tests=14)
+
+
+@pytest.mark.slow
+def test_the_linked_examples_pass_outside_the_checkout(docs_project: Callable[..., Any]) -> None:
+    project = docs_project([])
+    sources = []
+    for example in (ROOT / "docs/examples/upstream").glob("*.py"):
+        shutil.copy(example, project.path)
+        sources.append(example.read_text())
+    text = "\n".join(sources)
+    # In an editable install, the checkout's tests can be imported from anywhere.
+    imported = set(re.findall(r"(?m)^(?:from|import) ([\w.]+)", text))
+    assert imported <= {"contextlib", "pytest", "pytest_kcontroller", "pytest_kcontroller.errors"}
+    assert "kcluster.backend" not in text
+
+    ran = project.pytest("--strict-markers")
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert "skipped" not in ran.stdout
+    assert "\nkcontroller: " not in ran.stdout.partition("collected")[2], "an example causes a note"
+
+    collected = project.pytest("--strict-markers", "--collect-only", "--kc-backend=process")
+    assert collected.returncode == 0, collected.stdout + collected.stderr
 
 
 def test_the_cluster_guide_prints_what_it_shows(docs_project: Callable[..., Any]) -> None:

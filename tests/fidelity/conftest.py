@@ -78,6 +78,13 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize("real", cases, ids=lambda record: record.name)
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Marks Kafka's scenarios on a real backend. Users copy their conftest.py, and have no marker `slow`."""
+    backend = item.config.getoption("--kc-backend") or "sim"
+    if item.path.parent.name == "upstream" and backend != "sim":
+        item.add_marker(pytest.mark.slow)
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if _has_user_input(config):
         config.hook.pytest_deselected(items=[item for item in items if not _is_user_item(item)])

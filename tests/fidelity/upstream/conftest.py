@@ -13,8 +13,6 @@ SESSION_TIMEOUT_MS = 18_000
 def pytest_itemcollected(item):
     backend = item.config.getoption("--kc-backend") or "sim"
     item.add_marker(pytest.mark.kcontroller(backend=backend, session_timeout_ms=SESSION_TIMEOUT_MS))
-    if backend != "sim":
-        item.add_marker(pytest.mark.slow)
 
 
 @pytest.fixture
