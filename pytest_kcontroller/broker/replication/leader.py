@@ -18,7 +18,7 @@ UNKNOWN_OFFSET = -1
 
 @dataclass(slots=True, kw_only=True)
 class Follower:
-    """What a leader knows about one follower in the current leader epoch. None means never."""
+    """What a leader knows about one follower in the current leader epoch, apart from `end_offset`. None means never."""
 
     caught_up_us: int | None = None
     """The latest time at which the leader's log ended at or before the follower's current end offset."""
@@ -58,8 +58,16 @@ class Leader:
         """Adopts the partition's current state."""
         if replica.leader_epoch == self.replica.leader_epoch:
             self.replica = replica
-        else:
-            self._begin_epoch(replica, now_us)
+            return
+        earlier = self.followers
+        is_next_epoch = replica.leader_epoch == self.replica.leader_epoch + 1
+        self._begin_epoch(replica, now_us)
+        # Kafka keeps the end offsets if the leader stays (Replica.resetReplicaState). In a skipped epoch, another broker
+        # may have led, and made the followers truncate.
+        if is_next_epoch:
+            for member in replica.isr:
+                if member in earlier and member in self.followers:
+                    self.followers[member].end_offset = earlier[member].end_offset
 
     def _begin_epoch(self, replica: Replica, now_us: int) -> None:
         """Forgets the followers' positions. Each ISR member gets the full lag time for its first fetch."""

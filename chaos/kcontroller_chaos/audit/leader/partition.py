@@ -63,7 +63,7 @@ class Position:
     silent_us: int
     """When its next fetch is overdue. The leader must then send it a BeginQuorumEpoch request."""
     end: int = -1
-    """The offset of its last fetch, which is its log end offset. -1 before the first fetch."""
+    """The offset of its last fetch, which is its log end offset. -1 before the first fetch from this leader."""
     highest: int = 0
     """The highest offset at which it has fetched."""
     fetched_us: int = -FOREVER
@@ -136,6 +136,7 @@ class Led:
         """The ISR that the controller last confirmed to the leader."""
         self.small_isr_us: dict[int, int] = {}
         """ISR size -> when the ISR last had it, for the sizes in the past."""
+        self.followers: dict[int, Position] = {}
         self.set_log(log, now_us)
 
     def set_log(self, log: StoredLog | None, now_us: int) -> None:
@@ -161,13 +162,18 @@ class Led:
             self.broker.config_needed_us.setdefault(self.tp.topic, now_us)
 
     def begin_epoch(self, state: LeaderAndIsrPartitionState, topic_id: bytes, now_us: int) -> None:
+        """Adopts a new leader epoch. If it directly follows this broker's last one, ISR members keep their end offsets."""
+        earlier = self.followers if self.followers and state.leader_epoch == self.epoch + 1 else {}
         self.topic_id = topic_id
-        self.epoch = state.leader_epoch
+        self.epoch: int = state.leader_epoch
         self.replicas = state.replicas
         self.outdated = False
         """Whether the controller has rejected a change as stale. The leader then waits for a new epoch."""
         self.settle(state.isr, state.partition_epoch, now_us)
         self.reset_followers(now_us)
+        for follower, position in self.followers.items():
+            if follower in earlier and follower in state.isr:
+                position.end = earlier[follower].end
 
     def reset_followers(self, now_us: int) -> None:
         """Each ISR member gets the full lag time for its first fetch."""
