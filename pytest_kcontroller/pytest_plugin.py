@@ -380,7 +380,7 @@ def _cluster_sections(item: pytest.Item, cluster: ClusterHandle, failure: BaseEx
     if isinstance(failure, InvariantError):  # its message already shows the events
         return sections
     try:
-        return [*cluster.last_moments(), *sections]
+        return [*cluster.last_moments(failure), *sections]
     except Exception as error:  # noqa: BLE001
         return [("history", f"cannot be read: {error}"), *sections]
 

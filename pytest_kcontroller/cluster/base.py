@@ -6,7 +6,7 @@ import asyncio
 import json
 from abc import abstractmethod
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import count
@@ -691,6 +691,11 @@ class BaseCluster(Cluster):
         else:
             await self.wait_until("every running node is ready", self._check_all_ready, timeout_s=timeout_s)
 
+    async def wait_until_converged_around_holds(self, *, timeout_s: float) -> None:
+        """Like `wait_until_converged`, but does not wait for what needs a held node to catch up."""
+        check = partial(self._check_converged, self.replication_holds.nodes)
+        await self.wait_until("the cluster converges, apart from its held nodes", check, timeout_s=timeout_s)
+
     async def _check_all_ready(self) -> str | None:
         if self.settings.program is not None and self.settings.program.respawn and self.crashed:
             return f"node {self.crashed[0]} has exited and awaits a respawn"
@@ -701,10 +706,10 @@ class BaseCluster(Cluster):
                 return f"node {node}: {reason}"
         return None
 
-    async def _check_converged(self) -> str | None:
+    async def _check_converged(self, held: Collection[int] = ()) -> str | None:
         tree = await self.tree()
         sessions = self._connected_sessions()
-        reason = self._check_connected(sessions) or unsettled(tree, sessions, self.all_nodes)
+        reason = self._check_connected(sessions) or unsettled(tree, sessions, self.all_nodes, held)
         if reason is not None or not self._has_reports:
             return reason
         return await self._check_reports(tree, sessions)

@@ -322,22 +322,38 @@ async def _all(session: ZkSession, reads: list[ReadOp]) -> list[object]:
         return results
 
 
-def unsettled(tree: Tree, sessions: Mapping[int, int], nodes: Collection[int]) -> str | None:
+def unsettled(
+    tree: Tree, sessions: Mapping[int, int], nodes: Collection[int], held: Collection[int] = ()
+) -> str | None:
     """Returns the first reason why the znodes have not converged, or None if they have.
 
     `sessions` maps each running node to its session, and `nodes` lists all nodes of the cluster. External brokers
-    (stubs or Apache Kafka) may be registered too, and are assumed to be live.
+    (stubs or Apache Kafka) may be registered too, and are assumed to be live. The nodes in `held` need not be in any
+    ISR, and work may wait for them.
     """
     if tree.corrupt:
         return tree.corrupt[0]
     external = [broker for broker in tree.brokers if broker not in nodes]
+    stalled = _moves_waiting_for(tree, held) if held else set()
+    stalled_topics = {tp.topic for tp in stalled}
     pending = chain(
-        map(tree.undeleted, tree.deleting),
+        (tree.undeleted(topic) for topic in tree.deleting if topic not in stalled_topics),
         [tree.unelected()],
-        map(tree.being_reassigned, sorted(tree.partitions)),
-        (_check_partition(tree, tp, sessions, external) for tp in sorted(tree.partitions)),
+        (tree.being_reassigned(tp) for tp in sorted(tree.partitions) if tp not in stalled),
+        (_check_partition(tree, tp, sessions, external, held) for tp in sorted(tree.partitions)),
     )
     return _check_members(tree, sessions, external) or next(filter(None, pending), None)
+
+
+def _moves_waiting_for(tree: Tree, nodes: Collection[int]) -> set[TopicPartition]:
+    """Returns the partitions whose reassignment needs one of the nodes to join the ISR."""
+    waiting = set()
+    for tp, info in tree.partitions.items():
+        if info.assignment.reassigning and info.state is not None:
+            missing = set(info.assignment.target) - set(info.state.isr)
+            if not missing.isdisjoint(nodes):
+                waiting.add(tp)
+    return waiting
 
 
 def unfinished(tree: Tree, sessions: Mapping[int, int], nodes: Collection[int]) -> dict[str, str]:
@@ -405,7 +421,7 @@ def report_mismatch(tree: Tree, active: Mapping[int, bool], metadata: Mapping[in
 
 
 def _check_partition(
-    tree: Tree, tp: TopicPartition, running: Mapping[int, int], external: Collection[int]
+    tree: Tree, tp: TopicPartition, running: Mapping[int, int], external: Collection[int], held: Collection[int] = ()
 ) -> str | None:
     """Checks that a partition has converged. Skips the ISR check if a replica is on an external broker."""
     live = [*running, *external]
@@ -417,7 +433,8 @@ def _check_partition(
         return None
     if info.state.leader not in live:
         return Reason(Unfinished.LEADER, f"{tp} is led by {info.state.leader}, which is not live")
-    if sorted(info.state.isr) != sorted(alive) and not any(replica in external for replica in alive):
+    due = [replica for replica in alive if replica not in held or replica in info.state.isr]
+    if sorted(info.state.isr) != sorted(due) and not any(replica in external for replica in alive):
         return Reason(Unfinished.ISR, f"{tp} has the ISR {list(info.state.isr)}, its live replicas are {alive}")
     return None
 
