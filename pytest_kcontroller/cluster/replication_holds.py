@@ -76,18 +76,6 @@ class ReplicationHolds:
         others = [toxic for toxic in toxics if toxic.type != TIMEOUT]
         return (*others, *self._deferred[link].values())
 
-    async def describe_isr_member(self) -> str | None:
-        """Returns an explanation if a held follower is in an ISR, or None."""
-        tree = await self._cluster.tree()
-        for tp, info in sorted(tree.partitions.items()):
-            for node in self.nodes:
-                if info.state is not None and node in info.state.isr and node != info.state.leader:
-                    return (
-                        f"the held node {node} is in the ISR of {tp}: a replica that has every record stays until the "
-                        "next write, and then leaves after lagging for replica.lag.time.max.ms"
-                    )
-        return None
-
     def check_stoppable(self, node: int) -> None:
         """Raises NotOnThisBackend if the node is a held Kafka broker."""
         if node in self.nodes and not self._cluster.has(REPORTS):
