@@ -377,6 +377,8 @@ def _cluster_sections(item: pytest.Item, cluster: ClusterHandle, failure: BaseEx
     if isinstance(failure, UsageError):
         return []
     sections = [_rerun_section(item, cluster.directory)]
+    if (mounts := cluster.backend.run.describe_mounts()) is not None:
+        sections.insert(0, ("the files in the containers", mounts))
     if isinstance(failure, InvariantError):  # its message already shows the events
         return sections
     try:

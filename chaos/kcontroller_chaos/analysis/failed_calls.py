@@ -19,7 +19,10 @@ _HINTS = {
     ),
     "ImportError": _IMPORT_HINT,
     "PackageNotFoundError": _IMPORT_HINT,
-    "FileNotFoundError": f"-> if the nodes run in containers, name the file with {_SETTING}",
+    "FileNotFoundError": (
+        "-> if the nodes run in containers, let them read the project with `kc_node_requirements = .`, "
+        f"or name the file with {_SETTING}"
+    ),
 }
 """By the type of an exception. A witness contains no hint, so a failure is the same on every backend."""
 

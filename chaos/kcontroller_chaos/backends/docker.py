@@ -12,6 +12,7 @@ from pytest_kcontroller.infra.proxy import server
 from pytest_kcontroller.infra.proxy.server_choice import ServerChoice
 from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
+from pytest_kcontroller.model.best_effort import best_effort
 
 __all__ = ("check", "execute", "new_run", "start_of", "versions")
 
@@ -19,6 +20,14 @@ __all__ = ("check", "execute", "new_run", "start_of", "versions")
 class DockerRun(ProcessRun):
     def _host(self) -> Host:
         return DockerHost()
+
+    def notes(self) -> list[str]:
+        with best_effort():
+            return self.cluster.host.notes()
+        return []
+
+    def describe_mounts(self) -> str | None:
+        return self.cluster.host.describe_mounts()
 
 
 def check(zookeeper_image: str | None, release: str | None = None) -> None:

@@ -23,6 +23,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
     PROCESS_EXITED,
     HistoryEvent,
+    HostNote,
     NodeMetadata,
     NodeReady,
     ProcessExited,
@@ -97,6 +98,14 @@ class Run(ABC):
     @abstractmethod
     def close(self) -> None:
         """Completes the history in `directory`. Call it after `stop`. Idempotent."""
+
+    def notes(self) -> list[str]:
+        """Returns the notes on files that the nodes could not see so far."""
+        return []
+
+    def describe_mounts(self) -> str | None:
+        """Lists the files that nodes with a plugin see, or returns None if they see this machine's."""
+        return None
 
     @property
     def fatal_failure(self) -> EnvironmentFailure | None:
@@ -184,6 +193,8 @@ async def perform(run: Run, work: Callable[[Run], Coroutine[Any, Any, None]]) ->
         try:
             await work(run)
         finally:
+            for note in run.notes():
+                run.record(HostNote(why=note))
             await run.stop()
         if (failure := run.fatal_failure) is not None:  # detected during shutdown
             raise failure

@@ -61,7 +61,7 @@ from kcontroller_chaos.invariants import Invariant, check_all, for_run, kcontrol
 from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model import paths
-from pytest_kcontroller.model.history import RunAudited, RunEnded, RunFailed, RunStarted
+from pytest_kcontroller.model.history import HostNote, RunAudited, RunEnded, RunFailed, RunStarted
 
 
 def evaluate_run(
@@ -293,6 +293,7 @@ def _notes(
     yield from respawn_notes(measured.respawns)
     yield from write_notes(history, measured.figures)
     yield from plugin_notes
+    yield from (event["why"] for event in history.of(HostNote))
     yield from clock_notes(history)
     if measured.records is not None:
         yield from analyse(history).notes

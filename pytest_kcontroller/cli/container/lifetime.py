@@ -13,7 +13,6 @@ import tempfile
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TextIO
 
@@ -60,7 +59,7 @@ def supervised(*volumes: str, stop_s: int = 0) -> Iterator[None]:
     """Removes this process's container and these volumes when the block ends, or when the process is killed."""
     disks = dict.fromkeys(volumes, "")
     spec = ContainerSpec(name=_container_name(), image="", disks=disks, stop_s=stop_s, adopted=True)
-    environment = os.environ | {SPEC_VARIABLE: json.dumps(asdict(spec))}
+    environment = os.environ | {SPEC_VARIABLE: spec.encode()}
     # Standard input is the owner pipe, and standard output the status pipe.
     command = [sys.executable, *SUPERVISOR_ARGUMENTS, "0", "1"]
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, process_group=0)

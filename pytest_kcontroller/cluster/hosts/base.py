@@ -147,6 +147,14 @@ class Host(ABC):
         """Returns the objects that implement this host's capabilities."""
         return ()
 
+    def notes(self) -> list[str]:
+        """Returns the notes on files that the nodes could not see."""
+        return []
+
+    def describe_mounts(self) -> str | None:
+        """Lists the files that nodes with a plugin see, or returns None if they see this machine's."""
+        return None
+
     @property
     def work(self) -> Path:
         """A temporary directory for the infrastructure and the nodes."""

@@ -48,7 +48,7 @@ POLL_S = 0.1
 def main() -> int:
     owner = int(sys.argv[1])
     status = int(sys.argv[2])
-    spec = ContainerSpec(**json.loads(os.environ[SPEC_VARIABLE]))
+    spec = ContainerSpec.decode(os.environ[SPEC_VARIABLE])
     with supervising(status):
         report_to(status, phase="connecting to the Docker engine")
         with engine() as client:
@@ -143,6 +143,7 @@ def created(client: Any, spec: ContainerSpec) -> Iterator[Any]:
             mounts=[*_bind_mounts(spec), *_disks(spec)],
             labels=labels(spec.network),
             user=spec.user or None,
+            group_add=list(spec.groups) or None,
             working_dir=spec.directory or None,
             init=spec.init,
         )

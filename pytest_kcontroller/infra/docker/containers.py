@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import base64
 import contextlib
 import json
 import os
@@ -10,6 +11,7 @@ import shlex
 import signal
 import socket
 import sys
+import zlib
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -32,6 +34,7 @@ HOST_LABEL = "kcontroller.host"
 """The label with the scope of the session id. Several machines or pid namespaces may share one engine."""
 SPEC_VARIABLE = "KCONTROLLER_CONTAINER"
 """Passes the ContainerSpec to container_supervisor as JSON. An argument would expose secrets in it to all users."""
+_MAX_PLAIN_SPEC = 100_000
 SUPERVISOR_ARGUMENTS = ("-P", "-m", f"{__package__}.container_supervisor")
 DISK_MB = 8
 """The size of a disk volume. A built-in node writes far less, and filling it takes milliseconds."""
@@ -51,6 +54,7 @@ class ContainerSpec:
     - `interface`: the engine's address on which ports are published. This machine reaches them at `host`.
     - `host_network` shares this machine's network. Otherwise the container may join `network` with the address `ip`.
     - `user`: UID:GID, which must be able to write `volumes`. Without `disks`, also a name in the image.
+    - `groups`: the user's supplementary group ids.
     - `init`: run the engine's init process, which forwards signals.
     - `volumes`: bind mounts, from host path to container path.
     - `archives`: replaces `volumes` on a remote engine. Maps a local tar file to a directory in the container, which is
@@ -76,6 +80,7 @@ class ContainerSpec:
     network: str = ""
     ip: str = ""
     user: str = ""
+    groups: tuple[str, ...] = ()
     init: bool = False
     directory: str = ""
     environment: Mapping[str, str] = field(default_factory=dict)
@@ -88,6 +93,16 @@ class ContainerSpec:
     entrypoint: str = ""
     stop_s: int = STOP_S
     adopted: bool = False
+
+    def encode(self) -> str:
+        """Returns the value of SPEC_VARIABLE. Linux limits a variable to 128 KB, so many mounts are compressed."""
+        text = json.dumps(asdict(self))
+        return text if len(text) < _MAX_PLAIN_SPEC else base64.b64encode(zlib.compress(text.encode())).decode()
+
+    @classmethod
+    def decode(cls, value: str) -> Self:
+        text = value if value.startswith("{") else zlib.decompress(base64.b64decode(value))
+        return cls(**json.loads(text))
 
     @property
     def shell_command(self) -> str:
@@ -236,7 +251,7 @@ class Container:
             lambda read, status: [sys.executable, *SUPERVISOR_ARGUMENTS, str(read), str(status)],
             log=log,
             output=output,
-            env={SPEC_VARIABLE: json.dumps(asdict(spec))},
+            env={SPEC_VARIABLE: spec.encode()},
         )
         container = cls(spec.name, process, write)
         container._ended = asyncio.create_task(container._listen(reader), name=f"container {spec.name}")

@@ -221,6 +221,15 @@ class ClockStepped(EngineEvent):
         return describe_clock_step(self.step_us)
 
 
+@event
+class HostNote(EngineEvent):
+    """The nodes' containers could not see a file or its change. This is not a failure."""
+
+    kind = "host.note"
+    text = "{why}"
+    why: Why
+
+
 def describe_clock_step(step_us: Any) -> str:
     if not isinstance(step_us, int):
         return "the wall clock was set"

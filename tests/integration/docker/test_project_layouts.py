@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.tools.generated_projects import LAYOUTS
 from tests.tools.required import require_from_ci_group
 from tests.tools.tiers import exhaustive_except
 
@@ -23,13 +24,6 @@ packages = ["{module}"]
 package-dir = {{{mapping}}}
 package-data."*" = ["*.txt"]
 """
-LAYOUTS = {
-    "flat": ("kct_shop", "kct_shop", ""),
-    "src": ("kct_shop", "src/kct_shop", '"" = "src"'),
-    "renamed": ("kct_shop", "lib", 'kct_shop = "lib"'),
-    "namespace": ("kct_acme.shop", "src/kct_acme/shop", '"" = "src"'),
-}
-"""The package's name, its directory, and setuptools' `package-dir`."""
 PACKAGE = """
 import importlib.metadata, pathlib
 WEIGHT = int(pathlib.Path(__file__).with_name("weight.txt").read_text())

@@ -29,7 +29,7 @@ def conftest_files(plugins: Sequence[str], libraries: Set[Path] = frozenset()) -
         return {}, []
     installs = [set(contents.recorded_files(found).values()) for found in contents.project_distributions()]
     modules, places = _with_imports(conftests, set[Path]().union(*installs) - libraries)
-    files = {*modules, *contents.required_code(), *contents.project_metadata(modules).values()}
+    files = {*modules, *contents.project_metadata(modules).values()}
     files.update(*(install for install in installs if install & modules))
     for module in modules:
         if module.name == "__init__.py":

@@ -20,7 +20,7 @@ from pathlib import Path, PurePosixPath
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin.copies import find_module, pins
-from pytest_kcontroller.plugin.importing import PATH_VARIABLE, is_conftest
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE, is_conftest, root
 from pytest_kcontroller.plugin.installed import GROUP, entry_points
 
 DISTRIBUTION = "pytest-kcontroller"
@@ -62,20 +62,20 @@ def passed_variables() -> dict[str, str]:
     return {name: os.environ[name] for name in names if name in os.environ}
 
 
-def settings_paths() -> list[str]:
-    """Returns the absolute paths of the required files and directories that are not a Python module or package."""
-    found = []
-    for path in map(Path, requirements()):
-        if path.exists() and not is_code(path):
-            found.append(os.path.normpath(path.absolute()))
-    return found
+def _existing_paths() -> list[Path]:
+    return [Path(os.path.normpath(path.absolute())) for path in map(Path, requirements()) if path.exists()]
 
 
-def required_code() -> Iterator[Path]:
-    """Yields the absolute path of each file of the modules and packages that are required by path."""
-    for path in map(Path, requirements()):
-        if path.exists() and is_code(path):
-            yield from _folder(path.absolute()).values()
+def named_packages() -> list[Path]:
+    """Returns the required paths that are Python packages. The project itself counts as a directory."""
+    packages = [path for path in _existing_paths() if path.is_dir() and is_code(path)]
+    return [package for package in packages if package != root()]
+
+
+def named_paths() -> list[Path]:
+    """Returns the other required files and directories."""
+    packages = named_packages()
+    return [path for path in _existing_paths() if path not in packages]
 
 
 def is_code(path: Path) -> bool:
@@ -322,5 +322,19 @@ def _folder(path: Path) -> Files:
         hint = "name an installed distribution, or the path of a package"
         raise UsageError(f"{path} does not exist", where="kc_node_requirements", hint=hint)
     path = Path(os.path.normpath(path.absolute()))
-    files = [file for file in sorted(path.rglob("*")) if file.is_file() and "__pycache__" not in file.parts]
-    return {file.relative_to(path.parent).as_posix(): file for file in files}
+    return {file.relative_to(path.parent).as_posix(): file for file in files_in(path)}
+
+
+def files_in(directory: Path) -> Iterator[Path]:
+    """Yields the files below a directory. It enters a linked directory only if that is a package."""
+    for entry in sorted(directory.glob("*")):
+        if entry.is_file():
+            yield entry
+        elif entry.name != "__pycache__" and entry.is_dir() and (not entry.is_symlink() or is_linked_package(entry)):
+            yield from files_in(entry)
+
+
+def is_linked_package(link: Path) -> bool:
+    """Whether a link leads to a package. One that leads back to a directory around the link does not count."""
+    is_cycle = any(parent.resolve().is_relative_to(link.resolve()) for parent in link.parents)
+    return not is_cycle and os.access(link / "__init__.py", os.R_OK)

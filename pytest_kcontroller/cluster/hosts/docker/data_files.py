@@ -14,6 +14,7 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.docker.contents import Files
 from pytest_kcontroller.cluster.hosts.docker.layout import Layout
+from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
 from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.directories import new_directory
@@ -37,10 +38,11 @@ def release_copy(copy: Path) -> None:
 
 def refresh_copy(copy: Path, layout: Layout, directories: Sequence[Path]) -> dict[str, str]:
     """Updates `copy`, and maps its parts to their paths in a node, which also uses `directories`."""
-    prefixes = tuple(f"{package}/" for package in layout.copied)
+    packages = layout.mounts.with_mode(Mode.COPY)
+    prefixes = tuple(f"{package}/" for package in packages)
     files = {f"{copy}{name}": path for name, path in layout.files.items() if f"{name}/".startswith(prefixes)}
     links = {Path(f"{copy}{name}"): target for name, target in layout.links.items() if name.startswith(prefixes)}
-    mount_parents = [Path(mount).parent for mount in (*layout.read_only.values(), *layout.writable.values())]
+    mount_parents = {mount.parent for mount in layout.mounts if str(mount).startswith(prefixes)}
     try:
         _remove_outdated(copy, files)
         for directory in (*directories, *mount_parents):  # the engine would create them as root
@@ -53,7 +55,7 @@ def refresh_copy(copy: Path, layout: Layout, directories: Sequence[Path]) -> dic
     except OSError as error:
         hint = "make the file readable, or free space in the temporary directory"
         raise EnvironmentFailure(f"cannot copy the project's files for the nodes: {error}", hint=hint) from None
-    return {f"{copy}{package}": str(package) for package in layout.copied}
+    return {f"{copy}{package}": str(package) for package in packages}
 
 
 def _remove_outdated(directory: Path, files: Files) -> None:

@@ -12,9 +12,11 @@ from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, Machine, sta
 from pytest_kcontroller.cluster.hosts.docker.data_files import refresh_copy, release_copy, take_copy
 from pytest_kcontroller.cluster.hosts.docker.faults import ContainerFaults
 from pytest_kcontroller.cluster.hosts.docker.image import node_image
-from pytest_kcontroller.cluster.hosts.docker.layout import Layout, plan_layout
+from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
+from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
 from pytest_kcontroller.cluster.hosts.docker.network import PEER_RELAYS, PYTHON, ContainerLinks, ContainerNetwork
+from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, NodeView
 from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
@@ -26,6 +28,7 @@ from pytest_kcontroller.infra.supervision.directories import new_directory
 from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.plugin.importing import current_directory, is_conftest
+from pytest_kcontroller.plugin.installed import entry_points
 from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 
 
@@ -40,7 +43,8 @@ class DockerHost(Host):
         self._bridge: Network | None = None
         self._network: ContainerNetwork | None = None
         self._machines = NodeTable[ContainerMachine]()
-        self._layout = Layout()
+        self._view: NodeView | None = None
+        """None if the nodes run a user's program."""
         self._copy: Path | None = None
 
     @property
@@ -54,12 +58,14 @@ class DockerHost(Host):
         self._work = work = new_directory(short_temp_dir())
         # Only built-in nodes need a conftest's hooks.
         plugins = tuple(plugin for plugin in settings.plugins if settings.program is None or not is_conftest(plugin))
-        self._layout = layout = await run_in_thread(partial(plan_layout, plugins), grace_s=0)
-        if layout.copied and settings.program is None:
+        layout = await run_in_thread(partial(plan_layout, plugins), grace_s=0)
+        if settings.program is None:
+            self._view = NodeView(layout)
+        if self._view is not None and layout.mounts.with_mode(Mode.COPY):
             self._copy = take_copy()
             used = (work, config.directory.absolute(), current_directory())
             # Not in a thread, which could still write after a cancelled start.
-            layout.writable |= refresh_copy(self._copy, layout, used)
+            self._view.copies = refresh_copy(self._copy, layout, used)
         build = partial(node_image, layout)
         building = asyncio.create_task(run_in_thread(build, grace_s=0), name="build the image")
         try:
@@ -116,8 +122,16 @@ class DockerHost(Host):
         check_zookeeper_version(await self.zookeeper.version())
 
     def machine(self, node: int) -> Machine:
-        self._machines[node] = ContainerMachine(node, self.network, self.relays.pid, self._layout)
+        self._machines[node] = ContainerMachine(node, self.network, self.relays.pid, self._view)
         return self._machines[node]
+
+    def notes(self) -> list[str]:
+        return [] if self._view is None else self._view.notes()
+
+    def describe_mounts(self) -> str | None:
+        if self._view is None or not (self._view.layout.files or self._view.layout.mounts or entry_points()):
+            return None
+        return f"{self._view.describe_mounts()}\n-> if a plugin lacks a file: {NAME_THE_PROJECT}"
 
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
         spec = self.network.spec("peer-relays", PEER_RELAYS, command=(PYTHON, "-m", *arguments))

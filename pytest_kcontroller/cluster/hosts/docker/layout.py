@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from importlib.machinery import all_suffixes
 from pathlib import Path
@@ -13,11 +13,13 @@ from pathlib import Path
 from pytest_kcontroller.cluster.hosts.docker import contents
 from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
 from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, SITE_DIRS, Files
+from pytest_kcontroller.cluster.hosts.docker.mounts import Mode, Mounts, follow, is_in_project, is_within, link_targets
 from pytest_kcontroller.plugin.child_processes import child_environment
-from pytest_kcontroller.plugin.importing import PATH_VARIABLE, current_directory, root
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE, current_directory
 
-LINKED_DIR = "/opt/kcontroller-linked"
-"""Holds the targets of the symbolic links in a node."""
+COMPILED_DIR = "/opt/kcontroller-linked/compiled"
+"""Holds the compiled modules of the copied packages."""
+MAX_LINK_MOUNTS = 1000
 _SHARED_OBJECT = re.compile(r"\.so(\.\d+)*$")
 
 
@@ -28,35 +30,30 @@ class Layout:
     libraries: Files = field(default_factory=dict)
     """The files of the image below INSTALL_DIR."""
     files: Files = field(default_factory=dict)
-    """The project's files."""
+    """The project's files, for the image and the copies."""
     links: dict[str, str] = field(default_factory=dict)
-    copied: list[Path] = field(default_factory=list)
-    """The packages that have data files. Nodes mount a copy of each."""
-    read_only: dict[str, str] = field(default_factory=dict)
-    """Bind mounts, from the local path to the path in the node."""
-    writable: dict[str, str] = field(default_factory=dict)
+    mounts: Mounts = field(default_factory=Mounts)
+    skipped_links: list[Path] = field(default_factory=list)
+    """The targets of the links in named directories that exceeded MAX_LINK_MOUNTS."""
     variables: dict[str, str] = field(default_factory=dict)
 
 
 def plan_layout(plugins: Sequence[str]) -> Layout:
-    """Raises UsageError."""
+    """Returns the layout for these plugins and the node requirements. Raises UsageError."""
     layout = Layout()
     modules = _place_dependencies(layout, contents.dependency_files(plugins))
     imported, directories = conftest_files(plugins, set(layout.libraries.values()))
     layout.files |= {f"/{name}": path for name, path in imported.items()}
-    named = [Path(path) for path in contents.settings_paths()]
+    named = contents.named_paths()
     if layout.files or named:
         layout.variables = _import_variables([*modules, *named], directories)
     data = layout.files.keys() - without_data(layout.files).keys()
-    packages = {_package(Path(name), layout.files, modules) for name in data}
-    layout.copied = [package for package in sorted(packages) if not _is_within(package, named)]
+    for package in sorted({_package(Path(name), layout.files, modules) for name in data}):
+        if not is_within(package, named) and not is_within(package.resolve(), named):
+            layout.mounts[package] = Mode.COPY
     _keep_module_links(layout, modules)
-    for path in dict.fromkeys([*named, *_link_targets(named, modules)]):
-        _mount_named(layout, path, named, modules)
-    for source, _ in layout.read_only.items() & layout.writable.items():  # a path in a node has only one mount
-        del layout.read_only[source]
-    _link_neighbours(layout, named)
-    _link_aliases(layout, named)
+    _mount_named(layout, named, modules)
+    _remove_second_instances(layout, named)
     _link_shared_objects(layout)
     return layout
 
@@ -129,109 +126,85 @@ def _keep_module_links(layout: Layout, modules: Sequence[Path]) -> None:
             layout.links[str(module)] = str(real)
 
 
-def _link_targets(named: Sequence[Path], modules: Sequence[Path]) -> Iterator[Path]:
-    """Yields the files to which the symbolic links in named directories lead.
+def _mount_named(layout: Layout, named: Sequence[Path], modules: Sequence[Path]) -> None:
+    """Mounts the named paths, and the targets of their links. A plugin may write to the data in or beside its package."""
+    directories = list(filter(Path.is_dir, named))
+    for directory in directories:
+        layout.mounts[directory] = Mode.WRITABLE if _is_near_plugin(directory, modules) else Mode.READ_ONLY
+    for package in filter(Path.is_dir, modules):
+        if is_within(package, directories):
+            layout.mounts[package] = Mode.WRITABLE
 
-    Only a plugin's links may leave the project, and not to a program, which could replace the image's Python.
-    """
-    for directory in filter(Path.is_dir, named):
-        for link in filter(os.path.islink, directory.rglob("*")):
-            if not os.access(link, os.R_OK) or not link.is_file():
-                continue
-            in_project = _is_in_project(link.resolve())
-            if in_project:
-                yield link.resolve()
-            is_plugin_data = _is_near_plugin(directory, modules) and not os.access(link, os.X_OK)
-            target = Path(os.path.normpath(link.parent / link.readlink()))  # may be another link
-            if (in_project or is_plugin_data) and target.is_file() and not _is_within(target, named):
-                yield target
+    installed = {*layout.libraries.values(), *(path for name, path in layout.files.items() if name != str(path))}
+    files = list(filter(Path.is_file, named))
+    data = [file for file in files if not contents.is_code(file)]
+    for file in data:
+        if file in installed or _is_near_plugin(file, modules):
+            _mount_file(layout, file, Mode.WRITABLE)
+    for file in files:
+        _mount_file(layout, file, Mode.READ_ONLY)
+
+    limit = len(layout.mounts) + MAX_LINK_MOUNTS
+    for directory in directories:
+        for target in link_targets(directory, may_leave_project=_is_near_plugin(directory, modules)):
+            if len(layout.mounts) < limit:
+                _mount_file(layout, target, Mode.READ_ONLY)
+            elif not layout.mounts.shows(target):
+                layout.skipped_links.append(target)
 
 
 def _is_near_plugin(path: Path, modules: Sequence[Path]) -> bool:
     return any(path.parent == module.parent or module in path.parents for module in modules)
 
 
-def _is_in_project(path: Path) -> bool:
-    return _is_within(path, [root(), current_directory()])
+def _mount_file(layout: Layout, file: Path, mode: Mode) -> None:
+    """Mounts a file. In the project, it mounts the directory, because a file's mount does not follow a rename."""
+    real = file.resolve()
+    if not is_in_project(real.parent):
+        layout.mounts.add(file, mode)
+        return
+    if is_in_project(file.parent):
+        layout.mounts.add(file.parent, Mode.WRITABLE if _can_write_in(layout, file.parent) else mode)
+    elif file != real:
+        layout.links[str(file)] = str(real)
+    target = follow(file) if file.is_symlink() else real
+    if target.resolve() != real:  # `..` in a linked directory, which is a plain one in the node
+        layout.links[str(target)] = str(real)
+        target = real
+    if target != file:
+        _mount_file(layout, target, mode)
 
 
-def _mount_named(layout: Layout, path: Path, named: Sequence[Path], modules: Sequence[Path]) -> None:
-    """Makes a mount the only instance of a named file or directory."""
-    for name, source in list(layout.files.items()):
-        if f"{source}/".startswith(f"{path}/"):
+def _can_write_in(layout: Layout, directory: Path) -> bool:
+    """Whether the project's code can write in a directory that is not mounted. A mount must not take that away."""
+    if (mode := layout.mounts.mode_at(directory)) is not None:
+        return mode is Mode.COPY
+    used = [current_directory(), *map(Path, layout.files)]
+    return os.getuid() == 0 and any(path.is_relative_to(directory) for path in used)
+
+
+def _remove_second_instances(layout: Layout, named: Sequence[Path]) -> None:
+    """Leaves a mounted or named file in neither the image nor a copy. Another path to it becomes a link."""
+    by_real_path = {path.resolve(): path for path in named}
+    for name, source in list(layout.files.items()) if named else ():
+        path = Path(name)
+        real = source.resolve()
+        if layout.mounts.shows(path):
             del layout.files[name]
-            if name != str(source):
-                layout.links[name] = str(source)
+        elif layout.mounts.mode_at(path) in (Mode.READ_ONLY, Mode.WRITABLE):  # a link leads out of the mount
+            link = next(part for part in (path, *path.parents) if layout.mounts.shows(part.parent))
+            layout.mounts[link] = Mode.COPY
+        elif original := next((part for part in (real, *real.parents) if part in by_real_path), None):
+            del layout.files[name]
+            layout.links[name] = str(by_real_path[original] / real.relative_to(original))
     for name, source in layout.libraries.items():
-        if source == path:
-            layout.links[f"{INSTALL_DIR}/{name}"] = str(path)
-    if path.is_file():
-        is_in_moved_package = any(
-            name.startswith(f"{INSTALL_DIR}/") and target == str(path) for name, target in layout.links.items()
-        )
-        belongs_to_plugin = is_in_moved_package or _is_near_plugin(path, modules)
-        _mount_file(layout, path, named, writable=belongs_to_plugin and path in named)
-    elif path.is_dir() and _is_near_plugin(path, modules):
-        layout.writable[str(path)] = str(path)  # a plugin may write to it through `__file__`
-    else:
-        layout.read_only[str(path)] = str(path)
-        layout.writable |= {
-            str(module): str(module) for module in modules if path in module.parents and module.is_dir()
-        }
-
-
-def _mount_file(layout: Layout, path: Path, named: Sequence[Path], *, writable: bool) -> None:
-    """Prefers the file's directory, because a mount of the file itself keeps the old content after a rename."""
-    mounts = layout.writable if writable else layout.read_only
-    real = path.resolve()
-    directory = str(real.parent)
-    in_project = _is_in_project(real)
-    is_mounted = _is_within(path.parent, named) and (real == path or in_project)
-    is_target_mounted = _is_within(real.parent, named)
-    if writable and is_target_mounted:
-        layout.writable[directory] = directory
-    if is_mounted:
-        return
-    if not in_project:
-        mounts[str(path)] = str(path)
-    elif is_target_mounted:  # a directory has only one mount
-        layout.links[str(path)] = str(real)
-    else:
-        mounts[directory] = f"{LINKED_DIR}/named{directory}"
-        layout.links[str(path)] = f"{LINKED_DIR}/named{real}"
-
-
-def _link_neighbours(layout: Layout, named: Sequence[Path]) -> None:
-    """Lets a relative path lead from a resolved named file, which is below LINKED_DIR, to the other named paths."""
-    mounts = layout.read_only | layout.writable
-    moved = [Path(source) for source, target in mounts.items() if source != target]
-    for path in named:
-        if moved and not _is_within(path.parent, [*moved, *named]):
-            layout.links[f"{LINKED_DIR}/named{path}"] = str(path)
-
-
-def _link_aliases(layout: Layout, named: Sequence[Path]) -> None:
-    """Leaves no copy of a named data file that a package has under another path, through a symbolic link."""
-    if not named:
-        return
-    mounts = {os.path.realpath(path): path for path in named}
-    for name in layout.files.keys() - without_data(layout.files).keys():
-        real = os.path.realpath(layout.files[name])
-        for source, mount in mounts.items():
-            if f"{real}/".startswith(f"{source}/"):
-                del layout.files[name]
-                layout.links[name] = f"{mount}{real.removeprefix(source)}"
-                break
+        if source in named:
+            layout.links[f"{INSTALL_DIR}/{name}"] = str(source)
 
 
 def _link_shared_objects(layout: Layout) -> None:
     """Leaves compiled modules in the image, because the copy may be on a `noexec` mount."""
     for name in list(layout.files):
-        if _SHARED_OBJECT.search(name) and _is_within(Path(name).parent, layout.copied):
-            target = f"{LINKED_DIR}/compiled{name}"
-            layout.files[target] = layout.files.pop(name)
-            layout.links[name] = target
-
-
-def _is_within(path: Path, directories: Sequence[Path]) -> bool:
-    return any(map(path.is_relative_to, directories))
+        if _SHARED_OBJECT.search(name) and layout.mounts.mode_at(Path(name).parent) is Mode.COPY:
+            layout.files[f"{COMPILED_DIR}{name}"] = layout.files.pop(name)
+            layout.links[name] = f"{COMPILED_DIR}{name}"

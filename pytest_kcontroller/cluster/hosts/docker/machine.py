@@ -10,10 +10,9 @@ import signal
 from dataclasses import replace
 from pathlib import Path
 
-from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec
-from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, passed_variables, settings_paths
-from pytest_kcontroller.cluster.hosts.docker.layout import Layout
+from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec, started
 from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork, disk_mount
+from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, NodeView
 from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -23,7 +22,6 @@ from pytest_kcontroller.infra.docker.supervised_container import SupervisedConta
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.supervision.signalling import send
 from pytest_kcontroller.infra.supervision.tree import descendants
-from pytest_kcontroller.plugin.importing import current_directory
 
 POLL_S = 0.02
 FILL_CHUNK_BYTES = 1 << 16
@@ -83,15 +81,15 @@ class HostNetworkMachine(_InContainer):
 
     async def spawn(self, spec: ProcessSpec) -> Child:
         await self.close()
-        started = await SupervisedContainer.start(f"node {self.node}", self._container_spec(spec), log=spec.log)
+        child = await SupervisedContainer.start(f"node {self.node}", self._container_spec(spec), log=spec.log)
         try:
-            if started.pid is not None and not started.container.pid_is_local and started.container.state():
+            if child.pid is not None and not child.container.pid_is_local and child.container.state():
                 raise not_local_error()
         except BaseException:
-            await started.kill()
+            await child.kill()
             raise
-        self._container = started
-        return started
+        self._container = child
+        return child
 
     def _container_spec(self, spec: ProcessSpec) -> ContainerSpec:
         return ContainerSpec(
@@ -118,10 +116,10 @@ class ContainerMachine(_InContainer):
     the lifetime of the cluster. A user's program runs under Docker's init process, which forwards the stop signal.
     """
 
-    def __init__(self, node: int, network: ContainerNetwork, relay_pid: int | None, layout: Layout) -> None:
+    def __init__(self, node: int, network: ContainerNetwork, relay_pid: int | None, view: NodeView | None) -> None:
         super().__init__(node, network.work / f"node-{node}")
         self._network = network
-        self._layout = layout
+        self._view = view
         if node in network.disks:
             if relay_pid is None:
                 raise EnvironmentFailure("the session relay container, which holds the nodes' disks, has exited")
@@ -152,14 +150,15 @@ class ContainerMachine(_InContainer):
             user = program.user if program.switches_user else container.user
             return replace(container, init=True, volumes={work: work}, directory=program.directory, user=user)
         shared = (work, str(network.directory / "history"), str(network.directory / "logs"))
-        disks = network.disk_volumes([self.node])
+        view = started(self._view, "built-in nodes' view")
         return replace(
             container,
-            environment={**passed_variables(), **self._layout.variables, **spec.env},
-            volumes={path: path for path in shared} | self._layout.writable,
-            read_only=self._layout.read_only,
-            directory=str(current_directory()) if settings_paths() else work,  # where relative paths start
-            disks=disks,
+            groups=tuple(map(str, os.getgroups())),
+            environment={**view.environment, **spec.env},
+            volumes={path: path for path in shared} | view.writable,
+            read_only=view.read_only,
+            directory=str(view.directory or work),
+            disks=network.disk_volumes([self.node]),
         )
 
     def shell_command(self, spec: ProcessSpec) -> str:
@@ -168,21 +167,10 @@ class ContainerMachine(_InContainer):
         return self._container_spec(replace(spec, env=spec.redacted_env)).shell_command + NO_ZOOKEEPER
 
     def start_hint(self, spec: ProcessSpec) -> str:
+        if not spec.builtin or self._view is None:
+            return ""
         log = spec.log.read_text(encoding="utf-8", errors="replace")
-        setting = f"--node-requirements (pytest: --kc-node-requirements) or ${REQUIREMENTS_VARIABLE}"
-        alternative = MOVE_HOOKS if re.search(r"the plugin .*conftest", log) else ""
-        if spec.builtin and (missing := re.findall(r"No module named '(.+?)'", log)):
-            return (
-                f"the node image lacks the module {missing[-1]}: add its distribution or path with {setting}. "
-                f"If only a fixture needs the module, import it inside that fixture{alternative}"
-            )
-        if spec.builtin and "the plugin " in log:
-            return (
-                f"a container has only the files and variables that you name with {setting}, "
-                'as in "policy.json env:ZONE" '
-                f"(see the source checkout's docs/3-reference/plugins.md, Settings){alternative}"
-            )
-        return ""
+        return "\n".join(filter(None, [_remedy(log), self._view.describe_mounts()]))
 
     @property
     def _filler(self) -> Path:
@@ -211,3 +199,20 @@ class ContainerMachine(_InContainer):
     def free_disk(self) -> None:
         if self.node in self._network.disks:
             self._filler.unlink(missing_ok=True)
+
+
+def _remedy(log: str) -> str | None:
+    """Returns advice if a built-in node's log shows that it could not load a plugin."""
+    alternative = MOVE_HOOKS if re.search(r"the plugin .*conftest", log) else ""
+    if missing := re.findall(r"No module named '(.+?)'", log):
+        return (
+            f"the node image lacks the module {missing[-1]}: {NAME_THE_PROJECT}. A library needs the name of its "
+            f"distribution there. If only a fixture needs the module, import it inside that fixture{alternative}"
+        )
+    if "the plugin " in log:
+        return (
+            f"a container has only the files and variables that you name with the node requirements: {NAME_THE_PROJECT}. "
+            'You can also name single paths and variables, as in "policy.json env:ZONE" '
+            f"(see the source checkout's docs/3-reference/plugins.md, Settings){alternative}"
+        )
+    return None

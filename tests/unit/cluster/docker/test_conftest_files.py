@@ -65,8 +65,10 @@ def test_required_code_stays_beside_the_conftest(copied, tmp_path, monkeypatch):
     """A conftest.py may find these files through `__file__`, without an import."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv(REQUIREMENTS_VARIABLE, "./rules weights.py numpy env:ZONE mounted.json")
-    needed = dict.fromkeys(["conftest.py", "weights.py", "rules/__init__.py", "rules/data/east.json"], "")
-    assert copied(needed | {"mounted.json": ""}, "conftest.py") == needed.keys()
+    package = dict.fromkeys(["rules/__init__.py", "rules/data/east.json"], "")
+    mounted = dict.fromkeys(["conftest.py", "weights.py", "mounted.json"], "")
+    assert copied(package | mounted, "conftest.py") == package.keys()
+    assert plan_layout(["conftest.py"]).mounts.shows(tmp_path / "weights.py")
 
 
 def test_unused_copy_does_not_replace_an_installed_module(copied):
