@@ -31,7 +31,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
 from pytest_kcontroller.sim.steps import api_name, disk_step, zookeeper_step
-from pytest_kcontroller.zookeeper.session import Create, Delete, Multi, Request, SetData
+from pytest_kcontroller.zookeeper.session import Create, Delete, Multi, Request, SetData, Sync
 
 if TYPE_CHECKING:
     from pytest_kcontroller.model.toxics import Direction
@@ -153,14 +153,15 @@ class CrashPoints:
         if _is_write(request):
             self._count(machine, WRITE, None)
             self._check_rare(machine, RARE_WRITE, request, before=True)
-        if (waiting := self._in_phase(machine)) and self._step(waiting, machine, f"before {zookeeper_step(request)}"):
+        waiting = self._in_phase(machine) if _is_step(request) else []
+        if waiting and self._step(waiting, machine, f"before {zookeeper_step(request)}"):
             self._machines.freeze_before_zookeeper(machine)
 
     def _served(self, machine: str, request: Request, done: bool) -> None:
         if done and _is_write(request):
             self._count(machine, WRITTEN, None)
             self._check_rare(machine, RARE_WRITTEN, request, before=False)
-        waiting = self._in_phase(machine) if done else []
+        waiting = self._in_phase(machine) if done and _is_step(request) else []
         if waiting and self._step(waiting, machine, f"after {zookeeper_step(request)}"):
             self._machines.freeze(machine)
 
@@ -247,6 +248,11 @@ class CrashPoints:
                 writes = [(op.type, op.path) for op in txn.ops if op.path and op.type != "check"]
                 self._kind_counts.update(dict.fromkeys(_kind(operation, path) for operation, path in writes).keys())
         self._scanned = len(txns)
+
+
+def _is_step(request: Request) -> bool:
+    """Returns whether the request counts as a step. A sync changes nothing, and would shift stored schedules' counts."""
+    return not isinstance(request, Sync)
 
 
 def _is_write(request: Request) -> bool:

@@ -83,6 +83,8 @@ def encode_request(request: port.Request, chroot: str, on_watch: Callable[..., N
             return jute.Transaction([_encode_op(op, chroot) for op in ops])
         case port.MultiRead(reads):
             return _MultiRead(tuple(_encode_read(read, chroot) for read in reads))
+        case port.Sync(path):
+            return jute.Sync(_full(chroot, path))
         case _:
             return _encode_op(request, chroot)
 
@@ -110,7 +112,7 @@ def decode_response(request: port.Request, value: Any, client: KazooClient) -> o
             return port.Created(client.unchroot(value))
         case port.SetData():
             return _stat(value)
-        case port.Delete():
+        case port.Delete() | port.Sync():
             return None
         case port.Exists():
             return None if value is None else _stat(value)

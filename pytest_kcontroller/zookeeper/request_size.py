@@ -32,7 +32,7 @@ def size_of(request: port.Request, chroot: str) -> int:
     return op_size(request) + len(chroot)
 
 
-def op_size(op: port.WriteOp | port.ReadOp | port.Exists) -> int:
+def op_size(op: port.WriteOp | port.ReadOp | port.Exists | port.Sync) -> int:
     """Returns an upper bound of an operation's size inside a multi, without the chroot."""
     data = len(op.data) if isinstance(op, _WITH_DATA) else 0
     return len(op.path.encode()) + data + _HEADERS_BYTES

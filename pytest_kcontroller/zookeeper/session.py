@@ -51,6 +51,7 @@ __all__ = [
     "SetData",
     "Stat",
     "StateEvent",
+    "Sync",
     "UnexpectedZkError",
     "WatchEvent",
     "WatchKind",
@@ -146,7 +147,14 @@ class MultiRead:
     reads: tuple[ReadOp, ...]
 
 
-Request = Create | SetData | Delete | Exists | GetData | GetChildren | Multi | MultiRead
+@value(frozen=True, slots=True)
+class Sync:
+    """Returns None once the session's server has caught up with the leader. ZooKeeper ignores `path`."""
+
+    path: str = "/"
+
+
+Request = Create | SetData | Delete | Exists | GetData | GetChildren | Multi | MultiRead | Sync
 
 
 # --- results ----------------------------------------------------------------------------------------------------------

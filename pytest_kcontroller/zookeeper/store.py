@@ -7,6 +7,7 @@ reads; reading first and watching later would miss updates.
 A failed multi reports only its first failing operation, and a lost response reports nothing. In both cases the chunk is
 read back in one MultiRead. Each operation is then written (the znode has its data at the next version), stale, or sent
 again. A recreated znode starts at version 0 again, so after a lost response its czxid is compared too.
+The session may then be on a server that has not applied the lost write yet, so a `sync` precedes that read.
 
 Kafka's counterpart is KafkaZkClient, formerly ZkUtils.
 """
@@ -49,6 +50,7 @@ from pytest_kcontroller.zookeeper.session import (
     SessionState,
     SetData,
     Stat,
+    Sync,
     UnexpectedZkError,
     WatchEvent,
     WatchKind,
@@ -215,6 +217,10 @@ class Store:
 
     # --- reads
 
+    async def sync(self) -> None:
+        """Waits until the session's server has caught up with the leader, so that reads show a lost write's outcome."""
+        await self._pipelined([Sync()])
+
     async def get(self, path: str, *, watch: bool = False) -> Node | None:
         """Returns the znode, or None if it does not exist. With `watch`, the creation of a missing znode is watched."""
         return (await (self.get_watched([path]) if watch else self.get_many([path])))[0]
@@ -268,7 +274,7 @@ class Store:
         """Applies `ops` in one atomic multi, and returns one result per operation.
 
         Raises FencedError, or the ZkError of the failed operation. After a lost response it raises ConnectionLossError,
-        because only the caller can tell whether its write was applied.
+        because only the caller can tell whether its write was applied. A read tells that only after `sync`.
         """
         sent = tuple(ops) if fence is None else fenced(tuple(ops), fence)
         await self._connected.wait()
@@ -348,6 +354,7 @@ class Store:
                 attempts_left -= 1
             except ConnectionLossError:
                 await self._connected.wait()
+                await self.sync()
             except RequestTooBigError:
                 if len(chunk) > 1:
                     return await self._one_by_one(chunk, fence, results)

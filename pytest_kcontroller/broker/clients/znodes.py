@@ -40,6 +40,7 @@ async def create_topic(store: Store, topic: str, data: bytes) -> bool:
             await _write(store, Create(path, data))
         except ConnectionLossError:
             lost = True
+            await store.sync()
         except NodeExistsError:
             if not lost:
                 return False
@@ -70,6 +71,7 @@ async def mark_for_deletion(store: Store, topic: str, czxid: int) -> None:
             with suppress(NodeExistsError):
                 await _write(store, Create(delete_topic_path(topic)))
         except ConnectionLossError:
+            await store.sync()
             stat = await store.exists(topic_path(topic))
             if stat is not None and stat.czxid == czxid:
                 continue
@@ -85,9 +87,12 @@ async def change(store: Store, path: str, new: Callable[[Node | None], bytes]) -
             return
         try:
             await _write(store, Create(path, data) if znode is None else SetData(path, data, znode.stat.version))
-        except (ConnectionLossError, NodeExistsError, BadVersionError, NoNodeError):
+        except ConnectionLossError:
+            await store.sync()
+        except (NodeExistsError, BadVersionError, NoNodeError):
             continue
-        return
+        else:
+            return
 
 
 async def notify(store: Store, prefix: str, data: bytes) -> None:

@@ -85,6 +85,7 @@ class Follower:
 
     - a read sees a prefix of the transactions, and that prefix never shrinks;
     - a write is answered once the follower has applied it, so a client reads its own writes;
+    - a sync is answered once the follower has applied all earlier transactions;
     - later requests of the session wait for that response;
     - a watch event arrives before the first response that reflects its change.
     """
@@ -117,7 +118,7 @@ class Follower:
         return len(self._server.txns) - self._applied
 
     def respond(self, connection: Connection, result: object) -> None:
-        """Sends the response to a write that the leader has just logged, once this follower has applied the write."""
+        """Sends the response to a write or a sync, once this follower has applied all that the leader has logged."""
         self._pending[connection] = _PendingWrite(len(self._server.txns), result)
         self.catch_up()
 

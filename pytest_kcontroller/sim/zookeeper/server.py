@@ -28,6 +28,7 @@ from pytest_kcontroller.zookeeper.session import (
     Request,
     RolledBackError,
     SetData,
+    Sync,
     UnexpectedZkError,
     WriteOp,
     ZkError,
@@ -101,6 +102,7 @@ class SimZooKeeper:
             SetData: self._single,
             Delete: self._single,
             Multi: self._multi,
+            Sync: self._sync,
         }
 
     # --- faults
@@ -261,6 +263,9 @@ class SimZooKeeper:
         follower = connection.link.follower
         replica = self.replica if follower is None else follower.replica
         return READS[type(request)](replica, connection, request)
+
+    def _sync(self, connection: Connection, request: Sync, xid: int) -> None:
+        """Changes nothing. A follower delays the response until it has caught up, as it does for a write."""
 
     def _single(self, connection: Connection, request: WriteOp, xid: int) -> object:
         session = connection.session

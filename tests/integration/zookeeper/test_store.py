@@ -49,6 +49,7 @@ LIMIT_S = 30
 TIMEOUT_MS = 30_000
 """Long enough that a busy machine does not cost the session or its connection."""
 CREATE, EXISTS, GET_DATA, GET_CHILDREN, MULTI, MULTI_READ = 1, 3, 4, 12, 14, 22
+SYNC = 9
 SUSPENDED, CONNECTED = StateEvent(SessionState.SUSPENDED), StateEvent(SessionState.CONNECTED)
 TOPIC = "/brokers/topics/t"
 CONFIG = "/config/topics/t"
@@ -441,6 +442,18 @@ def test_write_all_raises_on_a_lost_response(run_scenario: Any, phase: str, done
 
 
 # --- reads
+
+
+@pytest.mark.parametrize("phase", ["request", "reply"])
+def test_sync_is_retried_and_advances_the_last_zxid(run_scenario: Any, phase: str) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+        await other.write_all([Create("/t/a")])
+        proxy.cut_at(phase, SYNC)
+        await store.sync()
+        assert proxy.cuts == 1
+        assert store.session.last_zxid >= other.session.last_zxid
+
+    run_scenario(scenario)
 
 
 @pytest.mark.parametrize("phase", ["request", "reply"])
