@@ -92,6 +92,7 @@ FOLLOWS_FROM: Mapping[str, tuple[str, ...]] = {
     "due-work-is-done:preferred_elections": (_ELECTIONS, *WRONG_WRITES),
     "due-work-is-done:reassignments": (_REASSIGNMENTS, *WRONG_WRITES),
     "due-work-is-done:rebalances": WRONG_WRITES,
+    "due-work-is-done:removed_replicas": (_REASSIGNMENTS, _HOSTED, _METADATA, "roles-in-time", *WRONG_WRITES),
     "due-work-is-done:unclean_elections": (_LED, *WRONG_WRITES),
     "due-work-is-done:awaited-replica": (_REASSIGNMENTS,),
     "due-work-is-done:election-request": (_ELECTIONS,),

@@ -108,25 +108,3 @@ def with_replaced_ids(history: History) -> set[str]:
         if was_dropped and len({topic_id for topic_id in written if topic_id}) > 1:
             replaced.add(name)
     return replaced
-
-
-def orphaned_replicas(history: History) -> set[tuple[int, str]]:
-    """Returns (node, partition) for each replica that outlived its topic because a reassignment had left it behind.
-
-    The controller does not know of such a replica. If the topic is recreated, the node rejects it with
-    INCONSISTENT_TOPIC_ID, as Kafka's brokers do.
-    """
-    deletions: dict[str, tuple[int, tuple[int, ...]]] = {}
-    for change in facts_of(history).topics:
-        if change.deleted:
-            for number, assignment in change.before.items():
-                deletions[f"{change.name}-{number}"] = (change.write.t_us, assignment.replicas)
-
-    orphans: set[tuple[int, str]] = set()
-    for (node, name), role in hosted(history).items():
-        if name not in deletions:
-            continue
-        deleted_us, last_replicas = deletions[name]
-        if int(role["t_us"]) < deleted_us and node not in last_replicas:
-            orphans.add((node, name))
-    return orphans

@@ -24,6 +24,7 @@ from kcontroller_chaos.analysis.facts.partitions import timelines
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.health.selectors import HELD_UP
 from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
 from kcontroller_chaos.history.read import Event, History
@@ -187,8 +188,8 @@ def _unrecoverable(history: History) -> dict[str, str]:
         has_failed_replica = any(
             _may_be_offline(history, node, tp, failed[node]) for node in replicas if node in failed
         )
-        has_orphan = any((node, tp) in replayed.orphans for node in replicas)
-        if has_failed_replica or has_orphan or tp.topic in replayed.new_ids:
+        has_leftover = any(leftovers(history).may_block(node, tp) for node in replicas)
+        if has_failed_replica or has_leftover or tp.topic in replayed.new_ids:
             excuse = "which has a replica that its broker may reject"
         elif partition["leader"] == NO_LEADER and _was_declined(history, tp, tree["t_us"]):
             excuse = "which a selector may have left offline"

@@ -3,8 +3,8 @@
 A request is a write to /admin/reassign_partitions by a client other than a controller, or a request that a controller
 recorded and started. It does not count if the controller rejected it or the topic was deleted since. A reassignment may
 wait for a target broker that is down, or for a selector that declined and waives `reassigned-election`. It may also
-wait for a built-in broker that rejects the partition because it has a replica of an earlier topic with that name.
-Kafka's brokers do that too, but a run cannot see their replicas, so such a wait is a violation there.
+wait for a broker that rejects the partition because a fault, a failover or a tool has left it a replica of an earlier
+topic with that name.
 A partition may end on any replicas if a tool has withdrawn its entry, or has
 rewritten its topic without the reassignment, because the controller may or may not have started it.
 """
@@ -18,13 +18,14 @@ from typing import NamedTuple
 from kcontroller_chaos.analysis.facts.changes import PlanChange, TopicChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.health.selectors import HELD_UP, Selectors
+from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.analysis.tolerances import EVENT_ORDER_SLACK_US
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.invariants._hosting import orphaned_replicas, with_replaced_ids
-from pytest_kcontroller.model.cluster import Assignment
+from kcontroller_chaos.invariants._hosting import with_replaced_ids
+from pytest_kcontroller.model.cluster import Assignment, TopicPartition
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
 
 Targets = dict[str, list[int]]
@@ -50,7 +51,6 @@ class ReassignmentsComplete(Invariant):
         requested = tree.get("requested", {})
         checks = 0
         replaced = with_replaced_ids(history)
-        orphans = orphaned_replicas(history)
         selectors = Selectors(history)
         found: list[Verdict] = []
         waived: list[str] = []
@@ -62,7 +62,7 @@ class ReassignmentsComplete(Invariant):
             if in_progress and selectors.holds_up_move(partition, tree["t_us"]):
                 waived.append(f"{name}, {HELD_UP}")
                 continue
-            if in_progress and any((node, name) in orphans for node in _awaited_brokers(partition)):
+            if in_progress and _waits_for_leftover(history, partition):
                 waived.append(f"{name}, which waits for a broker that has the topic under another id")
                 continue
             checks += 1
@@ -78,11 +78,13 @@ class ReassignmentsComplete(Invariant):
         return first_of(found, checks).except_for(waived)
 
 
-def _awaited_brokers(partition: Event) -> list[int]:
-    """Returns the target replicas that are not in sync, and the leader that must add them to the ISR."""
+def _waits_for_leftover(history: History, partition: Event) -> bool:
+    """Whether a leftover may block a target replica that is not in sync, or the leader that must add it to the ISR."""
+    tp = TopicPartition(partition["topic"], partition["partition"])
     target = [replica for replica in partition["replicas"] if replica not in partition["removing"]]
     behind = [replica for replica in target if replica not in (partition["isr"] or ())]
-    return [*behind, partition["leader"]] if behind else []
+    awaited = [*behind, partition["leader"]] if behind else []
+    return any(leftovers(history).may_block(node, tp) for node in awaited)
 
 
 def _problem(partition: Event, target: list[int] | None, in_progress: bool, live: list[int]) -> str | None:

@@ -2,24 +2,25 @@
 
 Only partitions with a live leader count: as in Kafka, a broker does not follow a leader that it does not know to be
 alive. Three cases are exempt: a node with a failed log directory, a topic whose id was replaced, and a replica that is
-blocked by the leftover of an earlier topic with the same name.
+blocked by the leftover of an earlier topic with the same name, if a fault, a failover or a tool has caused that.
 
 Detects a broker whose restart went unnoticed, or that obeyed a delayed request (KAFKA-9539).
 """
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import (
     hosted,
-    orphaned_replicas,
     silent_nodes,
     with_failed_log_dirs,
     with_replaced_ids,
 )
+from pytest_kcontroller.model.cluster import TopicPartition
 
 
 class ReplicasHostedAfterHealing(Invariant):
@@ -32,7 +33,6 @@ class ReplicasHostedAfterHealing(Invariant):
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
         roles = hosted(history)
-        orphans = orphaned_replicas(history)
         failed = with_failed_log_dirs(history)
         checks = 0
         replaced = with_replaced_ids(history)
@@ -42,10 +42,11 @@ class ReplicasHostedAfterHealing(Invariant):
             for node in partition["replicas"]:
                 if partition["leader"] not in tree["brokers"] or node not in history.statuses:
                     continue
-                name = f"{partition['topic']}-{partition['partition']}"
+                tp = TopicPartition(partition["topic"], partition["partition"])
+                name = str(tp)
                 role = roles.get((node, name), {})
                 current = all(role.get(key) == partition[key] for key in ("leader", "leader_epoch"))
-                if not current and ((node, name) in orphans or partition["topic"] in replaced):
+                if not current and (tp.topic in replaced or leftovers(history).may_block(node, tp)):
                     excused.append(f"{name} on node {node}, which has the topic under another id")
                     continue
                 if not current and node in failed and (not role or name in failed[node]):

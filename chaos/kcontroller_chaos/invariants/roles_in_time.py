@@ -11,6 +11,7 @@ from kcontroller_chaos.analysis.facts.partitions import Life, timelines
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches
 from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._lag import NEVER, Step, lags
@@ -30,7 +31,7 @@ class RolesInTime(DeadlineInvariant):
         able: dict[tuple[int, tuple[Span, ...]], Stretches] = {}
         for life in timelines(history).lives:
             for node in life.brokers:
-                if node not in model.nodes or node in life.leftovers:
+                if node not in model.nodes or leftovers(history).may_block(node, life.tp, life.phases[0].start_us):
                     continue
                 view: list[Step] = [(process.start_us, None) for process in model.processes[node]]
                 view += views.get((node, life.tp.topic, life.tp.partition), [])

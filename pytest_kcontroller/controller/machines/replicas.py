@@ -168,7 +168,7 @@ class ReplicaMachine:
     def _start_deletion(
         self, broker: int, tps: Sequence[TopicPartition], batch: Batch
     ) -> dict[TopicPartition, FailureReason]:
-        batch.stop_replicas(broker, tps, delete=True)
+        batch.stop_replicas(broker, [tp for tp in tps if deletes_replica(self._context, tp)], delete=True)
         self._context.set_replica_state(broker, tps, ReplicaState.DELETION_STARTED)
         return {}
 
@@ -196,3 +196,9 @@ def _difference(tps: Sequence[TopicPartition], chosen: Sequence[TopicPartition])
 async def offline_at_start(machine: ReplicaMachine, replicas: Replicas) -> None:
     """Removes replicas that died while there was no controller from their ISRs. No later event would (KAFKA-3143)."""
     await machine.transition(replicas, ReplicaTransition(target=ReplicaState.OFFLINE, cause="Failover"))
+
+
+@seam("controller.deletes-replica")
+def deletes_replica(context: Context, tp: TopicPartition) -> bool:
+    """Whether a replica whose deletion starts is sent a deleting StopReplica. That holds for a reassignment too."""
+    return True

@@ -79,8 +79,8 @@ def led(leader, isr, replicas=(1, 2), **reassignment):
 
 
 def orphan_on(node):
-    """An earlier topic t is deleted at 7 s, after its replica has moved from `node` to node 0."""
-    return [topic(6, [node]), topic(6.5, [0]), delete(7, CONTROLLER, TOPIC)]
+    """A tool deletes the znode of an earlier topic t at 7 s, so its replica stays on `node`."""
+    return [topic(6, [node]), delete(7, TOOL, TOPIC)]
 
 
 def request(t_s, path, data=""):

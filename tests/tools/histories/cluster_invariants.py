@@ -151,8 +151,8 @@ def _start(node):
 CLUSTER = [timing({}), *_start(1), *_start(2), *_start(3), elect(0.5, 1, 1), elected(0.5, 1, 1), failover(0.6, 1, 1)]
 WITH_TOPIC = [*CLUSTER, assign(1, [1, 2], TOOL, "create"), state(1.1, 1, [1, 2], kind="create")]
 REPLACED_ID = [assign(2, [1, 2], topic_id="A" * 22), assign(3, [1, 2], TOOL), assign(4, [1, 2], topic_id="B" * 22)]
-ORPHAN_ON_2 = [assign(3, [1]), delete(4, STATE), delete(5, TOPIC), assign(6, [1, 2], TOOL, "create")]
-"""The topic is recreated after a reassignment had removed node 2."""
+ORPHAN_ON_2 = [assign(3, [1], TOOL), delete(4, STATE), delete(5, TOPIC), assign(6, [1, 2], TOOL, "create")]
+"""The topic is recreated after a tool had removed node 2, which was therefore sent no deletion."""
 
 
 def history_of(events, **attributes):

@@ -6,7 +6,6 @@ A `PartitionPeriod` is exempt only until the controller has caught up, and has w
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
@@ -64,8 +63,6 @@ class Life:
     end_us: int = FOREVER
     new_id_us: int = FOREVER
     """When the topic got a second id (KAFKA-14190). Brokers then reject its LeaderAndIsr requests."""
-    leftovers: set[int] = field(default_factory=set)
-    """The brokers that may still have a replica from an earlier topic of this name, and so reject this one."""
 
     def spans(self, holds: Callable[[Phase], bool]) -> Iterator[Span]:
         """Yields the longest spans in which every phase satisfies `holds`."""
@@ -101,11 +98,6 @@ class Timelines:
     """A recreated topic has new lives."""
     new_ids: set[str] = field(default_factory=set)
     """The topics whose id was replaced. Brokers reject such a topic from then on, as in Kafka (KAFKA-14190)."""
-    orphans: dict[tuple[int, TopicPartition], int] = field(default_factory=dict)
-    """(broker, partition) -> when the topic was deleted, for each replica that a reassignment had removed before.
-
-    Such a replica may have survived. As in Kafka, its broker then rejects a new topic of the same name.
-    """
 
     def each_partition(self) -> Iterator[PartitionPeriod]:
         return (period for periods in self.partitions.values() for period in periods)
@@ -127,7 +119,6 @@ class _Topic:
     """A topic until a node deletes it. If a tool does, the controller may take a new one of this name for the same."""
 
     lives: dict[int, Life] = field(default_factory=dict)
-    last_readable: Mapping[int, Assignment] = field(default_factory=dict)
     new_id_us: int = FOREVER
     ended: bool = False
 
@@ -150,8 +141,6 @@ class _Builder:
         self._marked: set[str] = set()
         self._edited: set[str] = set()
         """The topics in which a tool made a change that the controller ignores until the next failover."""
-        self._hosts = defaultdict[TopicPartition, set[int]](set)
-        """The brokers that were assigned a replica, and that no topic deletion has reached since."""
 
     def apply(self, change: Change, *, by_node: bool) -> None:
         t_us = change.write.t_us
@@ -184,8 +173,6 @@ class _Builder:
 
         for number in {**change.before, **change.partitions}:
             self._update(TopicPartition(change.name, number), change.write.t_us)
-        for number, assignment in change.partitions.items():
-            self._hosts[TopicPartition(change.name, number)].update(assignment.replicas)
 
     def _write_topic(self, change: TopicChange, *, by_node: bool) -> None:
         name = change.name
@@ -195,7 +182,6 @@ class _Builder:
             topic.end(t_us)
             return
 
-        topic.last_readable = change.partitions
         for number, before in change.before.items():
             after = change.topic.partitions.get(number)
             if after is None or (not by_node and after.replicas != before.replicas):
@@ -210,23 +196,12 @@ class _Builder:
     def _delete_topic(self, change: TopicChange, *, by_node: bool) -> None:
         name = change.name
         t_us = change.write.t_us
-        for number, last in change.before.items():
-            tp = TopicPartition(name, number)
-            ever_assigned: set[int] = set()
-            for period in self.result.partitions[tp]:
-                if period.assignment:
-                    ever_assigned.update(period.assignment.replicas)
-            for node in sorted(ever_assigned.difference(last.replicas)):
-                self.result.orphans.setdefault((node, tp), t_us)
-
         topic = self._topics.get(name)
         if topic is None:
             return
         topic.end(t_us)
         if by_node:
             del self._topics[name]
-            for number, last in topic.last_readable.items():
-                self._hosts[TopicPartition(name, number)].difference_update(last.replicas)
 
     def _mark(self, change: MarkerChange) -> None:
         name = change.name
@@ -276,7 +251,7 @@ class _Builder:
     def _continue_life(self, topic: _Topic, tp: TopicPartition, phase: Phase) -> None:
         life = topic.lives.get(tp.partition)
         if life is None:
-            life = Life(tp, [phase], leftovers=set(self._hosts[tp]))
+            life = Life(tp, [phase])
             topic.lives[tp.partition] = life
             self.result.lives.append(life)
         elif life.phases[-1].state is not phase.state or life.phases[-1].assignment != phase.assignment:

@@ -16,6 +16,7 @@ from kcontroller_chaos.invariants._duties.facts import Due, Facts
 DUTIES: Sequence[Callable[[Facts], Iterator[Due]]] = (
     replicas.first_leaders,
     replicas.isr_expansions,
+    replicas.removed_replicas,
     replicas.failed_log_dirs,
     replicas.controlled_shutdowns,
     requests.request_znodes,

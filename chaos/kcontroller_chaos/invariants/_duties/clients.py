@@ -51,7 +51,7 @@ def client_operations(facts: Facts) -> Iterator[Due]:
         for _, assignment, state in facts.covering(*span, tp):
             if state.leader in state.isr and sorted(state.isr) == sorted(assignment.replicas):
                 what = f"the {step['f']} on {tp} (operation {step['id']}, {step.get('error')})"
-                if not any((node, tp) in facts.periods.orphans for node in state.isr):
+                if not any(facts.leftovers.may_block(node, tp, end_us) for node in state.isr):
                     yield Due(what, tp, span, facts.calm, wait_us=None)
 
 

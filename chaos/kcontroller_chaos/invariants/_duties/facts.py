@@ -14,6 +14,7 @@ from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import FOREVER, Block, Span, Stretches
+from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.history.operations import CONSUME, INVOKE, PROBE, PRODUCE, Operation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model import kafka_config as settings
@@ -57,6 +58,7 @@ class Facts:
         self.history = history
         self.health = health(history)
         self.periods = timelines(history)
+        self.leftovers = leftovers(history)
         self.requests = facts_of(history).requests
         self.maintained = [period for period in self.periods.each_partition() if not period.exempt]
         self.led = [

@@ -59,7 +59,7 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
             if node in state.isr or state.leader == NO_LEADER or node not in health.nodes:
                 continue
             pair = (node, state.leader)
-            if any(facts.periods.orphans.get((broker, period.tp), FOREVER) <= period.start_us for broker in pair):
+            if any(facts.leftovers.may_block(broker, period.tp, period.start_us) for broker in pair):
                 continue  # a broker with a replica of an earlier topic of that name rejects this one
 
             what = f"the return of replica {node} to the ISR {list(state.isr)} of {period.tp}"
@@ -69,6 +69,18 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
                 able = health.serving_for(period.tp, *pair) & replicating(*pair, period.tp.topic)
             signs = ("awaited-replica",) if assignment.reassigning and node in assignment.target else ()
             yield Due(what, period.tp, span_of(period), able, wait_us, nodes=pair, signs=signs)
+
+
+def removed_replicas(facts: Facts) -> Iterator[Due]:
+    """A broker is told to delete a replica that a reassignment has removed. The controller does not repeat that."""
+    if not facts.leftovers.removals:
+        return
+    maintained = {(period.tp, period.start_us) for period, _, _ in facts.led}
+    for removal in facts.leftovers.removals:
+        node, tp, removed_us, notified_us = removal
+        if node in facts.health.nodes and (tp, removed_us) in maintained and removed_us < notified_us:
+            what = f"the deletion of replica {node} of {tp}, which a reassignment has removed,"
+            yield Due(what, tp, (removed_us, notified_us), facts.leftovers.deliverable(removal), nodes=(node,))
 
 
 def failed_log_dirs(facts: Facts) -> Iterator[Due]:

@@ -207,7 +207,7 @@ def test_a_leftover_excuses_only_a_move_that_waits_for_it(state, verdict):
     result = check("reassignments-end-in-target", events)
     assert result.verdict == verdict
     assert bool(result.unchecked) == (verdict == IDLE)
-    assert check("reassignments-end-in-target", [*events, role(7, 2)]).verdict == VIOLATED
+    assert check("reassignments-end-in-target", [*events, role(7, 2, leader_epoch=5)]).verdict == VIOLATED
 
 
 def test_the_witness_has_the_hosted_leader_epoch():

@@ -151,9 +151,9 @@ def test_ignores_role_changes_during_teardown():
 
 
 def test_orphaned_replica_of_earlier_topic_is_exempt():
-    """Node 1 is removed from t. Then t is deleted and recreated on node 1, which rejects it."""
+    """A tool removes node 1 from t. Then t is deleted and recreated on node 1, which rejects it."""
     t = "/brokers/topics/t"
-    removed, gone = write(6, "0xb", ops={t: {"partitions": {"0": [2]}}}), ended(7, "0xb", t)
+    removed, gone = write(6, "0x9", ops={t: {"partitions": {"0": [2]}}}), ended(7, "0xb", t)
     again = (
         made(8, "0x9", t, partitions={"0": [1, 2]}),
         {**TREE, "t_us": 100, "partitions": [{**LED, "leader_epoch": 5}]},

@@ -17,7 +17,6 @@ from tests.tools.histories.cluster_duties import (
     failover,
     led,
     listing,
-    orphan_on,
     request,
     state,
     topic,
@@ -110,12 +109,6 @@ def test_only_a_second_id_replaces_the_first(ids, replaced_us):
 def test_a_recreated_topic_may_have_another_id():
     run = cluster(*CREATED, delete(20, CONTROLLER, TOPIC), topic(30, [1], topic_id=ID_B))
     assert timelines(run).new_ids == set()
-
-
-def test_a_deletion_misses_the_replicas_that_had_moved_away():
-    found = timelines(cluster(request(5, PLAN, listing(replicas=[0])), *orphan_on(2), *CREATED))
-    assert found.orphans == {(2, TP): 7 * S}
-    assert [life.leftovers for life in found.lives] == [set(), {2}]
 
 
 CHANGES = {
