@@ -79,6 +79,10 @@ class Script:
 
     # --- the history
 
+    @property
+    def last_zxid(self) -> int:
+        return len(self._txns)
+
     def event(self, kind: str, by: int | None = None, **fields: Any) -> None:
         writer = "engine" if by is None else f"node-{by}"
         self._events.append({"writer": writer, "seq": len(self._events), "t_us": self.now_us, "kind": kind, **fields})

@@ -96,6 +96,14 @@ def test_a_change_excuses_only_the_rules_that_depend_on_it(rule, change, excused
     assert script.unchecked(MESSAGES).partition(", or")[0] == (unchecked if rule in excused else "")
 
 
+def report(script, error, node=2, partition=0):
+    """The node responds to a LeaderAndIsr with this error for the partition."""
+    result = m.LeaderAndIsrPartitionError(partition_index=partition, error_code=error)
+    topics = [m.LeaderAndIsrTopicError(topic_id=TOPIC_ID, partition_errors=[result])]
+    call = script.leader_and_isr(node, partitions=[partition])
+    call.respond(m.LeaderAndIsrResponse(error_code=0, topics=topics))
+
+
 @pytest.mark.parametrize(
     ("partition", "error", "violated"),
     [(0, E.KAFKA_STORAGE_ERROR, False), (1, E.KAFKA_STORAGE_ERROR, True), (0, E.NONE, True)],
@@ -104,9 +112,55 @@ def test_only_a_replica_that_reported_a_storage_error_is_ineligible(partition, e
     script = Script()
     write_state(script)
     update_metadata(script, 1, broker_epoch=1)
-    result = m.LeaderAndIsrPartitionError(partition_index=partition, error_code=error)
-    topics = [m.LeaderAndIsrTopicError(topic_id=TOPIC_ID, partition_errors=[result])]
-    script.leader_and_isr(2, partitions=[partition]).respond(m.LeaderAndIsrResponse(error_code=0, topics=topics))
+    report(script, error, partition=partition)
+    script.at(2)
+    reject_eligible_replicas(script)
+    assert script.breaks(MESSAGES, "alter-partition") == violated
+
+
+def register_again(script):
+    script.txn(session="0x2", kind="close-session")
+    script.start(2)
+    update_metadata(script, 2, broker_epoch=script.last_zxid)
+
+
+def elect_again(script):
+    script.event("controller.resigned", 3)
+    script.event("controller.elected", 3, epoch=1)
+    for node in (1, 2):
+        update_metadata(script, node, broker_epoch=node)
+
+
+def recover_and_fail(script):
+    report(script, E.NONE)
+    report(script, E.KAFKA_STORAGE_ERROR)
+
+
+def recover_as_the_request_arrives(script):
+    script.at(2)
+    report(script, E.NONE)
+
+
+AFTER_A_STORAGE_ERROR = {
+    "the broker registers again": (register_again, True),
+    "a new term begins": (elect_again, True),
+    "the replica recovers": (lambda script: report(script, E.NONE), True),
+    "it recovers as the request arrives": (recover_as_the_request_arrives, False),
+    "it recovers and fails again": (recover_and_fail, False),
+    "it reports another error": (lambda script: report(script, E.STALE_CONTROLLER_EPOCH), False),
+    "another partition is online": (lambda script: report(script, E.NONE, partition=1), False),
+    "another replica is online": (lambda script: report(script, E.NONE, node=1), False),
+}
+
+
+@pytest.mark.parametrize(("change", "violated"), AFTER_A_STORAGE_ERROR.values(), ids=AFTER_A_STORAGE_ERROR)
+def test_a_storage_error_excuses_a_rejection_only_while_the_replica_is_offline(change, violated):
+    script = Script()
+    write_state(script)
+    update_metadata(script, 1, broker_epoch=1)
+    report(script, E.KAFKA_STORAGE_ERROR)
+    script.at(1.5)
+    change(script)
     script.at(2)
     reject_eligible_replicas(script)
     assert script.breaks(MESSAGES, "alter-partition") == violated

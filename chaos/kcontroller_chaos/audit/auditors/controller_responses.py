@@ -38,6 +38,19 @@ _REASSIGNED = Skip("result", "the partition had been reassigned")
 
 
 @dataclass(slots=True)
+class _StorageError:
+    broker_epoch: int
+    recovery: Exchange | None = None
+    """The first later LeaderAndIsr that the replica accepted, which brings it back online."""
+
+    def explains_rejection(self, broker_epoch: int | None, exchange: Exchange) -> bool:
+        """Returns whether the controller can have had the replica offline when it read this request."""
+        recovered_us = None if self.recovery is None else self.recovery.received_us
+        has_recovered = recovered_us is not None and recovered_us < (exchange.handled_us or 0)
+        return broker_epoch == self.broker_epoch and not has_recovered
+
+
+@dataclass(slots=True)
 class _Term:
     epoch: int
     broker_epochs: dict[int | None, tuple[int, int]] = field(default_factory=dict)
@@ -46,8 +59,8 @@ class _Term:
     """The latest partition epoch that it has sent each replica."""
     choices: dict[TopicPartition, Event] = field(default_factory=dict)
     """Each partition's latest row of `selector.preferred`."""
-    failed: dict[tuple[int | None, TopicPartition], int] = field(default_factory=dict)
-    """The replicas that have reported a storage error to it, each with its broker epoch at the time."""
+    failed: dict[tuple[int | None, TopicPartition], _StorageError] = field(default_factory=dict)
+    """The latest storage error that each replica has reported to it."""
 
     def preferred_leader(self, tp: TopicPartition, first_replica: int, exchange: Exchange) -> int:
         """Returns the selector's choice during this request, or else the first replica."""
@@ -164,9 +177,11 @@ class ControllerResponses(Auditor):
         names = {topic.topic_id: topic.topic_name for topic in exchange.request.topic_states}
         for topic in exchange.response.topics:
             for result in topic.partition_errors:
+                replica = exchange.server, TopicPartition(names.get(topic.topic_id, ""), result.partition_index)
                 if result.error_code == ErrorCode.KAFKA_STORAGE_ERROR:
-                    tp = TopicPartition(names.get(topic.topic_id, ""), result.partition_index)
-                    term.failed[exchange.server, tp] = exchange.request.broker_epoch
+                    term.failed[replica] = _StorageError(exchange.request.broker_epoch)
+                elif result.error_code == ErrorCode.NONE and (error := term.failed.get(replica)) is not None:
+                    error.recovery = error.recovery or exchange
 
     def _add(self, rule: str, exchange: Exchange, error: int, why: str, tp: TopicPartition | None = None) -> None:
         sender = "" if exchange.client is None else f" of node {exchange.client}"
@@ -237,7 +252,8 @@ class ControllerResponses(Auditor):
         epoch = self._znodes.broker_epoch(broker)
         is_known = epoch is not None and epoch == term.known_epoch(broker, exchange)
         is_live = is_known and epoch != self._stopping.get(broker)
-        has_failed = term.failed.get((broker, tp)) == epoch
+        error = term.failed.get((broker, tp))
+        has_failed = error is not None and error.explains_rejection(epoch, exchange)
         return is_live and not has_failed and broker in self._replicas(tp)
 
     def _unchanged_leader(self, term: _Term, exchange: Exchange, tp: TopicPartition) -> int | None:
