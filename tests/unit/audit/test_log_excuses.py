@@ -285,6 +285,18 @@ def test_a_pause_also_delays_the_flush_of_an_older_config(paused_s, flushed_s, v
     assert script.breaks(FLUSHES, "flush.ms") == violated
 
 
+@pytest.mark.parametrize(("node", "appended_s", "violated"), [(1, 1.05, False), (1, 1.051, True), (2, 1.05, True)])
+def test_a_pause_excuses_only_the_broker_that_may_have_the_older_config(node, appended_s, violated):
+    script = following(config={"log.flush.interval.ms": 1000})
+    script.configure({"flush.ms": "0"})
+    script.at(appended_s)
+    script.append(1, batch())
+    script.at(1.5)
+    during(script, node, Pause(), 5)
+    script.disk(1, "flush", f"t-0/{SEGMENT}")
+    assert script.breaks(FLUSHES, "flush.ms") == violated
+
+
 @pytest.mark.parametrize(("config", "violated"), [("corrupt", False), ({}, True)])
 def test_no_flush_is_due_with_a_corrupt_config(config, violated):
     script = following(config={"log.flush.interval.messages": 1})

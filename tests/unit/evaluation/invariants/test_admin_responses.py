@@ -54,6 +54,8 @@ FAILED = request(error="UNKNOWN_SERVER_ERROR")
 STRATEGY_CALLS = {
     "rejected": (strategy_call("t", "rejected"), FAILED, HELD),
     "another error": (strategy_call("t", "rejected"), request(error=EXISTS), VIOLATED),
+    "an early timeout": (strategy_call("t", "rejected"), request(899, error=TIMEOUT), VIOLATED),
+    "an unexpected success": (strategy_call("t", "rejected"), request(expected_error=EXISTS), VIOLATED),
     "accepted": (strategy_call("t", "new-topic"), FAILED, VIOLATED),
     "another topic": (strategy_call("t", "new-topic") + strategy_call("u", "rejected", 11), FAILED, VIOLATED),
     "another node's call": (

@@ -121,6 +121,7 @@ def shutdown(node=1, *, done=True, tries=1, remaining=()):
 
 
 FAILS = shutdown(done=False)
+STOPPED_BY_A_FAULT = [*FAILS, *fault(20, 30, name="stop")]
 KEEPS_LEADING = [*IN_SYNC, *shutdown()]
 SHUTDOWNS = {
     "succeeds": (shutdown(), []),
@@ -134,6 +135,9 @@ SHUTDOWNS = {
     "the fault that stops it": ([*FAILS, *fault(20, 30)], [20]),
     "another fault as it begins": ([*FAILS, *fault(20, 30, name="stop"), *cut(0, "control", from_s=20)], []),
     "that fault on a third node": ([*FAILS, *fault(20, 30, name="stop"), *cut(2, "control", from_s=20)], [20]),
+    "a fault on the controller as it begins": ([*STOPPED_BY_A_FAULT, *fault(20, 30, node=0)], []),
+    "that fault a microsecond earlier": ([*STOPPED_BY_A_FAULT, *fault(19.999999, 30, node=0)], [20]),
+    "that fault on a workload": ([*STOPPED_BY_A_FAULT, *fault(20, 30, node=None, target="workload:own")], [20]),
     "a fault before it ends": ([*FAILS, *paused(2, from_s=22)], []),
     "a later fault": ([*FAILS, *paused(2, from_s=22.1)], [20]),
     "controller exits meanwhile": ([*FAILS, at(21, "process.exited", node=0, status=1)], []),
