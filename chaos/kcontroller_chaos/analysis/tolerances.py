@@ -86,7 +86,7 @@ MAX_REJOIN_S = 300
 MAX_IDLE_S = 15
 """Caps the time for which a consumer counts as advancing, so that a longer `catch_up_s` settles the verdict."""
 MAX_BATCH_EXCUSE_US = 50_000_000
-"""A default session and its rebalance. Past this time, the wait for the group could pass for a batch and excuse a hang."""
+"""For this time after its kill, a consumer may pause between outputs. Kafka Streams commits every 30 s by default."""
 IN_FLIGHT_US = 100_000
 """A step that is read this soon after an injection may describe work from before it."""
 

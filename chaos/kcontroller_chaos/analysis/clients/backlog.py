@@ -37,6 +37,7 @@ class Backlog:
         self._entries = [entry for entry in entries if all(logs.get(topic) for topic in entry.topics)]
         self._applications = applications(history)
         self._behind: dict[str, tuple[Restart, str]] = {}
+        self._paused: set[str] = set()
         self._stalled: dict[str, tuple[Restart, str]] = {}
         for name in self._applications:
             restart = last_restart(history, name)
@@ -44,6 +45,9 @@ class Backlog:
                 continue
             if why := self._why_behind(name, restart):
                 self._behind[name] = restart, why
+            elif why := restart.why_paused():
+                self._behind[name] = restart, why
+                self._paused.add(name)
             else:
                 hint = f"the consumer {name} had stopped advancing; if it is only slow, increase `catch_up_s`"
                 self._stalled[name] = restart, hint
@@ -95,9 +99,12 @@ class Backlog:
         return unreached
 
     def delayed(self, entry: Expectation) -> dict[Hashable, str]:
-        """Returns what a killed writer delivered while it caught up. The topic's consumers had less time for that."""
+        """Returns what a killed writer delivered while it caught up.
+
+        The topic's consumers had less time for that, unless the writer has paused since.
+        """
         for name in self._writers(entry):
-            if name in self._behind:
+            if name in self._behind and name not in self._paused:
                 restart, why = self._behind[name]
                 return {output.identity: why for output in self._outputs(entry) if output.t_us > restart.since_us}
         return {}

@@ -7,6 +7,8 @@ A message that it has not reached again is then no evidence of a loss. With a ki
     from 55 s to 89 s           unknown: it was working off its backlog
     from 55 s to 60 s           lost: it has finished, or it hangs
 
+With a stop before 60 s, outputs without a `consume` step leave it unknown: the consumer may write in intervals.
+
 See docs/2-other-uses/service-workloads.md (Killed consumers).
 """
 
@@ -88,24 +90,32 @@ class Restart:
         if self._is_advancing([*outputs_us, *(line["t_us"] for line in self._lines)]):
             cause = f": {GROUP_WAIT}" if has_groups(self._history) else ""
             return f"{ended} was still advancing after {self._kill.name}{cause}; increase `catch_up_s`"
-        if not has_groups(self._history) or not any(map(self._was_killed, range(self._copies))):
+        if not self._is_killed_member():
             return ""
 
         # Other members may go on for a moment, and then wait for the same rebalance.
         owns_outputs = is_only_writer and all(map(self._was_killed, range(self._copies)))
-        has_printed = any(self._was_killed(line["process"] % self._copies) for line in self._lines)
-        has_rejoined = has_printed or (owns_outputs and bool(outputs_us))
+        has_rejoined = self._has_printed() or (owns_outputs and bool(outputs_us))
         silence_s = (self._stopped_us - exited_us(self._kill)) / 1e6
-        if has_rejoined and not has_printed and self._may_be_in_batch(outputs_us):
-            return (
-                f"{ended} had paused for less time than its first output took after {self._kill.name}; "
-                "if it works in batches, increase `catch_up_s`"
-            )
         if has_rejoined or silence_s >= MAX_REJOIN_S:
             return ""
         return (
             f"{ended} may still have been rejoining its group, {silence_s:.0f} s after {self._kill.name}: "
             f"{GROUP_WAIT}; increase `catch_up_s`, as silence is excused only until {MAX_REJOIN_S} s after the kill"
+        )
+
+    def why_paused(self) -> str:
+        """Explains that the run stopped too soon after the kill to tell a pause between outputs from a hang.
+
+        Empty if it did not, or if the restarted consumer printed a `consume` step.
+        """
+        waited_us = self._stopped_us - exited_us(self._kill)
+        if waited_us >= MAX_BATCH_EXCUSE_US or not self._is_killed_member() or self._has_printed():
+            return ""
+        return (
+            f"`catch_up_s` ended while the consumer {self._name} may have been between two batches, "
+            f"{waited_us / 1e6:.0f} s after {self._kill.name}; increase `catch_up_s`, "
+            f"as such a pause is excused only until {MAX_BATCH_EXCUSE_US / 1e6:.0f} s after the kill"
         )
 
     def passed_over(self, positions: Collection[Position]) -> Callable[[int], bool]:
@@ -157,15 +167,13 @@ class Restart:
         longest_gap_us = max((later - earlier for earlier, later in pairwise(sorted(progress_us))), default=0)
         return self._stopped_us - max(progress_us) < max(self._idle_us, 2 * longest_gap_us)
 
-    def _may_be_in_batch(self, outputs_us: Collection[int]) -> bool:
-        """Whether the consumer may have been working on its next batch at the stop.
+    def _is_killed_member(self) -> bool:
+        """Whether the last kill ended a copy of this consumer, on brokers that have groups."""
+        return has_groups(self._history) and any(map(self._was_killed, range(self._copies)))
 
-        After one batch, only the time from the restart to the first output shows the consumer's pace.
-        """
-        if self._stopped_us - exited_us(self._kill) >= MAX_BATCH_EXCUSE_US:
-            return False
-        first_batch_us = min(outputs_us) - self._kill.to_us
-        return self._stopped_us - max(outputs_us) < first_batch_us
+    def _has_printed(self) -> bool:
+        """Whether a restarted copy printed a `consume` step."""
+        return any(self._was_killed(line["process"] % self._copies) for line in self._lines)
 
     def _was_killed(self, copy: int) -> bool:
         return self._kill.target in targets_of_copy(self._name, copy)

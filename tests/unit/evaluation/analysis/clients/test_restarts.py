@@ -139,23 +139,35 @@ def test_a_missing_message_is_unknown_only_while_the_consumer_catches_up(shared,
 
 
 LONG_KILL = [*KILL[:-1], KILL[-1] | {"t_us": 29 * S}]
-BATCH_BORDERS = {
-    "pause as long as the first batch": ({"written_s": [30]}, {"end_s": 48}, {"end_s": 49}),
-    "downtime": ({"written_s": [30], "end_s": 48}, {}, {"events": LONG_KILL}),
-    "50 s after the kill": ({"written_s": [40]}, {"end_s": 59}, {"end_s": 60}),
-    "50 s after two kills": ({"written_s": [40], "events": fault(5) + KILL}, {"end_s": 59}, {"end_s": 60}),
-    "passed over": ({"written_s": [30], "end_s": 48}, {}, {"inputs": "b a"}),
-    "line": ({"written_s": [30], "end_s": 48}, {}, {"steps": consumed(30)}),
+PAUSE_BORDERS = {
+    "50 s after the kill": ({"written_s": [12]}, {"end_s": 59}, {"end_s": 60}),
+    "slow first batch": ({"written_s": [40]}, {"end_s": 59}, {"end_s": 60}),
+    "downtime": ({"written_s": [30], "events": LONG_KILL}, {"end_s": 59}, {"end_s": 60}),
+    "two kills": ({"written_s": [12], "events": fault(5) + KILL}, {"end_s": 59}, {"end_s": 60}),
+    "output of a new input": ({"steps": sent(12)}, {"end_s": 59}, {"end_s": 60}),
+    "timestamp": ({"events": stamped(12)}, {"end_s": 59}, {"end_s": 60}),
+    "passed over": ({"written_s": [12], "end_s": 40}, {}, {"inputs": "b a"}),
+    "line": ({"written_s": [12], "end_s": 40}, {}, {"steps": consumed(12)}),
+    "exited": ({"written_s": [12], "end_s": 40}, {}, {"exited": [0]}),
+    "no groups": ({"written_s": [12], "end_s": 40}, {}, {"events": BUILT_IN + KILL}),
 }
 
 
-@table("shared,unknown,violated", BATCH_BORDERS)
-def test_a_second_batch_may_take_as_long_as_the_first(shared, unknown, violated):
+@table("shared,unknown,violated", PAUSE_BORDERS)
+def test_an_output_alone_does_not_end_the_excuse_within_50_s_of_the_kill(shared, unknown, violated):
     [doubt] = findings(**shared, **unknown)
     assert doubt.is_doubt
-    assert "if it works in batches, increase `catch_up_s`" in doubt.text
+    assert "increase `catch_up_s`, as such a pause is excused only until 50 s after the kill" in doubt.text
     [loss] = findings(**shared, **violated)
     assert not loss.is_doubt
+
+
+@pytest.mark.parametrize(("written_s", "is_doubt"), [(26, True), (25, False)])
+def test_a_pause_of_the_writer_does_not_excuse_its_sink(written_s, is_doubt):
+    events = [*KILL, SINK[0], stopping(40) | {"workload": "sink"}]
+    steps = consumed(9, topic="out", workload="sink")
+    [finding] = findings(40, events, steps, outputs="a b", written_s=[8, written_s])
+    assert finding.is_doubt == is_doubt
 
 
 def test_the_message_states_the_limit_of_silence():
