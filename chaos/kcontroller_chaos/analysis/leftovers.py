@@ -91,7 +91,7 @@ class Leftovers:
 
     def _recreate(self, topic: str, t_us: int) -> None:
         """Decides which replicas block the topic's new life."""
-        for replica in self._undeleted | self._blocks.keys():
+        for replica in sorted(self._undeleted | self._blocks.keys()):
             _, tp = replica
             if tp.topic == topic:
                 is_left = replica in self._undeleted and not self._has_deleted(replica, t_us)
