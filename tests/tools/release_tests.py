@@ -3,10 +3,11 @@
     python -m tests.tools.release_tests                      # what needs no Docker, Kafka or Spark
     python -m tests.tools.release_tests --scope sim          # what needs no server
     python -m tests.tools.release_tests --scope all
+    python -m tests.tools.release_tests --scope sim --release last --skip-missing    # as in CI
     python -m tests.tools.release_tests --release 0.5.0 -- --last-failed -x    # further arguments go to pytest
 
 tests/data/compat/release_tests.toml names the releases, and the tests that are left out with the reason. In a release's
-folder, this module is also the pytest plugin that selects the tests.
+folder, this module is also a pytest plugin. It selects the tests, and lets them ignore notes and a guide's output.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 import tomllib
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -32,8 +34,8 @@ PACKAGES = ("pytest_kcontroller", "plugins", "chaos/kcontroller_chaos", "reports
 IMPORT_PATH = (ROOT, ROOT / "plugins", ROOT / "chaos", ROOT / "reports")
 DOCKER_FIXTURES = frozenset({"in_containers", "zookeeper_image"})
 STEPS = {
-    "sim": [("simulated and not slow", 2)],
-    "local": [("simulated and not exhaustive", 2), ("sessions and not exhaustive", 5)],
+    "sim": [("simulated and (guide or not slow)", 2)],
+    "local": [("simulated and (guide or not exhaustive)", 2), ("sessions and not exhaustive", 5)],
     "all": [("simulated", 2), ("sessions", 5), ("jvm", 0)],
 }
 """The marker expression and the number of workers of each pytest run, as in tests/tools/steps.py."""
@@ -66,8 +68,20 @@ def pytest_addoption(parser):
     parser.addoption("--release-scope")
 
 
-def pytest_configure():
-    """Restores the internal names that have moved or gone, because one failed import would hide all tests of a file."""
+def pytest_configure(config):
+    config.addinivalue_line("markers", "guide: runs in every scope, and compares only exit statuses")
+    ignore_notes(config)
+    restore_internal_names()
+
+
+def ignore_notes(config):
+    """Keeps a release's suite from failing a test for a note, because a new note is no break."""
+    if notes := config.pluginmanager.get_plugin("tests.tools.notes"):
+        notes.unexpected_notes = lambda _: []
+
+
+def restore_internal_names():
+    """Restores the names that have moved or gone, because one failed import would hide all tests of a file."""
     for former, module in read_data()["moved"].items():
         former_module, _, name = former.rpartition(".")
         setattr(importlib.import_module(former_module), name, getattr(importlib.import_module(module), name))
@@ -91,6 +105,8 @@ def pytest_collection_modifyitems(config, items):
     selected = []
     deselected = []
     for item in items:
+        if any(matches(item.nodeid, pattern) for pattern in data["guides"]):
+            item.add_marker("guide")
         is_listed = any(matches(item.nodeid, pattern) for pattern in patterns)
         is_out_of_scope = config.option.release_scope != "all" and needs_docker(item)
         (deselected if is_listed or is_out_of_scope else selected).append(item)
@@ -98,12 +114,37 @@ def pytest_collection_modifyitems(config, items):
     items[:] = selected
 
 
+@pytest.fixture(autouse=True)
+def guides_show_no_output(request):
+    """Hides the output in a guide's console blocks, so that its test compares only the exit statuses."""
+    if request.node.get_closest_marker("guide"):
+        blocks = request.module.blocks
+        patch = request.getfixturevalue("monkeypatch")
+        patch.setattr(request.module, "blocks", lambda *pages: list(map(without_output, blocks(*pages))))
+
+
+def without_output(block):
+    """Returns a console block with only its command, and any other block unchanged."""
+    if block.language != "console":
+        return block
+    command, *_ = block.text.splitlines(keepends=True)
+    return replace(block, text=command)
+
+
+def why_missing(commit):
+    """Returns why git cannot read the commit, or "" if it can."""
+    if shutil.which("git") is None:
+        return "git is not installed"
+    command = ["git", "-C", ROOT, "cat-file", "-e", f"{commit}^{{commit}}"]
+    if subprocess.run(command, capture_output=True, check=False).returncode:
+        return f"git cannot read the commit {commit}; in a shallow clone, run `git fetch --unshallow`"
+    return ""
+
+
 def extract(commit, tree):
     """Writes the release without its product code, and with this plugin and its data."""
     paths = [".", *(f":!{package}" for package in PACKAGES)]
-    archive = subprocess.run(["git", "-C", ROOT, "archive", commit, *paths], stdout=subprocess.PIPE, check=False)
-    if archive.returncode:
-        sys.exit(f"git cannot read the commit {commit}; in a shallow clone, run `git fetch --unshallow`")
+    archive = subprocess.run(["git", "-C", ROOT, "archive", commit, *paths], stdout=subprocess.PIPE, check=True)
     subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
     shutil.copy(__file__, tree / "tests/tools")
     shutil.copy(ROOT / DATA, tree / DATA)
@@ -123,6 +164,8 @@ def run_release(release, data, scope, arguments):
             cache = ROOT / ".pytest_cache" / f"release-{release}-{scope}-{number}"
             command = [sys.executable, "-m", "pytest", "-p", PLUGIN, f"--release={release}", f"--release-scope={scope}"]
             command += ["-q", "-m", markers, "-n", str(workers), "--dist=loadfile", "-o", f"cache_dir={cache}"]
+            command += ["--no-loadscope-reorder"]  # the guide's long test starts first
+            command += ["--disable-warnings"]  # .ci/run fails for a listed deprecation, which is normal in old tests
             command += ["--continue-on-collection-errors", "--last-failed-no-failures=none", *arguments, *paths]
             status = subprocess.run(command, cwd=tree, env=environment, check=False).returncode
             may_select_nothing = bool(arguments) and status == pytest.ExitCode.NO_TESTS_COLLECTED
@@ -134,13 +177,20 @@ def main():
     data = read_data()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--scope", choices=STEPS, default="local")
-    parser.add_argument("--release", choices=data["releases"], action="append", help="default: all")
+    parser.add_argument("--release", choices=[*data["releases"], "last"], action="append", help="default: all")
+    parser.add_argument("--skip-missing", action="store_true", help="skip a release that git cannot read")
     parser.add_argument("arguments", nargs="*", help="for pytest, after --")
     options = parser.parse_args()
 
+    *_, last = data["releases"]
     failed = []
-    for release in options.release or data["releases"]:
-        if not run_release(release, data, options.scope, options.arguments):
+    for name in options.release or data["releases"]:
+        release = last if name == "last" else name
+        if reason := why_missing(data["releases"][release]):
+            if not options.skip_missing:
+                sys.exit(reason)
+            print(f"SKIPPED the tests of {release}: {reason}")
+        elif not run_release(release, data, options.scope, options.arguments):
             failed.append(release)
     if failed:
         sys.exit(f"tests of {' and '.join(failed)} failed: fix the product, or list a test with its reason in {DATA}")
