@@ -92,7 +92,7 @@ FOLLOWS_FROM: Mapping[str, tuple[str, ...]] = {
     "due-work-is-done:preferred_elections": (_ELECTIONS, *WRONG_WRITES),
     "due-work-is-done:reassignments": (_REASSIGNMENTS, *WRONG_WRITES),
     "due-work-is-done:rebalances": WRONG_WRITES,
-    "due-work-is-done:removed_replicas": (_REASSIGNMENTS, _HOSTED, _METADATA, "roles-in-time", *WRONG_WRITES),
+    "due-work-is-done:removed_replicas": (_REASSIGNMENTS, *WRONG_WRITES),
     "due-work-is-done:unclean_elections": (_LED, *WRONG_WRITES),
     "due-work-is-done:awaited-replica": (_REASSIGNMENTS,),
     "due-work-is-done:election-request": (_ELECTIONS,),
@@ -141,6 +141,8 @@ SAME_AS: Mapping[str, tuple[str, ...]] = {
     "due-work-is-done:changed-plan": (f"{_REASSIGNMENTS}:KAFKA-9478",),
     "due-work-is-done:fails-failovers": (_FAILOVERS,),
     "due-work-is-done:leaderless-election": (f"{_FAILOVERS}:PREFERRED-ELECTION-LOOP",),
+    # A broker that misses the controller's other requests also misses a deletion.
+    "due-work-is-done:removed_replicas": (_HOSTED, _METADATA, "roles-in-time", "metadata-in-time"),
     "leader-in-isr:forbidden-election": (*_LOSSES, "monotonic-reads"),
     "no-internal-errors:fails-failovers": (_FAILOVERS,),
     "no-livelock:election": (_FAILOVERS,),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import date, timedelta
 from pathlib import Path
 
@@ -31,3 +32,32 @@ def test_only_the_expected_damage_covers_the_wrong_step(mutant, expected, audite
     [summary] = search.run(spec, [1], executor=search.InProcessExecutor())
     [found] = [one for one in summary.invariants if one["name"] == audited]
     assert (found["verdict"], bool(found["known"])) == ("violated", covered)
+
+
+MOVE_AND_REPAIR = """
+[[workload]]
+kind = "admin"
+action = "reassign"
+at_s = 6
+topic = "orders"
+replicas = [0]
+whole_topic = true
+
+[[faults]]
+kind = "depose"
+target = "controller"
+at_s = 8
+"""
+
+
+def test_a_broker_that_is_known_to_miss_its_requests_may_miss_a_deletion():
+    campaign = (MUTANTS / "KAFKA-7235.toml").read_text() + MOVE_AND_REPAIR
+    campaign = re.sub(r"duration_s = \d+", "duration_s = 10", campaign, count=1)
+    until = date.today() + timedelta(days=7)
+    for name in ("roles-in-time", "metadata-in-time"):
+        campaign += f'\n[[expected]]\ninvariant = "{name}"\nreason = "a mutant"\nuntil = {until}\n'
+    spec = search.RunSpec(campaign=campaign, backend="sim", mutant="KAFKA-7235", keep=False)
+    [summary] = search.run(spec, [1], executor=search.InProcessExecutor())
+    [found] = [one for one in summary.invariants if one["name"] == "due-work-is-done"]
+    assert "the deletion of replica 1" in found["seen"]
+    assert found["known"]
