@@ -135,6 +135,8 @@ class _Replay:
         if were_topics_read(others) and not ruling.problem:
             finished = replace(request, topics=self._finished.without(topic, numbers))
             ruling = self._judge(copy_request(finished), dict(placement))
+            if ruling.problem and ruling.decided:
+                ruling = ruling._replace(problem=f"{ruling.problem} (with the other topics at their final places)")
         self.verdict.add(topic, ruling)
         return placement
 
