@@ -124,6 +124,8 @@ def _keep_module_links(layout: Layout, modules: Sequence[Path]) -> None:
             del layout.files[str(module)]
             layout.files[str(real)] = real
             layout.links[str(module)] = str(real)
+            if follow(module) != real:  # a mounted directory shows the original link, which may lead to another
+                layout.links[str(follow(module))] = str(real)
 
 
 def _mount_named(layout: Layout, named: Sequence[Path], modules: Sequence[Path]) -> None:
@@ -136,13 +138,15 @@ def _mount_named(layout: Layout, named: Sequence[Path], modules: Sequence[Path])
             layout.mounts[package] = Mode.WRITABLE
 
     installed = {*layout.libraries.values(), *(path for name, path in layout.files.items() if name != str(path))}
-    files = list(filter(Path.is_file, named))
-    data = [file for file in files if not contents.is_code(file)]
+    data = [path for path in named if path.is_file() and not contents.is_code(path)]
     for file in data:
         if file in installed or _is_near_plugin(file, modules):
             _mount_file(layout, file, Mode.WRITABLE)
-    for file in files:
-        _mount_file(layout, file, Mode.READ_ONLY)
+    for path in named:
+        if path.is_file():
+            _mount_file(layout, path, Mode.READ_ONLY)
+        elif not path.is_dir():  # such as a socket
+            layout.mounts.add(path, Mode.READ_ONLY)
 
     limit = len(layout.mounts) + MAX_LINK_MOUNTS
     for directory in directories:

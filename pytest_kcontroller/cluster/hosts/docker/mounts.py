@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from pathlib import Path
 
+from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR
 from pytest_kcontroller.plugin.importing import current_directory, root
 
 
@@ -49,7 +50,8 @@ def is_in_project(path: Path) -> bool:
     excluded = {Path("/"), Path("~").expanduser().resolve()}
     projects = {root().resolve(), current_directory()} - excluded
     real = path.resolve()
-    return real not in excluded and is_within(real, list(projects))
+    hides_image = real == Path(INSTALL_DIR).parent
+    return real not in excluded and not hides_image and is_within(real, list(projects))
 
 
 def link_targets(directory: Path, *, may_leave_project: bool) -> Iterator[Path]:

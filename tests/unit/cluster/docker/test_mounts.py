@@ -72,6 +72,19 @@ def test_mounts_and_their_modes(plan, named, expected):
     assert layout.links == {}
 
 
+def test_a_named_pipe_is_mounted_alone(plan):
+    os.mkfifo("agent")
+    assert mounts(plan("./agent")) == {PACKAGE: COPY, "agent": READ_ONLY}
+
+
+def test_a_module_behind_two_links_arrives_beside_a_named_file(plan):
+    create("../store/v1/rules.py", "policy.json")
+    Path("../store/current").symlink_to("v1")
+    Path("kct_linked.py").symlink_to("../store/current/rules.py")
+    store = Path("../store").resolve()
+    assert plan("policy.json", "kct_linked").links[f"{store}/current/rules.py"] == f"{store}/v1/rules.py"
+
+
 def test_a_project_that_is_a_package_is_mounted_too(plan):
     create("__init__.py")
     assert COPY not in plan(".").mounts.values()
