@@ -21,6 +21,7 @@ from kcontroller_chaos.invariants import _admin_responses, due_work_is_done
 from kcontroller_chaos.invariants._duties import replicas as replica_duties
 from pytest_kcontroller.broker import replicas
 from pytest_kcontroller.broker.isr import IsrSender
+from pytest_kcontroller.broker.replication import fetcher
 from pytest_kcontroller.controller.decide import isr
 from pytest_kcontroller.controller.events import leader_and_isr_response
 from pytest_kcontroller.zookeeper import store
@@ -75,6 +76,10 @@ def repeat_a_write_on_a_recreated_znode(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(store, "_outcome_if_recreated", lambda *_: None)
 
 
+def keep_records_that_a_batch_overlaps(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(fetcher, "_rejected_offset", lambda _: None)
+
+
 def expect_the_removal_of_a_new_replica(patch: pytest.MonkeyPatch) -> None:
     @wraps(replica_duties.failed_log_dirs)
     def without_adding(facts):
@@ -111,6 +116,7 @@ def match_an_append_to_the_latest_batch(patch: pytest.MonkeyPatch) -> None:
 
 
 PROOFS: dict[str, Violates | NotChecked] = {
+    "batch-across-the-log-end": Violates(keep_records_that_a_batch_overlaps, "cluster-recovers"),
     "connecting-to-frozen-leader": Violates(ignore_pending_connections, "followers-fetch-in-time"),
     "connecting-to-replaced-controller": Violates(keep_connecting_to_a_replaced_controller, "due-work-is-done"),
     "cut-as-a-shutdown-begins": Violates(ignore_a_simultaneous_fault, "due-work-is-done"),

@@ -31,6 +31,7 @@ from pytest_kcontroller.wire.messages import (
     OffsetForLeaderPartition,
     OffsetForLeaderTopic,
 )
+from pytest_kcontroller.wire.records import read_header
 
 PARTITION_MAX_BYTES = 1024 * 1024
 """Kafka's replica.fetch.max.bytes."""
@@ -51,6 +52,8 @@ class Followed:
     truncating: bool
     retry_us: int = 0
     """The end of the backoff after an error."""
+    rejected_offset: int | None = None
+    """The base offset of a fetched batch that did not continue the log. The logs differ from there on."""
 
 
 _Partitions = dict[TopicPartition, Followed]
@@ -162,11 +165,14 @@ class Fetcher:
         end_offset = log.end_offset
         high_watermark = log.high_watermark
         offset, final = truncation_point(log, result.leader_epoch, result.end_offset)
+        if followed.rejected_offset is not None:
+            offset = min(offset, followed.rejected_offset)
         try:
             log.truncate_to(offset)
         except LogError:
             return False
         followed.truncating = not final
+        followed.rejected_offset = None
         if log.end_offset < end_offset:
             self._state.record(
                 BrokerLogTruncated(
@@ -233,12 +239,23 @@ class Fetcher:
             try:
                 log.append_as_follower(result.records)
             except LogError as error:
+                if error.code == ErrorCode.OFFSET_OUT_OF_RANGE:
+                    followed.rejected_offset = _rejected_offset(result.records)
                 return error.code
         before = log.high_watermark
         log.high_watermark = min(result.high_watermark, log.end_offset)
         if log.high_watermark != before:
             self.on_committed(log.tp)
         return ErrorCode.NONE
+
+
+def _rejected_offset(records: bytes) -> int:
+    """Returns the offset from which a log must be fetched again, if these records do not continue it.
+
+    A leader that lost records and kept its epoch can write a batch across the follower's end offset. Leader epochs do
+    not show that, so Kafka's follower never fetches again.
+    """
+    return read_header(records).base_offset
 
 
 @seam("broker.truncation-point")
