@@ -149,7 +149,9 @@ class Tree:
         self.data = self._data_directory() / "cordoned.txt"
         self.target = self._target()
         """The data file after its links are resolved."""
-        self.logs = {"beside plugin": self.plugin.parent, "named directory": root / "logs"}.get(project.log)
+        logs = {"beside plugin": self.plugin.with_name("shop.log"), "named directory": root / "logs"}
+        self.logs = logs.get(project.log)
+        """The file or directory to which the plugin writes."""
 
     def _plugin(self):
         if self.project.plugin_is_in_package:
@@ -225,6 +227,8 @@ def write_project(tree):
     write(tree.root / "tests/test_shop.py", text_of_test(tree))
     write(tree.root / "scripts/kct_weights.py")
     (tree.root / "logs").mkdir()
+    if project.log == "beside plugin":
+        write(tree.logs)
     if project.tests_are_package:
         write(tree.root / "tests/__init__.py")
     for path in tree.bystanders:

@@ -5,7 +5,7 @@ The recording has the results of commit dd0d9420, and what its nodes could read 
 
 import json
 import re
-from dataclasses import asdict
+from dataclasses import asdict, replace
 
 import pytest
 
@@ -21,6 +21,7 @@ STALE_NOTE = re.compile(r"^kcontroller:.*the nodes missed.*name (\S+) in the nod
 ROOT_HINT = re.compile(r"kc_node_requirements = \.(?![\w/])")
 LOG_LINE = re.compile(r"\d{4}-\d\d-\d\d ")
 MODULE_HINT = re.compile(r"lacks the module kct_")
+MOVE_HINT = "first move the hooks to a module"
 NAMING_HINT = re.compile(r"node[-_ ]requirements")
 
 
@@ -63,6 +64,8 @@ def has_working_hint(runner, result, truth, added=()):
     """
     if paths := STALE_NOTE.findall(result.output):
         return agrees(runner.run("docker", [*added, *paths]), truth)
+    if MOVE_HINT in result.output:
+        return works_as_module(runner, truth)
     for words in remedies(runner.tree, result.output):
         new = [word for word in words if word not in added]
         if not new:
@@ -71,6 +74,13 @@ def has_working_hint(runner, result, truth, added=()):
         if agrees(rerun, truth) or has_working_hint(runner, rerun, truth, [*added, *new]):
             return True
     return False
+
+
+def works_as_module(runner, truth):
+    """Returns whether the project agrees, or has a working hint, once its hooks are in a module."""
+    with written(replace(runner.tree.project, plugin="top-level module"), runner.images) as moved:
+        result = moved.run("docker")
+        return agrees(result, truth) or has_working_hint(moved, result, truth)
 
 
 def is_stale_without_note(tree, result, named):
@@ -92,7 +102,9 @@ def names_below(tree, directories):
 def access_problems(tree, named, before, after):
     """Yields each difference between two nodes' access that the rule for mounts does not allow."""
     beside = directories_beside(tree, tree.data) if tree.data in named else []
-    exposed = set(after["readable"]) - set(before["readable"]) - names_below(tree, [*named, *beside])
+    # The recorded nodes could read the directory of a link's target too, but at another path.
+    linked = directories_beside(tree, tree.target) if tree.data.parent in named else []
+    exposed = set(after["readable"]) - set(before["readable"]) - names_below(tree, [*named, *beside, *linked])
     if exposed:
         yield f"became readable: {sorted(exposed)}"
     is_data_writable = tree.name(tree.data) in before["changed"]

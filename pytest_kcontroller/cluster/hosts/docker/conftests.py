@@ -38,24 +38,36 @@ def conftest_files(plugins: Sequence[str], libraries: Set[Path] = frozenset()) -
     directories = []
     for location, name in places.items():
         below = [file for file in files if f"{file}/".startswith(f"{location}/")]
-        if not str(location).endswith(f"/{name}"):  # an editable install has renamed it
+        directory = import_directory(location, name)
+        if directory is None:
             found |= {f"{INSTALL_DIR}/{name}/{file.relative_to(location)}": file for file in below}
         elif below:
-            directories.append(str(location.parents[name.count("/")]))
+            directories.append(directory)
     return {os.path.normpath(name).lstrip("/"): file for name, file in found.items()}, directories
 
 
-def _with_imports(conftests: Sequence[Path], installed: set[Path]) -> tuple[set[Path], dict[Path, str]]:
+def imported_places(modules: Sequence[Path]) -> dict[Path, str]:
+    """Returns the `_locations` of the packages that the modules import, directly or not."""
+    _, places = _with_imports(modules, set())
+    return places
+
+
+def import_directory(location: Path, name: str) -> str | None:
+    """Returns the entry of the import path that leads to a location. None: an editable install has renamed it."""
+    return str(location.parents[name.count("/")]) if str(location).endswith(f"/{name}") else None
+
+
+def _with_imports(starts: Sequence[Path], installed: set[Path]) -> tuple[set[Path], dict[Path, str]]:
     """Returns the files and the project's modules that they import, directly or not.
 
     Also returns the `_locations` of the imported top-level names, and of the members of namespace packages.
     """
     directories = list[str]()
     pending: list[Path] = []
-    for conftest in conftests:
-        directory = outermost(conftest).parent
+    for module in starts:
+        directory = outermost(module).parent
         directories.append(str(directory))
-        pending += _module_files(directory, conftest.relative_to(directory).with_suffix("").parts)
+        pending += _module_files(directory, module.relative_to(directory).with_suffix("").parts)
     own = set(pending) | installed
     found = set[Path]()
     places: dict[Path, str] = {}

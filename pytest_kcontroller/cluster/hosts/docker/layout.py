@@ -11,7 +11,7 @@ from importlib.machinery import all_suffixes
 from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.docker import contents
-from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files
+from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files, import_directory, imported_places
 from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, SITE_DIRS, Files
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode, Mounts, follow, is_in_project, is_within, link_targets
 from pytest_kcontroller.plugin.child_processes import child_environment
@@ -45,6 +45,7 @@ def plan_layout(plugins: Sequence[str]) -> Layout:
     imported, directories = conftest_files(plugins, set(layout.libraries.values()))
     layout.files |= {f"/{name}": path for name, path in imported.items()}
     named = contents.named_paths()
+    directories += _replace_import_hooks(layout, plugins)
     if layout.files or named:
         layout.variables = _import_variables([*modules, *named], directories)
     data = layout.files.keys() - without_data(layout.files).keys()
@@ -92,6 +93,23 @@ def _place_dependencies(layout: Layout, dependencies: Files) -> list[Path]:
             layout.files[f"{INSTALL_DIR}/{name}"] = path
     layout.libraries = in_image
     return list(modules)
+
+
+def _replace_import_hooks(layout: Layout, plugins: Sequence[str]) -> list[str]:
+    """Returns the import path for the named packages that plugins import. A node lacks the hooks of editable installs."""
+    named = [*contents.named_packages(), *filter(Path.is_dir, contents.named_paths())]
+    stems = [plugin.replace(".", "/") for plugin in plugins] if named else []
+    endings = tuple(f"/{stem}{suffix}" for stem in stems for suffix in (".py", "/__init__.py"))
+    modules = [path for name, path in layout.files.items() if name.endswith(endings)]
+    directories = []
+    for location, name in imported_places(modules).items():
+        if not location.exists() or not is_within(location, named):
+            continue
+        if directory := import_directory(location, name):
+            directories.append(directory)
+        elif not any(Path(file).is_relative_to(f"{INSTALL_DIR}/{name}") for file in layout.files):
+            layout.links[f"{INSTALL_DIR}/{name}"] = str(location)
+    return directories
 
 
 def _import_variables(modules: Sequence[Path], directories: Sequence[str]) -> dict[str, str]:
@@ -165,6 +183,8 @@ def _mount_file(layout: Layout, file: Path, mode: Mode) -> None:
     """Mounts a file. In the project, it mounts the directory, because a file's mount does not follow a rename."""
     real = file.resolve()
     if not is_in_project(real.parent):
+        if layout.mounts.shows(real.parent):
+            layout.mounts.add(real.parent, mode)
         layout.mounts.add(file, mode)
         return
     if is_in_project(file.parent):

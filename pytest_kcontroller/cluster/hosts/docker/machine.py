@@ -209,6 +209,12 @@ def _remedy(log: str) -> str | None:
             f"the node image lacks the module {missing[-1]}: {NAME_THE_PROJECT}. A library needs the name of its "
             f"distribution there. If only a fixture needs the module, import it inside that fixture{alternative}"
         )
+    if re.search(r"the plugin .*(Read-only file system|Permission denied)", log):
+        first = "first move the hooks to a module in kc_plugins, then " if alternative else ""
+        return (
+            "a node can write only to named paths in or beside a plugin's module or package. If the plugin writes, "
+            f"{first}create its file or directory there, and name that. If it only reads: {NAME_THE_PROJECT}"
+        )
     if "the plugin " in log:
         return (
             f"a container has only the files and variables that you name with the node requirements: {NAME_THE_PROJECT}. "

@@ -1,17 +1,20 @@
 """A named path is mounted at its own path, and a change that the nodes cannot see gets a note."""
 
 import os
+import sys
+from importlib.util import spec_from_file_location
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from pytest_kcontroller.cluster.hosts.docker import layout as layouts
-from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE
+from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, REQUIREMENTS_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
 from pytest_kcontroller.cluster.hosts.docker.node_view import NodeView
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
-from pytest_kcontroller.plugin.importing import ROOT_VARIABLE
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE
 
 READ_ONLY, WRITABLE, COPY = Mode
 PACKAGE = "kct_mounted"
@@ -95,6 +98,32 @@ def test_the_home_directory_is_no_project(plan, monkeypatch, name):
     create(name)
     monkeypatch.setenv("HOME", str(Path.cwd()))
     assert mounts(plan(name)).keys() == {PACKAGE, name}
+
+
+def test_a_named_home_directory_keeps_a_writable_directory(plan, monkeypatch):
+    monkeypatch.setenv("HOME", str(Path.cwd()))
+    create("store/zones")
+    Path(PACKAGE, "zones").symlink_to("../store/zones")
+    assert mounts(plan(f". {PACKAGE}/zones"))["store"] is WRITABLE
+
+
+def install_editable(monkeypatch, name, directory):
+    """Makes a package importable only through an import hook, as setuptools does."""
+    create(f"{directory}/__init__.py")
+    spec = spec_from_file_location(name, Path(directory, "__init__.py").absolute())
+    hook = SimpleNamespace(find_spec=lambda wanted, *_: spec if wanted == name else None)
+    monkeypatch.setattr(sys, "meta_path", [*sys.meta_path, hook])
+
+
+def test_a_plugin_can_import_editable_installs_from_a_named_directory(plan, monkeypatch):
+    install_editable(monkeypatch, "kct_kept", "src/kct_kept")
+    install_editable(monkeypatch, "kct_renamed", "lib")
+    Path(PACKAGE, "rules.py").write_text("import kct_kept, kct_renamed")
+    layout = plan(".")
+    assert str(Path("src").absolute()) in layout.variables[PATH_VARIABLE].split(os.pathsep)
+    assert layout.links == {f"{INSTALL_DIR}/kct_renamed": str(Path("lib").absolute())}
+    assert mounts(layout) == {PACKAGE: WRITABLE, ".": READ_ONLY}
+    assert plan("").links == {}
 
 
 @pytest.mark.parametrize(("uid", "mode"), [(1000, READ_ONLY), (0, WRITABLE)])

@@ -11,7 +11,7 @@ from pytest_kcontroller.cluster.hosts.docker.mounts import Mode, Mounts
 from pytest_kcontroller.cluster.hosts.docker.node_view import NodeView
 
 
-@pytest.mark.parametrize("error", ["Read-only file system", "No module named 'shop'"])
+@pytest.mark.parametrize("error", ["Read-only file system", "No such file or directory", "No module named 'shop'"])
 @pytest.mark.parametrize(("plugin", "suggests_a_module"), [("tests/conftest.py", True), ("policy", False)])
 def test_only_a_conftest_gets_the_hint_to_move_its_hooks(plugin, suggests_a_module, error, tmp_path):
     log = tmp_path / "node-0.log"
@@ -21,4 +21,5 @@ def test_only_a_conftest_gets_the_hint_to_move_its_hooks(plugin, suggests_a_modu
     hint = machine.start_hint(SimpleNamespace(log=log, builtin=True))
     assert hint.index("kc_node_requirements = .") < hint.index("--kc-node-requirements")
     assert hint.endswith("the nodes mount:\n  /shop/etc (read-only)")
-    assert ("move the hooks to a module in kc_plugins, with @hookimpl" in hint) == suggests_a_module
+    assert ("move the hooks to a module in kc_plugins" in hint) == suggests_a_module
+    assert hint.startswith("a node can write only to") == (error == "Read-only file system")
