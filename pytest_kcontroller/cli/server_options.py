@@ -31,8 +31,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="NAMES",
-        help="extra packages for the node image: installed distributions or package paths; may be repeated "
-        "(default: $KCONTROLLER_NODE_REQUIREMENTS)",
+        help="what nodes in containers need: paths such as `.`, installed distributions, and variables as env:NAME; "
+        "may be repeated (default: $KCONTROLLER_NODE_REQUIREMENTS)",
     )
 
 

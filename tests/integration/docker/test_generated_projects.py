@@ -104,7 +104,8 @@ def access_problems(tree, named, before, after):
     beside = directories_beside(tree, tree.data) if tree.data in named else []
     # The recorded nodes could read the directory of a link's target too, but at another path.
     linked = directories_beside(tree, tree.target) if tree.data.parent in named else []
-    exposed = set(after["readable"]) - set(before["readable"]) - names_below(tree, [*named, *beside, *linked])
+    appeared = set(after["readable"]) - set(before["readable"])
+    exposed = appeared - names_below(tree, [*named, *beside, *linked])
     if exposed:
         yield f"became readable: {sorted(exposed)}"
     is_data_writable = tree.name(tree.data) in before["changed"]
@@ -112,7 +113,8 @@ def access_problems(tree, named, before, after):
     for kind, description in (("writable", "writable"), ("changed", "writable outside the node")):
         if lost := set(before[kind]) - set(after[kind]):
             yield f"no longer {description}: {sorted(lost)}"
-        if gained := set(after[kind]) - set(before[kind]) - may_become_writable:
+        new_copies = appeared - set(after["changed"])
+        if gained := set(after[kind]) - set(before[kind]) - may_become_writable - new_copies:
             yield f"became {description}: {sorted(gained)}"
 
 

@@ -28,7 +28,7 @@ def conftest_files(plugins: Sequence[str], libraries: Set[Path] = frozenset()) -
     if not conftests:
         return {}, []
     installs = [set(contents.recorded_files(found).values()) for found in contents.project_distributions()]
-    modules, places = _with_imports(conftests, set[Path]().union(*installs) - libraries)
+    modules, places = with_imports(conftests, set[Path]().union(*installs) - libraries)
     files = {*modules, *contents.project_metadata(modules).values()}
     files.update(*(install for install in installs if install & modules))
     for module in modules:
@@ -46,18 +46,12 @@ def conftest_files(plugins: Sequence[str], libraries: Set[Path] = frozenset()) -
     return {os.path.normpath(name).lstrip("/"): file for name, file in found.items()}, directories
 
 
-def imported_places(modules: Sequence[Path]) -> dict[Path, str]:
-    """Returns the `_locations` of the packages that the modules import, directly or not."""
-    _, places = _with_imports(modules, set())
-    return places
-
-
 def import_directory(location: Path, name: str) -> str | None:
     """Returns the entry of the import path that leads to a location. None: an editable install has renamed it."""
     return str(location.parents[name.count("/")]) if str(location).endswith(f"/{name}") else None
 
 
-def _with_imports(starts: Sequence[Path], installed: set[Path]) -> tuple[set[Path], dict[Path, str]]:
+def with_imports(starts: Sequence[Path], installed: Set[Path] = frozenset()) -> tuple[set[Path], dict[Path, str]]:
     """Returns the files and the project's modules that they import, directly or not.
 
     Also returns the `_locations` of the imported top-level names, and of the members of namespace packages.

@@ -88,17 +88,17 @@ def dependency_files(plugins: Sequence[str]) -> Files:
     names += [name for name in OPTIONAL if any(importlib.metadata.distributions(name=name))]
     if any(is_conftest(plugin) or plugin.rpartition(".")[2] == "conftest" for plugin in plugins):
         names.append("pytest")
-    folders = list[Path]()
+    named_code: Files = {}
     for wanted in requirements():
         if wanted.startswith(VARIABLE_PREFIX):
             if "=" in wanted:
                 name = wanted.partition("=")[0]
                 hint = f"write {name}, and set the variable in your environment"
                 raise UsageError(f"{name} takes no value", where="kc_node_requirements", hint=hint)
-        elif os.sep in wanted or Path(wanted).exists():
-            folders.append(Path(wanted))
-        else:
+        elif os.sep not in wanted and not Path(wanted).exists():
             names.append(wanted)
+        elif is_code(Path(wanted)) or not Path(wanted).exists():  # the other paths are mounted
+            named_code |= _folder(Path(wanted))
     found: Files = {}
     for distribution in _with_dependencies([_OWN_REQUIREMENT, *names]):
         if _key(distribution.name) == DISTRIBUTION:
@@ -113,10 +113,7 @@ def dependency_files(plugins: Sequence[str]) -> Files:
         found |= _unlisted_files(module, found)
     if tops:
         found |= project_metadata(set(found.values()))
-    for folder in folders:
-        if is_code(folder) or not folder.exists():  # the others are mounted
-            found |= _folder(folder)
-    return found
+    return found | named_code
 
 
 def _unlisted_files(module: str, known: Files) -> Files:
@@ -196,7 +193,7 @@ def _with_dependencies(wanted: Iterable[str]) -> Iterator[Distribution]:
     try:
         pending = [(Requirement(requirement), root) for requirement in wanted]
     except InvalidRequirement as error:
-        hint = "name an installed distribution, or the path of a package"
+        hint = "name an installed distribution, or an existing path"
         raise UsageError(f"invalid distribution name: {error}", where="kc_node_requirements", hint=hint) from None
     yielded = set[str]()
     while pending:
@@ -319,7 +316,7 @@ def _folder(path: Path) -> Files:
     if path.is_file():
         return {path.name: path}
     if not path.is_dir():
-        hint = "name an installed distribution, or the path of a package"
+        hint = "name an existing path. Spaces and commas separate names, so for such a path, name a directory around it"
         raise UsageError(f"{path} does not exist", where="kc_node_requirements", hint=hint)
     path = Path(os.path.normpath(path.absolute()))
     return {file.relative_to(path.parent).as_posix(): file for file in files_in(path)}

@@ -16,7 +16,7 @@ from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
 from pytest_kcontroller.cluster.hosts.docker.network import PEER_RELAYS, PYTHON, ContainerLinks, ContainerNetwork
-from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, NodeView
+from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, WHERE_NODES_WRITE, NodeView
 from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
@@ -131,7 +131,11 @@ class DockerHost(Host):
     def describe_mounts(self) -> str | None:
         if self._view is None or not (self._view.layout.files or self._view.layout.mounts or entry_points()):
             return None
-        return f"{self._view.describe_mounts()}\n-> if a plugin lacks a file: {NAME_THE_PROJECT}"
+        return (
+            f"{self._view.describe_mounts()}\n"
+            f"-> if a plugin lacks a file: {NAME_THE_PROJECT}\n"
+            f"-> if it cannot write: {WHERE_NODES_WRITE}, so create the file there and name it"
+        )
 
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
         spec = self.network.spec("peer-relays", PEER_RELAYS, command=(PYTHON, "-m", *arguments))

@@ -11,7 +11,7 @@ from importlib.machinery import all_suffixes
 from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.docker import contents
-from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files, import_directory, imported_places
+from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files, import_directory, with_imports
 from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, SITE_DIRS, Files
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode, Mounts, follow, is_in_project, is_within, link_targets
 from pytest_kcontroller.plugin.child_processes import child_environment
@@ -45,7 +45,7 @@ def plan_layout(plugins: Sequence[str]) -> Layout:
     imported, directories = conftest_files(plugins, set(layout.libraries.values()))
     layout.files |= {f"/{name}": path for name, path in imported.items()}
     named = contents.named_paths()
-    directories += _replace_import_hooks(layout, plugins)
+    directories += _follow_named_imports(layout, plugins)
     if layout.files or named:
         layout.variables = _import_variables([*modules, *named], directories)
     data = layout.files.keys() - without_data(layout.files).keys()
@@ -95,14 +95,19 @@ def _place_dependencies(layout: Layout, dependencies: Files) -> list[Path]:
     return list(modules)
 
 
-def _replace_import_hooks(layout: Layout, plugins: Sequence[str]) -> list[str]:
-    """Returns the import path for the named packages that plugins import. A node lacks the hooks of editable installs."""
+def _follow_named_imports(layout: Layout, plugins: Sequence[str]) -> list[str]:
+    """Makes the modules that plugins import from named directories importable. Returns their import path.
+
+    A mount is not enough: a node lacks the import hooks of editable installs, and a link may lead out of the mount.
+    """
     named = [*contents.named_packages(), *filter(Path.is_dir, contents.named_paths())]
     stems = [plugin.replace(".", "/") for plugin in plugins] if named else []
     endings = tuple(f"/{stem}{suffix}" for stem in stems for suffix in (".py", "/__init__.py"))
     modules = [path for name, path in layout.files.items() if name.endswith(endings)]
+    imported, places = with_imports(modules)
+    layout.files |= {str(file): file for file in imported if is_within(file, named) and file.resolve() != file}
     directories = []
-    for location, name in imported_places(modules).items():
+    for location, name in places.items():
         if not location.exists() or not is_within(location, named):
             continue
         if directory := import_directory(location, name):

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec, started
 from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork, disk_mount
-from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, NodeView
+from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, WHERE_NODES_WRITE, NodeView
 from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -212,7 +212,7 @@ def _remedy(log: str) -> str | None:
     if re.search(r"the plugin .*(Read-only file system|Permission denied)", log):
         first = "first move the hooks to a module in kc_plugins, then " if alternative else ""
         return (
-            "a node can write only to named paths in or beside a plugin's module or package. If the plugin writes, "
+            f"{WHERE_NODES_WRITE}. If the plugin writes, "
             f"{first}create its file or directory there, and name that. If it only reads: {NAME_THE_PROJECT}"
         )
     if "the plugin " in log:

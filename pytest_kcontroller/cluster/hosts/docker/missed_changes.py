@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.docker import contents
 from pytest_kcontroller.cluster.hosts.docker.layout import Layout
-from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
+from pytest_kcontroller.cluster.hosts.docker.mounts import Mode, is_in_project
+from pytest_kcontroller.plugin.importing import outermost
 
 _Version = tuple[int, ...] | None
 """What tells the states of a file apart. None: the file does not exist."""
@@ -21,7 +23,7 @@ class MissedChanges:
         self._copied = self._read_packages()
         originals = [path for path in mounts if mounts[path] is not Mode.COPY]
         pinned = [path for path in originals if path.is_symlink() or not mounts.shows(path.parent)]
-        self._inodes = {path: _inode(path) for path in pinned}
+        self._pinned = {path: _state(path) for path in pinned}
         """A mount keeps its file or directory when another one takes that name."""
         self._targets = {path: path.resolve() for path in contents.named_paths() if str(path) in layout.links}
 
@@ -37,13 +39,14 @@ class MissedChanges:
         if changed:
             file = changed[0]
             package = next(package for package in self._packages if file.is_relative_to(package))
-            remedy = file if file in self._copied else package.parent
+            remedy = file if _mount_would_show(file, self._copied.get(file)) else package.parent
             notes.append(_note(f"{file} changed", f"they have a copy of the package {package.name}", remedy))
-        replaced = [path for path, inode in self._inodes.items() if _inode(path) != inode]
+        replaced = [path for path, before in self._pinned.items() if _was_renamed(path, before)]
         replaced += [path for path, target in self._targets.items() if path.resolve() != target]
         if replaced:
             path = replaced[0]
-            notes.append(_note(f"{path} was replaced", "a running node keeps what it has mounted", path.parent))
+            remedy = outermost(path).parent  # a named package would be a copy
+            notes.append(_note(f"{path} was renamed or replaced", "a running node keeps what it has mounted", remedy))
         return notes
 
 
@@ -51,13 +54,30 @@ def _note(change: str, reason: str, remedy: Path) -> str:
     return f"{change} while the cluster ran, and the nodes missed it: {reason}; name {remedy} in the node requirements"
 
 
+def _mount_would_show(file: Path, before: _Version) -> bool:
+    """Whether naming the file shows its change. Outside the project, only an edit in place is seen."""
+    now = _version(file)
+    if before is None or now is None:
+        return False
+    return before[0] == now[0] or is_in_project(file.parent)
+
+
+def _was_renamed(path: Path, before: os.stat_result | None) -> bool:
+    """Whether the path leads to another file, or its file was moved aside and back."""
+    now = _state(path)
+    if before is None or now is None:
+        return before != now
+    is_touched = now.st_ctime_ns not in (before.st_ctime_ns, now.st_mtime_ns)  # a write sets both times
+    return now.st_ino != before.st_ino or (is_touched and path.parent.stat().st_mtime_ns > before.st_ctime_ns)
+
+
 def _version(file: Path) -> _Version:
+    state = _state(file)
+    return None if state is None else (state.st_ino, state.st_size, state.st_mtime_ns, state.st_ctime_ns)
+
+
+def _state(path: Path) -> os.stat_result | None:
     try:
-        state = file.stat()
+        return path.stat()
     except OSError:
         return None
-    return state.st_ino, state.st_size, state.st_mtime_ns
-
-
-def _inode(path: Path) -> int | None:
-    return path.stat().st_ino if path.exists() else None

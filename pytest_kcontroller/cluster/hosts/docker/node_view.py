@@ -15,8 +15,9 @@ from pytest_kcontroller.plugin.importing import current_directory
 
 NAME_THE_PROJECT = (
     "to let the nodes read the whole project, set `kc_node_requirements = .` in pytest's configuration, or pass "
-    f"--node-requirements (pytest: --kc-node-requirements) or ${contents.REQUIREMENTS_VARIABLE}"
+    f"its path with --node-requirements (pytest: --kc-node-requirements) or ${contents.REQUIREMENTS_VARIABLE}"
 )
+WHERE_NODES_WRITE = "a node can write only to named paths in or beside a plugin's module or package"
 MAX_LISTED = 20
 _USER_VARIABLES = ("HOME", "USER", "LOGNAME")
 

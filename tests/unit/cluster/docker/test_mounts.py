@@ -199,6 +199,13 @@ def test_a_linked_subpackage_arrives(plan, named):
     assert [name for name in layout.files if "secrets" in name or "itself/" in name] == []
 
 
+def test_a_linked_subpackage_of_an_imported_package_arrives(plan):
+    create("kct_library/__init__.py", "../common/__init__.py")
+    Path("kct_library/common").symlink_to("../../common")
+    Path(PACKAGE, "rules.py").write_text("import kct_library.common")
+    assert mounts(plan(".")) == {PACKAGE: WRITABLE, ".": READ_ONLY, "kct_library/common": COPY}
+
+
 def test_a_linked_module_stays_a_link(plan):
     target = Path(PACKAGE, "rules.py").absolute()
     Path("kct_linked.py").symlink_to(target)
@@ -213,10 +220,12 @@ def test_a_linked_module_stays_a_link(plan):
         (f"./{PACKAGE}", f"{PACKAGE}/table.csv", f"{PACKAGE}/table.csv"),
         (f"./{PACKAGE}", f"{PACKAGE}/new.csv", "."),
         ("../outside/zones", "../outside/zones", "../outside"),
+        ("../outside/package", "../outside/package/zones", "../outside"),
+        ("../outside/package/zones", "../outside/package/zones", "../outside"),
     ],
 )
 def test_a_missed_change_gets_a_note_with_a_remedy(plan, named, changed, remedy):
-    create("../outside/zones")
+    create("../outside/zones", "../outside/package/__init__.py", "../outside/package/zones")
     view = NodeView(plan(named))
     assert view.notes() == []
     replace(changed)
@@ -233,5 +242,34 @@ def test_a_change_that_the_nodes_see_gets_no_note(plan):
     create("etc/zones", "../outside/zones")
     view = NodeView(plan("etc/zones ../outside/zones"))
     replace("etc/zones")
+    Path("../outside/zones").write_text("east")
+    assert view.notes() == []
+
+
+def await_later_file_time(path):
+    """Returns once a change would get a later time than the path has. File times advance in ticks."""
+    clock = Path("../clock")
+    clock.touch()
+    while clock.stat().st_ctime_ns <= Path(path).stat().st_ctime_ns:
+        clock.touch()
+
+
+@pytest.mark.parametrize(("named", "file"), [(f"./{PACKAGE}", f"{PACKAGE}/table.csv"), ("../outside/zones",) * 2])
+def test_a_file_that_was_moved_aside_and_back_gets_a_note(plan, named, file):
+    create("../outside/zones")
+    view = NodeView(plan(named))
+    await_later_file_time(file)
+    backup = Path(file).rename(f"{file}.backup")
+    create(file)
+    backup.replace(file)
+    [note] = view.notes()
+    assert note.startswith(str(Path(file).resolve()))
+
+
+def test_an_edit_of_a_mounted_file_gets_no_note(plan):
+    create("../outside/zones")
+    view = NodeView(plan("../outside/zones"))
+    await_later_file_time("../outside/zones")
+    create("../outside/other")
     Path("../outside/zones").write_text("east")
     assert view.notes() == []
