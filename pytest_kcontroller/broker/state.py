@@ -64,9 +64,11 @@ class BrokerState:
 
     def set_held(self, nodes: Iterable[int]) -> None:
         """Replaces the nodes that a test keeps from fetching."""
-        led = [replica.tp for replica in self.replicas.hosted if replica.leader == self.broker]
-        self.held = {node: self.held.get(node, set(led)) for node in nodes}
+        self.held = {node: self.held.get(node, self._led_partitions()) for node in nodes}
         self.on_change()
+
+    def _led_partitions(self) -> set[TopicPartition]:
+        return {replica.tp for replica in self.replicas.hosted if replica.leader == self.broker}
 
     def pending_isrs(self) -> tuple[PendingIsr, ...]:
         """Returns the ISR changes to send; see Replicas.pending.
