@@ -211,7 +211,7 @@ REPLICA_LAG_TIME_MAX_MS = KafkaSetting(
     default=30_000,
     most=MAX_LONG,
     help="a leader removes a follower from the ISR when the follower has not caught up for this duration",
-    readers=("broker.replication.settings",),
+    readers=("broker.replication.settings", "fixtures.cluster.held_nodes"),
 )
 REPLICA_FETCH_WAIT_MAX_MS = KafkaSetting(
     name="replica.fetch.wait.max.ms",
