@@ -121,23 +121,29 @@ class PlainSession:
         self._client.close()
 
 
+async def is_overtaken(reader: Any, writer: KazooSession, events: list[SessionEvent]) -> bool:
+    """Runs one race. True: the watch event came after a reply with the new state, or before one with the old."""
+    events.clear()
+    before = await reader.submit(GetData("/raced", watch=True))
+    write = writer.submit(SetData("/raced", b""))
+    newer = late = False
+    while not newer:  # reads follow each other closely, so that one is just behind the event
+        for reply in [reader.submit(GetData("/raced")) for _ in range(BURST)]:
+            newer = newer or (await reply).stat.mzxid > before.stat.mzxid
+            late = late or newer == (not events)
+    await wait_until_async(lambda: bool(events))
+    assert events == [WatchEvent(WatchKind.CHANGED, "/raced")]
+    written: Any = await write
+    assert written.mzxid > before.stat.mzxid
+    return late
+
+
 async def overtaken(reader: Any, writer: KazooSession, events: list[SessionEvent], races: int) -> int:
-    """Counts the races in which the watch event came after a reply with the new state, or before one with the old."""
+    """Counts the lost races. Each has its own time limit, because their total time depends on the machine."""
     count = 0
     for _ in range(races):
-        events.clear()
-        before = await reader.submit(GetData("/raced", watch=True))
-        write = writer.submit(SetData("/raced", b""))
-        newer = late = False
-        while not newer:  # reads follow each other closely, so that one is just behind the event
-            for reply in [reader.submit(GetData("/raced")) for _ in range(BURST)]:
-                newer = newer or (await reply).stat.mzxid > before.stat.mzxid
-                late = late or newer == (not events)
-        count += late
-        await wait_until_async(lambda: bool(events))
-        assert events == [WatchEvent(WatchKind.CHANGED, "/raced")]
-        written: Any = await write
-        assert written.mzxid > before.stat.mzxid
+        async with within(scaled(LIMIT_S)):
+            count += await is_overtaken(reader, writer, events)
     return count
 
 
@@ -149,7 +155,7 @@ def test_a_reply_never_overtakes_the_watch_event_before_it(zookeeper: TestZooKee
             async with session(zookeeper.server, zookeeper) as (reader, events):
                 assert await overtaken(reader, writer, events, RACES) == 0
 
-    run(main())
+    asyncio.run(main())
 
 
 @pytest.mark.exhaustive
@@ -170,7 +176,7 @@ def test_plain_kazoo_loses_the_same_race(zookeeper: TestZooKeeper) -> None:
             finally:
                 await reader.close()
 
-    run(main())
+    asyncio.run(main())
 
 
 def test_loss_is_reported_before_failed_requests_and_reconnection(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
