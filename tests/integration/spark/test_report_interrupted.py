@@ -41,12 +41,12 @@ SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_te
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
 
-def jvm_of(process: psutil.Process) -> psutil.Process | None:
-    """Returns Spark's JVM, or None if it has not started yet."""
+def jvm_environment(process: psutil.Process) -> dict[str, str] | None:
+    """Returns the environment of Spark's JVM or its launcher. It is empty while that process starts or exits."""
     for child in process.children(recursive=True):
         try:
             if child.name() == "java" and "org.apache.spark.deploy.SparkSubmit" in child.cmdline():
-                return child
+                return child.environ()
         except psutil.Error:
             continue
     return None
@@ -76,8 +76,8 @@ def test_signal_leaves_nothing_behind(number: signal.Signals, tmp_path: Path) ->
         report_command(tmp_path), env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE
     ) as reporting:
         process = psutil.Process(reporting.pid)
-        jvm = wait_until(lambda: jvm_of(process), process=reporting)
-        assert VARIABLE in jvm.environ(), "`kcontroller gc` must be able to find it"
+        environment = wait_until(lambda: jvm_environment(process), process=reporting)
+        assert VARIABLE in environment, "`kcontroller gc` must be able to find it"
         children = process.children(recursive=True)
         reporting.send_signal(number)
         output, stderr = reporting.communicate(timeout=scaled(60))
