@@ -40,18 +40,26 @@ class MissedChanges:
             file = changed[0]
             package = next(package for package in self._packages if file.is_relative_to(package))
             remedy = file if _mount_would_show(file, self._copied.get(file)) else package.parent
-            notes.append(_note(f"{file} changed", f"they have a copy of the package {package.name}", remedy))
-        replaced = [path for path, before in self._pinned.items() if _was_renamed(path, before)]
+            reason = f"they have a copy of the package {package.name}"
+            notes.append(_note(f"{file} changed while the cluster ran, and", reason, remedy))
+        replaced = [path for path, before in self._pinned.items() if _was_replaced(path, before)]
         replaced += [path for path, target in self._targets.items() if path.resolve() != target]
+        touched = [path for path, before in self._pinned.items() if _was_touched(path, before)]
         if replaced:
-            path = replaced[0]
-            remedy = outermost(path).parent  # a named package would be a copy
-            notes.append(_note(f"{path} was renamed or replaced", "a running node keeps what it has mounted", remedy))
+            notes.append(_mount_note(replaced[0], "was renamed or replaced while the cluster ran, and"))
+        elif touched:
+            change = "got a new change time while the cluster ran. If it was moved aside and back,"
+            notes.append(_mount_note(touched[0], change))
         return notes
 
 
 def _note(change: str, reason: str, remedy: Path) -> str:
-    return f"{change} while the cluster ran, and the nodes missed it: {reason}; name {remedy} in the node requirements"
+    return f"{change} the nodes missed it: {reason}; name {remedy} in the node requirements"
+
+
+def _mount_note(path: Path, change: str) -> str:
+    remedy = outermost(path).parent  # a named package would be a copy
+    return _note(f"{path} {change}", "a running node keeps what it has mounted", remedy)
 
 
 def _mount_would_show(file: Path, before: _Version) -> bool:
@@ -62,13 +70,21 @@ def _mount_would_show(file: Path, before: _Version) -> bool:
     return before[0] == now[0] or is_in_project(file.parent)
 
 
-def _was_renamed(path: Path, before: os.stat_result | None) -> bool:
-    """Whether the path leads to another file, or its file was moved aside and back."""
+def _was_replaced(path: Path, before: os.stat_result | None) -> bool:
+    """Whether the path leads to another file, or has appeared or disappeared."""
     now = _state(path)
     if before is None or now is None:
         return before != now
-    is_touched = now.st_ctime_ns not in (before.st_ctime_ns, now.st_mtime_ns)  # a write sets both times
-    return now.st_ino != before.st_ino or (is_touched and path.parent.stat().st_mtime_ns > before.st_ctime_ns)
+    return now.st_ino != before.st_ino
+
+
+def _was_touched(path: Path, before: os.stat_result | None) -> bool:
+    """Whether the times are those of a file that was moved aside and back. A `chmod` can leave the same times."""
+    now = _state(path)
+    if before is None or now is None:
+        return False
+    has_new_metadata = now.st_ctime_ns not in (before.st_ctime_ns, now.st_mtime_ns)  # a write sets both times
+    return has_new_metadata and path.parent.stat().st_mtime_ns > before.st_ctime_ns
 
 
 def _version(file: Path) -> _Version:

@@ -266,6 +266,16 @@ def test_a_file_that_was_moved_aside_and_back_gets_a_note(plan, named, file):
     assert note.startswith(str(Path(file).resolve()))
 
 
+def test_the_note_after_a_chmod_claims_no_rename(plan):
+    create("../outside/zones")
+    view = NodeView(plan("../outside/zones"))
+    await_later_file_time("../outside/zones")
+    create("../outside/other")
+    Path("../outside/zones").chmod(0o644)
+    [note] = view.notes()
+    assert "got a new change time while the cluster ran. If it was moved aside and back," in note
+
+
 def test_an_edit_of_a_mounted_file_gets_no_note(plan):
     create("../outside/zones")
     view = NodeView(plan("../outside/zones"))
