@@ -46,6 +46,7 @@ class DockerHost(Host):
         self._view: NodeView | None = None
         """None if the nodes run a user's program."""
         self._copy: Path | None = None
+        self._has_conftest = False
 
     @property
     def network(self) -> ContainerNetwork:
@@ -58,6 +59,7 @@ class DockerHost(Host):
         self._work = work = new_directory(short_temp_dir())
         # Only built-in nodes need a conftest's hooks.
         plugins = tuple(plugin for plugin in settings.plugins if settings.program is None or not is_conftest(plugin))
+        self._has_conftest = any(map(is_conftest, plugins))
         layout = await run_in_thread(partial(plan_layout, plugins), grace_s=0)
         if settings.program is None:
             self._view = NodeView(layout)
@@ -131,10 +133,11 @@ class DockerHost(Host):
     def describe_mounts(self) -> str | None:
         if self._view is None or not (self._view.layout.files or self._view.layout.mounts or entry_points()):
             return None
+        first = "move a conftest.py's hooks to a module in kc_plugins, " if self._has_conftest else ""
         return (
             f"{self._view.describe_mounts()}\n"
             f"-> if a plugin lacks a file: {NAME_THE_PROJECT}\n"
-            f"-> if it cannot write: {WHERE_NODES_WRITE}, so create the file there and name it"
+            f"-> if it cannot write: {WHERE_NODES_WRITE}, so {first}create the file there and name it"
         )
 
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
