@@ -44,6 +44,7 @@ NEWER = {
     "--only-plugins": (1, 2),
     "--selector": (1, 2),  # of `rebalance`
     "--keep-replicas": (1, 2),
+    "--strict-layout": (1, 2),
 }
 """The release that added an option. A shared abbreviation means the oldest one, so `up --node 3` is `--nodes`."""
 

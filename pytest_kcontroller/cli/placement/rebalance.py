@@ -53,6 +53,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--limit-s", type=arguments.seconds, default=LIMIT_S, metavar="S", help=text)
     text = "write no plan if the plugin's own rule, kcontroller_check, is broken or gives no verdict"
     parser.add_argument("--strict", action="store_true", help=text)
+    text = "like --strict, and a strategy's rule must hold in the finished layout even if today's layout breaks it"
+    parser.add_argument("--strict-layout", action="store_true", help=text)
     arguments.add_json(parser)
     arguments.add_epilog(
         parser,
@@ -74,6 +76,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
 
     _check_options(args)
+    args.strict = args.strict or args.strict_layout
     layout = read_layout(args.layout)
     brokers, racks, rack_notes = _read_brokers(args, layout)
     sizes, fixed_bytes, size_notes = (

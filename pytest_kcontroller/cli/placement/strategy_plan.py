@@ -10,8 +10,8 @@ from kcontroller_chaos.campaign.layout import Layout
 from kcontroller_plugins import RankingStrategy
 from kcontroller_plugins._ranking_strategy import keep_replicas
 from pytest_kcontroller.cli import arguments
-from pytest_kcontroller.cli.placement.own_rule import judge_plan
 from pytest_kcontroller.cli.placement.proposal import Proposal, config_notes
+from pytest_kcontroller.cli.placement.strategy_rule import StrategyRule
 from pytest_kcontroller.cli.placement.summary import fewest_moves, moves
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.config_input import needs_config
@@ -55,10 +55,13 @@ def propose(
         configs=layout.configs,
     )
     placed = place(strategy, limit_s=scale_timeout(args.limit_s), on_allowed=allowed.update)
-    verdict = judge_plan(strategy, create, placed, place, strict=args.strict) if has_own_rule(strategy) else None
 
-    notes = []
-    if args.strict and verdict is None:
+    verdict = None
+    notes: list[str] = []
+    if has_own_rule(strategy):
+        rule = StrategyRule(strategy, create, place, placed, strict=args.strict)
+        verdict, notes = rule.judge(layout.topics, strict_layout=args.strict_layout)
+    elif args.strict:
         notes.append(f"--strict checked nothing, because the strategy has no method {METHOD}")
     if needs_config(strategy):
         notes += config_notes("strategy", layout)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -94,9 +95,50 @@ class ApartTogether(Apart):
         return [self.assign(request, draw) for request in requests]
 
 
+class Emptiest:
+    """Takes the brokers with the fewest replicas at the time of the request, and its rule asks for just that."""
+
+    name = "emptiest"
+
+    def counted(self, request):
+        return request.topics.values()
+
+    def assign(self, request, draw):
+        load = Counter(
+            broker for topic in self.counted(request) for placed in topic.values() for broker in placed.replicas
+        )
+        ranked = sorted((broker.id for broker in request.brokers), key=lambda broker: (load[broker], broker))
+        numbers = range(request.first_partition, request.first_partition + request.partitions)
+        return dict.fromkeys(numbers, tuple(ranked[: request.replication_factor]))
+
+    def kcontroller_check(self, request, placement):
+        assert placement == self.assign(request, None), "not the emptiest"
+
+
+class EmptiestByName(Emptiest):
+    name = "emptiest-by-name"
+
+    def counted(self, request):
+        return [request.topics.get(name, {}) for name in TOPICS]
+
+
+class Once(Apart):
+    """Has a rule that keeps state, and reads the topics."""
+
+    name = "once"
+
+    def __init__(self):
+        self.seen = set()
+
+    def kcontroller_check(self, request, placement):
+        partitions = {(request.topic, number) for number in placement}
+        assert request.topics and not partitions & self.seen
+        self.seen |= partitions
+
+
 @hookimpl
 def kcontroller_assignment_strategies():
-    return [Ruled, Together, Apart, ApartTogether]
+    return [Ruled, Together, Apart, ApartTogether, Emptiest, EmptiestByName, Once]
 
 
 @pytest.fixture(autouse=True)
@@ -145,11 +187,11 @@ def test_the_rule_sees_the_strategys_inputs_once_the_plan_is_complete(strategy):
     CALLS.clear()
     assert rebalance(f"{strategy}:does=record") == 0
     assert [call[0] for call in CALLS] == ["assign"] * 3 + ["check"] * 6  # it reads the topics, so it runs twice
-    assert [call[1:] for call in CALLS[:3]] == [call[1:] for call in CALLS[3::2]]
+    assert [call[1:] for call in CALLS[:3]] == [call[1:] for call in CALLS[3:6]]
 
 
 def test_only_strict_waits_for_a_slow_check(capsys, monkeypatch):
-    monkeypatch.setattr("pytest_kcontroller.cli.placement.own_rule.BUDGET_S", 0)
+    monkeypatch.setattr("pytest_kcontroller.cli.placement.strategy_rule.BUDGET_S", 0)
     assert rebalance("ruled:does=payments") == 0
     assert "gave no verdict in 3 of 3 requests" in capsys.readouterr().err
     assert rebalance("ruled:does=payments", "--strict") == 1
@@ -201,6 +243,23 @@ def test_a_rule_about_two_topics_sees_the_finished_plan(capsys, strategy):
     assert main([*command, "--strict"]) == 1
     assert "shared leader" in capsys.readouterr().err
     assert main(command) == 0
+
+
+def test_a_rule_with_state_sees_each_placement_once():
+    assert rebalance("once", "--strict-layout") == 0
+
+
+@pytest.mark.parametrize("strategy", ["emptiest", "emptiest-by-name"])
+def test_a_rule_about_the_best_choice_at_the_time_fails_only_with_strict_layout(capsys, strategy):
+    assert rebalance(strategy, "--strict", "--json") == 0
+    document = json.loads(capsys.readouterr().out)
+    assert document["own_rule"]["breaches"] == []
+    [note] = [note for note in document["notes"] if "--strict-layout" in note]
+    assert "not the emptiest" in note
+
+    assert rebalance(strategy, "--strict-layout", "-o", "plan.json") == 1
+    assert "not the emptiest (with the other partitions at their final places)" in capsys.readouterr().err
+    assert not Path("plan.json").exists()
 
 
 @pytest.mark.slow

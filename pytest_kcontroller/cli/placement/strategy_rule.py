@@ -1,0 +1,166 @@
+"""Applies a strategy's own rule to a finished plan, which the rule therefore cannot change.
+
+A request has the later topics at their old places, so a rule that reads them is applied again in the finished layout.
+A rule about the best choice at the time can rightly fail there. Such a rule describes no layout, so today's layout
+hardly ever keeps it. The second result therefore counts only if today's layout keeps the rule, or if the user asks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
+
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.cli.placement.own_rule import Finding, PlanVerdict
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.assignment import AssignmentRequest
+from pytest_kcontroller.model.cluster_view import LazyTopics, were_topics_read
+from pytest_kcontroller.model.config_input import needs_config
+from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.plugin.plan_views import FinishedPlan
+from pytest_kcontroller.plugin.rebalancing import Topics
+from pytest_kcontroller.plugin.requests import copy_request
+from pytest_kcontroller.runtime.own_rule import OwnRule, Ruling
+from pytest_kcontroller.runtime.scale import scale_timeout
+
+BUDGET_S = 10.0
+BUDGET_PER_REQUEST_S = 0.002
+"""Without --strict, these limit the whole check, because a rule that reads all topics takes quadratic time."""
+_OUT_OF_TIME = Ruling("the check ran out of time; --strict checks every request", decided=False)
+
+
+class _RequestKey(NamedTuple):
+    topic: str
+    first_partition: int
+
+
+@dataclass
+class StrategyRule:
+    """The rule of `strategy`, for the plan `placed`.
+
+    `create` makes another instance for each pass, because a rule may keep state. `rebalance` takes a strategy and
+    `limit_s`, and produced `placed`. It builds the requests again, because keeping them could take quadratic memory.
+    """
+
+    strategy: object
+    create: Callable[[], object]
+    rebalance: Callable[..., Topics]
+    placed: Topics
+    strict: bool
+
+    def __post_init__(self) -> None:
+        self._elapsed_s = stopwatch()
+        self._applied = 0
+
+    def judge(self, today: Topics, *, strict_layout: bool) -> tuple[PlanVerdict, list[str]]:
+        """Returns the rule's verdict on the plan, and notes."""
+        rulings, readers = self._apply_to_requests()
+        passed_readers = {key for key in readers if not rulings[key].problem}
+        problems = self._problems_in(self.placed, passed_readers)
+        notes = []
+        if problems and (strict_layout or not self._problems_in(today, rulings.keys())):
+            rulings |= {key: _in_finished_layout(ruling) for key, ruling in problems.items()}
+        elif problems:
+            notes.append(_describe_not_counted(problems))
+
+        verdict = PlanVerdict()
+        for key, ruling in rulings.items():
+            verdict.add(key.topic, ruling)
+        return verdict, notes
+
+    def _apply_to_requests(self) -> tuple[dict[_RequestKey, Ruling], set[_RequestKey]]:
+        """Returns the rulings on the requests as the strategy got them, and the requests whose topics the rule read."""
+        rule = self._load_rule()
+        rulings = {}
+        readers = set()
+
+        def visit(request: AssignmentRequest) -> None:
+            others = request.topics if isinstance(request.topics, LazyTopics) else LazyTopics(grouped=request.topics)
+            rulings[_key_of(request)] = self._apply(rule, replace(request, topics=others), self.placed)
+            if were_topics_read(others):
+                readers.add(_key_of(request))
+
+        self._replay(visit)
+        return rulings, readers
+
+    def _problems_in(self, layout: Topics, keys: Collection[_RequestKey]) -> dict[_RequestKey, Ruling]:
+        """Returns the rulings with a problem on these requests, if every partition is at its place in `layout`."""
+        if not keys:
+            return {}
+        rule = self._load_rule()
+        views = FinishedPlan(layout)
+        rulings = {}
+
+        def visit(request: AssignmentRequest) -> None:
+            if _key_of(request) in keys:
+                others = views.without(request.topic, _numbers(request))
+                rulings[_key_of(request)] = self._apply(rule, replace(request, topics=others), layout)
+
+        self._replay(visit)
+        return {key: ruling for key, ruling in rulings.items() if ruling.problem}
+
+    def _load_rule(self) -> OwnRule | Ruling:
+        """Returns the rule, or the ruling for all requests if there is no further instance."""
+        try:
+            return OwnRule(self.create())
+        except UsageError as error:
+            return Ruling(f"its second instance could not be created: {error.what}", decided=False)
+
+    def _replay(self, visit: Callable[[AssignmentRequest], None]) -> None:
+        self.rebalance(_Replay(self.strategy, self.placed, visit), limit_s=None)  # `OwnRule` limits each call
+
+    def _apply(self, rule: OwnRule | Ruling, request: AssignmentRequest, layout: Topics) -> Ruling:
+        budget_s = scale_timeout(BUDGET_S + BUDGET_PER_REQUEST_S * self._applied)
+        if not self.strict and self._elapsed_s() > budget_s:
+            return _OUT_OF_TIME
+        if isinstance(rule, Ruling):
+            return rule
+        self._applied += 1
+        (ruling,) = rule.apply([(copy_request(request), _placement(request, layout))])
+        return ruling
+
+
+class _Replay:
+    """A strategy that gets the same requests as `strategy`, passes each to `visit`, and repeats its results."""
+
+    def __init__(self, strategy: object, placed: Topics, visit: Callable[[AssignmentRequest], None]) -> None:
+        self._placed = placed
+        self._visit = visit
+        self.needs_config = needs_config(strategy)
+        self.assign_all = None if getattr(strategy, "assign_all", None) is None else self._assign_all
+
+    def assign(self, request: AssignmentRequest, draw: object) -> dict[int, tuple[int, ...]]:
+        self._visit(request)
+        return _placement(request, self._placed)
+
+    def _assign_all(self, requests: Sequence[AssignmentRequest], draw: object) -> list[Any]:
+        return [self.assign(request, draw) for request in requests]
+
+
+def _key_of(request: AssignmentRequest) -> _RequestKey:
+    return _RequestKey(request.topic, request.first_partition)
+
+
+def _numbers(request: AssignmentRequest) -> range:
+    return range(request.first_partition, request.first_partition + request.partitions)
+
+
+def _placement(request: AssignmentRequest, layout: Topics) -> dict[int, tuple[int, ...]]:
+    return {number: tuple(layout[request.topic][number]) for number in _numbers(request)}
+
+
+def _in_finished_layout(ruling: Ruling) -> Ruling:
+    """Returns the ruling with a problem that names the second pass."""
+    return ruling._replace(problem=f"{ruling.problem} (with the other partitions at their final places)")
+
+
+def _describe_not_counted(problems: dict[_RequestKey, Ruling]) -> str:
+    key, ruling = next(iter(problems.items()))
+    example = Finding(key.topic, ruling.problem, ruling.traceback).describe()
+    return printable(
+        f"the strategy's own rule did not pass {pluralize(len(problems), 'request')} in the finished layout, such as "
+        f"{example}. This is no breach, because it did not pass today's layout either; "
+        "if the rule must hold in the finished layout, pass --strict-layout"
+    )
