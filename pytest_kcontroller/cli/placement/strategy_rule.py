@@ -1,8 +1,9 @@
 """Applies a strategy's own rule to a finished plan, which the rule therefore cannot change.
 
 A request has the later topics at their old places, so a rule that reads them is applied again in the finished layout.
-A rule about the best choice at the time can rightly fail there. Such a rule describes no layout, so today's layout
-hardly ever keeps it. The second result therefore counts only if today's layout keeps the rule, or if the user asks.
+A rule about the best choice at the time can rightly fail there, and an uneven layout breaks such a rule too. The second
+result therefore counts only if today's layout keeps the rule, or if the user asks.
+If an even layout keeps such a rule, it cannot be told from a rule about the layout, and its second result counts.
 """
 
 from __future__ import annotations
@@ -161,6 +162,6 @@ def _describe_not_counted(problems: dict[_RequestKey, Ruling]) -> str:
     example = Finding(key.topic, ruling.problem, ruling.traceback).describe()
     return printable(
         f"the strategy's own rule did not pass {pluralize(len(problems), 'request')} in the finished layout, such as "
-        f"{example}. This is no breach, because it did not pass today's layout either; "
+        f"{example}. This does not count, because it did not pass today's layout either; "
         "if the rule must hold in the finished layout, pass --strict-layout"
     )
