@@ -19,8 +19,9 @@ from pytest_kcontroller.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.layout import Layout
-    from pytest_kcontroller.cli.placement.own_rule import PlanVerdict
-    from pytest_kcontroller.cli.placement.proposal import Proposal
+    from pytest_kcontroller.planner.own_rule import PlanVerdict
+    from pytest_kcontroller.planner.proposal import Proposal
+    from pytest_kcontroller.plugin.manager import Choice
     from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 
 HELP = "write a reassignment plan from a strategy or a selector, without a cluster"
@@ -70,9 +71,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.layout import read_layout
-    from pytest_kcontroller.cli.placement import selector_plan, strategy_plan
-    from pytest_kcontroller.cli.placement.layout_elections import SelectorFailedError
-    from pytest_kcontroller.cli.placement.summary import figures_of
+    from pytest_kcontroller.cli.placement.summary import proposal_lines
+    from pytest_kcontroller.planner.figures import figures_of
+    from pytest_kcontroller.planner.layout_elections import SelectorFailedError
     from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
 
     _check_options(args)
@@ -85,10 +86,7 @@ def run(args: argparse.Namespace) -> int:
     broker_racks = {broker: racks.get(broker) for broker in brokers}
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
-            if args.selector is None:
-                proposal = strategy_plan.propose(args, layout, broker_racks, sizes, fixed_bytes)
-            else:
-                proposal = selector_plan.propose(args, layout, broker_racks)
+            proposal = _propose(args, layout, broker_racks, sizes, fixed_bytes)
     except (StrategyFailedError, SelectorFailedError) as error:
         with tolerant_stdout():
             _report_failure(args, error, error.details)
@@ -99,7 +97,7 @@ def run(args: argparse.Namespace) -> int:
     if args.strict and verdict is not None and verdict.strict_status != ExitCode.OK:
         with tolerant_stdout():
             if args.selector is not None:  # they name the assumed controller, on which the verdict can depend
-                print("\n".join(proposal.lines), file=sys.stderr)
+                print("\n".join(proposal_lines(proposal)), file=sys.stderr)
             _report_refusal(args, verdict, notes)
         return verdict.strict_status
     figures = figures_of(layout.topics, proposal.placed, proposal.brokers, racks, sizes, fixed_bytes)
@@ -142,15 +140,58 @@ def _read_brokers(args: argparse.Namespace, layout: Layout) -> tuple[list[int], 
     return brokers, racks, _check_racks(racks, brokers, layout.brokers, allow_unused=from_files)
 
 
+def _propose(
+    args: argparse.Namespace,
+    layout: Layout,
+    racks: Mapping[int, str | None],
+    sizes: Sizes,
+    fixed_bytes: Mapping[int, int],
+) -> Proposal:
+    """Returns the chosen plugin's proposal. Raises UsageError, StrategyFailedError or SelectorFailedError."""
+    from pytest_kcontroller.planner import selector_plan, strategy_plan
+    from pytest_kcontroller.planner.proposal import PlanInput
+    from pytest_kcontroller.plugin.manager import load_plugins
+    from pytest_kcontroller.runtime.scale import scale_timeout
+
+    given = PlanInput(
+        layout=layout,
+        racks=racks,
+        choice=_choice(args),
+        plugins=load_plugins(args.plugin),
+        limit_s=scale_timeout(args.limit_s),
+        strict=args.strict,
+        strict_layout=args.strict_layout,
+    )
+    if args.selector is not None:
+        return selector_plan.propose(given)
+    return strategy_plan.propose(given, sizes, fixed_bytes, seed=args.seed, keeps=args.keep_replicas)
+
+
+def _choice(args: argparse.Namespace) -> Choice:
+    """Returns the name and the options of the chosen plugin. Raises UsageError."""
+    from pytest_kcontroller.model.election import ElectionReason
+    from pytest_kcontroller.model.selection import ALL_REASONS
+    from pytest_kcontroller.model.text import printable
+
+    if args.selector is None:
+        return arguments.plugin_choice(args.assignment, "--assignment")
+    reason, equals, name = args.selector.partition("=")
+    if equals and reason in tuple(ElectionReason):
+        hint = f"pass only {printable(name)}"
+        raise UsageError("an order serves all election reasons", where="--selector", hint=hint)
+    return arguments.plugin_choice(args.selector.removeprefix(f"{ALL_REASONS}="), "--selector")
+
+
 def _write_plan(
     args: argparse.Namespace, layout: Layout, proposal: Proposal, figures: Mapping[str, Any], notes: Sequence[str]
 ) -> None:
     """Writes the plan, and prints its summary."""
     from pytest_kcontroller.cli.placement.next_commands import next_commands
-    from pytest_kcontroller.cli.placement.summary import plan_of, plan_text, summary_lines
+    from pytest_kcontroller.cli.placement.summary import plan_text, proposal_lines, summary_lines
+    from pytest_kcontroller.planner.figures import plan_of
 
     plan = plan_of(layout.topics, proposal.placed)
-    lines = [*summary_lines(proposal.name, figures), *proposal.lines, *(f"note: {note}" for note in notes)]
+    lines = [*summary_lines(proposal.name, figures), *proposal_lines(proposal), *(f"note: {note}" for note in notes)]
     if args.out is not None:
         write_new(args.out, plan_text(plan), OUT_HINT)
         lines.append(f"wrote {args.out}")

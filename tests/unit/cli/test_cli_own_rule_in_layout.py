@@ -191,7 +191,7 @@ def test_the_rule_sees_the_strategys_inputs_once_the_plan_is_complete(strategy):
 
 
 def test_only_strict_waits_for_a_slow_check(capsys, monkeypatch):
-    monkeypatch.setattr("pytest_kcontroller.cli.placement.strategy_rule.BUDGET_S", 0)
+    monkeypatch.setattr("pytest_kcontroller.planner.strategy_rule.BUDGET_S", 0)
     assert rebalance("ruled:does=payments") == 0
     assert "gave no verdict in 3 of 3 requests" in capsys.readouterr().err
     assert rebalance("ruled:does=payments", "--strict") == 1

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 
-from pytest_kcontroller.cli.output.text import columns
-from pytest_kcontroller.cli.placement.layout_elections import Failure, LayoutElections, States, state_of
-from pytest_kcontroller.cli.placement.replica_order import OnElections
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.planner.layout_elections import Failure, LayoutElections, States, state_of
+from pytest_kcontroller.planner.replica_order import OnElections
 
 SITUATIONS = {
     "crash": "a broker crashes",
@@ -79,17 +77,3 @@ def _failures(cluster: LayoutElections) -> Iterator[tuple[str, Failure, States]]
     for rack, states in sorted(by_rack.items()):
         brokers = tuple(broker for broker, own in cluster.racks.items() if own == rack)
         yield "rack", Failure(ElectionReason.OFFLINE, brokers, f"when rack {rack} fails"), states
-
-
-def agreement_lines(name: str, rows: Sequence[Agreement], controller: int) -> Iterable[str]:
-    """Formats the result of `compare_elections`."""
-    table = [["situation", "elections", "same leader", "other leader"]]
-    for row in rows:
-        counts = (row.elections, row.same, row.elections - row.same)
-        table.append([SITUATIONS[row.situation], *map(str, counts)])
-    return [
-        f"Kafka's elections with this order, compared with {name}'s, where two or more replicas could lead:",
-        *columns(table, indent="  "),
-        *(printable(f"  for example, {row.example}") for row in rows if row.example),
-        f"assumed controller: broker {controller}, and after its crash the live broker with the lowest id",
-    ]

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 
-from pytest_kcontroller.cli.placement.layout_elections import Failure, LayoutElections, Leaders, States, state_of
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent
 from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.planner.layout_elections import Failure, LayoutElections, Leaders, States, state_of
 
 OnElections = Callable[[Failure, int, Sequence[HistoryEvent]], None]
 """Receives the cause, the size and the recorded events of each judged batch of elections."""

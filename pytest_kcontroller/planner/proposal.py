@@ -1,14 +1,29 @@
-"""What a selector or a strategy proposes for a layout, before it is written as a plan."""
+"""The input of a plan, and what a selector or a strategy proposes for it."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.campaign.layout import Layout
-from pytest_kcontroller.cli.placement.own_rule import PlanVerdict
+from pytest_kcontroller.planner.own_rule import PlanVerdict
+from pytest_kcontroller.plugin.manager import Choice, Plugins
 from pytest_kcontroller.plugin.rebalancing import Topics
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlanInput:
+    """The cluster, the chosen plugin, and the options that both kinds of plan have."""
+
+    layout: Layout
+    racks: Mapping[int, str | None]
+    """Has an entry for each broker that the plan may use."""
+    plugins: Plugins
+    choice: Choice
+    limit_s: float
+    strict: bool
+    strict_layout: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,10 +37,8 @@ class Proposal:
     verdict: PlanVerdict | None
     """The result of the plugin's own rule, or None if it has none."""
     notes: Sequence[str]
-    lines: Sequence[str] = ()
-    """The part of the summary that only this kind of plugin has."""
-    fields: Mapping[str, Any] = field(default_factory=dict)
-    """The same for the JSON."""
+    fields: Mapping[str, Any]
+    """The figures that only this kind of plugin has, by their keys in the JSON."""
 
 
 def config_notes(kind: str, layout: Layout) -> list[str]:

@@ -2,40 +2,30 @@
 
 from __future__ import annotations
 
-import argparse
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from functools import partial
 
 from kcontroller_chaos.analysis.breaches import rule_label
-from kcontroller_chaos.campaign.layout import Layout
-from pytest_kcontroller.cli import arguments
-from pytest_kcontroller.cli.placement.layout_elections import FLAG, Failure, LayoutElections
-from pytest_kcontroller.cli.placement.order_comparison import agreement_lines, compare_elections
-from pytest_kcontroller.cli.placement.own_rule import Finding, OrderVerdict
-from pytest_kcontroller.cli.placement.proposal import Proposal, config_notes
-from pytest_kcontroller.cli.placement.replica_order import order_replicas
-from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginRuleFailed
 from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
-from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.planner.layout_elections import Failure, LayoutElections
+from pytest_kcontroller.planner.order_comparison import compare_elections
+from pytest_kcontroller.planner.own_rule import Finding, OrderVerdict
+from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_notes
+from pytest_kcontroller.planner.replica_order import order_replicas
 from pytest_kcontroller.runtime.garbage import rare_collections
 from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
-from pytest_kcontroller.runtime.scale import scale_timeout
 
 
-def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | None]) -> Proposal:
-    """Returns the order for the brokers in `racks`. Raises UsageError or SelectorFailedError."""
-    plugins = load_plugins(args.plugin)
-    reason, equals, name = args.selector.partition("=")
-    if equals and reason in tuple(ElectionReason):
-        raise UsageError("an order serves all election reasons", where=FLAG, hint=f"pass only {printable(name)}")
-    choice = arguments.plugin_choice(args.selector.removeprefix(f"{ALL_REASONS}="), FLAG)
-    cluster = LayoutElections(plugins, choice, layout, racks, scale_timeout(args.limit_s))
+def propose(given: PlanInput) -> Proposal:
+    """Returns the selector's order. Raises UsageError or SelectorFailedError."""
+    layout = given.layout
+    cluster = LayoutElections(given.plugins, given.choice, layout, given.racks, given.limit_s)
     findings = _Findings(cluster.name)
     with rare_collections():
         order_replicas(cluster, partial(findings.add, cluster.name))
@@ -44,10 +34,10 @@ def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | 
     placed: dict[str, list[tuple[int, ...]]] = {topic: [] for topic in layout.topics}
     for tp, replicas in cluster.replicas():
         placed[tp.topic].append(replicas)
-    notes = [*plugins.declaration_notes({ALL_REASONS: choice}, None), *findings.notes()]
-    if args.strict and not cluster.has_own_rule:
+    notes = [*given.plugins.declaration_notes({ALL_REASONS: given.choice}, None), *findings.notes()]
+    if given.strict and not cluster.has_own_rule:
         notes.append(f"--strict checked nothing, because the selector has no method {METHOD}")
-    elif args.strict and not findings.verdict.requests:
+    elif given.strict and not findings.verdict.requests:
         notes.append("--strict checked nothing, because no election had one of the selector's reasons and a candidate")
     if cluster.needs_config:
         notes += config_notes("selector", layout)
@@ -59,7 +49,7 @@ def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | 
         notes.append(
             "the further replicas keep their order, because the selector does not declare the reason `offline`"
         )
-    controller = min(racks)
+    controller = min(given.racks)
     return Proposal(
         kind="selector",
         name=cluster.name,
@@ -67,7 +57,6 @@ def propose(args: argparse.Namespace, layout: Layout, racks: Mapping[int, str | 
         brokers=sorted({broker for _, replicas in cluster.replicas() for broker in replicas}),
         verdict=findings.verdict if cluster.has_own_rule else None,
         notes=notes,
-        lines=list(agreement_lines(cluster.name, agreements, controller)),
         fields={"elections": list(map(asdict, agreements)), "controller": controller},
     )
 

@@ -13,13 +13,13 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from kcontroller_chaos.search.stopwatch import stopwatch
-from pytest_kcontroller.cli.placement.own_rule import Finding, PlanVerdict
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.cluster_view import LazyTopics, were_topics_read
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.planner.own_rule import Finding, PlanVerdict
 from pytest_kcontroller.plugin.plan_views import FinishedPlan
 from pytest_kcontroller.plugin.rebalancing import Topics
 from pytest_kcontroller.plugin.requests import copy_request
