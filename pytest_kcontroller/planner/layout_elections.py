@@ -33,9 +33,10 @@ Leaders = dict[TopicPartition, int]
 class SelectorFailedError(Exception):
     """The selector raised an exception, timed out or returned an invalid result. `details` are lines for its author."""
 
-    def __init__(self, event: SelectorBadAnswer, failure: Failure) -> None:
+    def __init__(self, event: SelectorBadAnswer, failure: Failure, *, timed_out: bool) -> None:
         super().__init__(f"{event.topic}-{event.partition}, {failure.description}: {event.why}")
         self.details = [*event.traceback.splitlines(), f"input: {printable(event.input)}"]
+        self.timed_out = timed_out
 
 
 class Failure(NamedTuple):
@@ -122,7 +123,8 @@ class LayoutElections:
                 leaders |= {tp: elected.state.leader for tp, elected in results if elected is not None}
                 for event in self._events:
                     if isinstance(event, SelectorBadAnswer):
-                        raise SelectorFailedError(event, failure)
+                        timed_out = not elections.is_enabled(context, failure.reason)
+                        raise SelectorFailedError(event, failure, timed_out=timed_out)
         return leaders, self._events[:]
 
     @contextmanager

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from kcontroller_plugins import RankingStrategy
-from kcontroller_plugins._ranking_strategy import keep_replicas
+from kcontroller_plugins._ranking_strategy import KEEPING_STRATEGY
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.wording import pluralize
@@ -28,11 +28,9 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
     racks = given.racks
     create = partial(given.plugins.assignments.make, given.choice, where="--assignment")
     strategy = create()
-    if keeps:
-        if not isinstance(strategy, RankingStrategy):
-            hint = "remove the option; another strategy finds the current replicas in `request.existing`"
-            raise UsageError(f"the strategy {strategy.name!r} is no RankingStrategy", where=KEEP_FLAG, hint=hint)
-        keep_replicas(strategy)
+    if keeps and not isinstance(strategy, RankingStrategy):
+        hint = "remove the option; another strategy finds the current replicas in `request.existing`"
+        raise UsageError(f"the strategy {strategy.name!r} is no RankingStrategy", where=KEEP_FLAG, hint=hint)
 
     allowed: set[int] = set()
     place = partial(
@@ -44,7 +42,8 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         fixed_bytes=fixed_bytes,
         configs=layout.configs,
     )
-    placed = place(strategy, limit_s=given.limit_s, on_allowed=allowed.update)
+    with KEEPING_STRATEGY.holding(strategy if keeps else None):
+        placed = place(strategy, limit_s=given.limit_s, on_allowed=allowed.update)
 
     verdict = None
     notes: list[str] = []

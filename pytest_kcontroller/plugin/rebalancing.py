@@ -39,6 +39,10 @@ class StrategyFailedError(Exception):
         if request is not None:
             self.details.append(f"input: {printable(encode_request(request))}")
 
+    @property
+    def timed_out(self) -> bool:
+        return isinstance(self.__cause__, CallTimeoutError)
+
 
 class BrokerLoads:
     """The replicas, preferred leaders and bytes of each broker. The bytes include its `fixed_bytes`."""

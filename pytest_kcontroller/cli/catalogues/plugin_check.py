@@ -28,15 +28,6 @@ _STRATEGY = "strategy"
 _RACK_MODES = ("auto", "spread", "any")
 
 
-class _OpenChoices(tuple[str, ...]):
-    """Choices that argparse lists but does not enforce, because the command interprets other values itself."""
-
-    __slots__ = ()
-
-    def __contains__(self, value: object) -> bool:
-        return True
-
-
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "name", metavar="NAME", help="a leader selector or an assignment strategy, or NAME:KEY=VALUE,..."
@@ -74,7 +65,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--broker-racks", action="append", default=[], metavar="RACKS", help=text)
     parser.add_argument(
         "--racks",
-        choices=_OpenChoices(_RACK_MODES),
+        metavar="|".join(_RACK_MODES),
         default="auto",
         help="whether a strategy must spread replicas over racks; auto: if it uses racks (default: %(default)s)",
     )

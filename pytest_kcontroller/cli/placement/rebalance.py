@@ -19,10 +19,11 @@ from pytest_kcontroller.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.layout import Layout
+    from pytest_kcontroller.planner.layout_elections import SelectorFailedError
     from pytest_kcontroller.planner.own_rule import PlanVerdict
     from pytest_kcontroller.planner.proposal import Proposal
     from pytest_kcontroller.plugin.manager import Choice
-    from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
+    from pytest_kcontroller.plugin.rebalancing import Sizes, StrategyFailedError, Topics
 
 HELP = "write a reassignment plan from a strategy or a selector, without a cluster"
 LIMIT_S = 10.0
@@ -89,7 +90,7 @@ def run(args: argparse.Namespace) -> int:
             proposal = _propose(args, layout, broker_racks, sizes, fixed_bytes)
     except (StrategyFailedError, SelectorFailedError) as error:
         with tolerant_stdout():
-            _report_failure(args, error, error.details)
+            _report_failure(args, error)
         return ExitCode.VIOLATED
 
     notes = [*layout.plan_notes, *rack_notes, *size_notes, *proposal.notes]
@@ -216,15 +217,13 @@ def _header(status: int) -> dict[str, object]:
     return {"schema": 1, "command": "rebalance", "status": int(status)}
 
 
-def _report_failure(args: argparse.Namespace, error: Exception, details: Sequence[str]) -> None:
-    from pytest_kcontroller.runtime.plugin_guard import is_timeout
-
+def _report_failure(args: argparse.Namespace, error: StrategyFailedError | SelectorFailedError) -> None:
     if os.environ.get("KCONTROLLER_DEBUG") == "1":
         traceback.print_exception(error)
     kind = "strategy" if args.selector is None else "selector"
-    hint = f"\n  -> if the {kind} is only slow, raise --limit-s" if is_timeout(str(error)) else ""
+    hint = f"\n  -> if the {kind} is only slow, raise --limit-s" if error.timed_out else ""
     print(f"{args.selector or args.assignment} failed, so no plan was written: {error}{hint}", file=sys.stderr)
-    for line in details:
+    for line in error.details:
         print(f"  {line}", file=sys.stderr)
     if args.json:
         print_json({**_header(ExitCode.VIOLATED), "error": str(error), "plan": None})

@@ -179,13 +179,14 @@ class Elections:
 
     def needs_log_ends(self, context: Context, reason: ElectionReason) -> bool:
         """Returns whether the selector for `reason` declares `needs_log_ends` and is not disabled."""
-        return self._needs[reason] is not LogEndsNeed.NEVER and self._is_enabled(context, reason)
+        return self._needs[reason] is not LogEndsNeed.NEVER and self.is_enabled(context, reason)
 
     def needs_config(self, context: Context, reason: ElectionReason) -> bool:
         """Returns whether the selector for `reason` declares `needs_config` and is not disabled."""
-        return self._needs_config[reason] and self._is_enabled(context, reason)
+        return self._needs_config[reason] and self.is_enabled(context, reason)
 
-    def _is_enabled(self, context: Context, reason: ElectionReason) -> bool:
+    def is_enabled(self, context: Context, reason: ElectionReason) -> bool:
+        """Returns False if a timeout has disabled the selector for `reason`."""
         name = self._chosen[reason].name
         return name not in self._disabled and self._timed_out.get(name) != context.epoch
 

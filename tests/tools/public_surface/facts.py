@@ -100,8 +100,14 @@ def _command(parser: argparse.ArgumentParser, name: str) -> Iterator[str]:
         required += [action.option_strings[-1] if action.option_strings else "ARGUMENT"] * action.required
         for flag in action.option_strings or ["ARGUMENT"]:
             yield f"command {name} {flag}"
-            yield from (f"command {name} {flag} {choice}" for choice in action.choices or ())
+            yield from (f"command {name} {flag} {choice}" for choice in _choices(action))
     yield f"command {name} requires [{' '.join(required)}]"
+
+
+def _choices(action: argparse.Action) -> list[str]:
+    """Returns the option's fixed words. If it takes other values too, its metavar lists them as `a|b`."""
+    listed = str(action.metavar).split("|")
+    return list(action.choices or (listed if len(listed) > 1 and all(map(str.islower, listed)) else ()))
 
 
 def _exit_codes() -> Iterator[str]:

@@ -40,6 +40,10 @@ class Highest(RankingSelector):
         self.does = does
 
     def rank(self, partition, broker):
+        while self.does == "hang":
+            pass
+        if self.does == "quote":
+            raise RuntimeError("the call did not return within 1 s")
         return 1 / 0 if self.does == "raise" else -broker
 
     def select(self, partition, reason):
@@ -217,3 +221,12 @@ def test_a_wrong_choice_is_an_error(capsys, command, message):
 
     assert main(command.split()) == 2
     assert message in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("does", "is_slow"), [("hang", True), ("quote", False)])
+def test_only_a_timeout_gets_the_hint_on_the_limit(capsys, does, is_slow):
+    plan(capsys, "highest")
+    limit = ["--limit-s", "0.05"] if is_slow else []
+
+    assert main(["rebalance", "layout.json", "--plugin", __name__, "--selector", f"highest:does={does}", *limit]) == 1
+    assert ("raise --limit-s" in capsys.readouterr().err) == is_slow
