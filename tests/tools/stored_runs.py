@@ -40,6 +40,7 @@ RELEASED_SCHEMAS = {
     "1.0.0": 14,
     "1.1.0": 16,
     "1.1.1": 16,
+    "1.2.0": 18,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
@@ -62,6 +63,8 @@ RELEASED_VERDICTS = {
     | dict.fromkeys(("flagged", "sited", "tolerated"), "violated"),
     "1.0.0": {"item": "violated", "priced": "violated", "racked": "held", "rejected": "held", "rejoining": "unknown"},
     "1.1.1": {"rejoining": "unknown", "served": "held"} | dict.fromkeys(("item", "priced", "stalled"), "violated"),
+    "1.2.0": {"fallback": "held", "flushing": "unknown", "patient": "held"}
+    | dict.fromkeys(("KEPT-REPLICAS", "finds", "item", "overrun", "priced"), "violated"),
 }
 """The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
@@ -73,6 +76,8 @@ That of 0.9.0 has `team_rules.py`, the plugin of `sited`, and `client.py`, the `
 runs of `flagged`, `--selector` replaces the file's `all`: with `noop`, and in `flagged.undone` with the default selector.
 That of 1.0.0 has `team_rules.py`, the plugin of `priced`, and `relay.py`, the `command` workload of `rejoining`. `priced`
 ran on processes, `rejoining` on Kafka's brokers, and `item` as a pytest item. The same holds for that of 1.1.1.
+In that of 1.2.0, `flushing` takes the place of `rejoining`. `finds` and `KEPT-REPLICAS` come from `hunt --only-plugins`,
+and `finds` has a shrunk campaign and a regression test.
 """
 
 _FREE_FORM = (

@@ -47,7 +47,9 @@ RELEASED = [
     for version, names in RELEASED_VERDICTS.items()
     for name in names
 ]
-ON_SIM = [one for one in RELEASED if not re.search("kazoo|controlled|restarted|priced|rejoining", one.values[0])]
+ON_SIM = [
+    one for one in RELEASED if not re.search("kazoo|controlled|restarted|priced|rejoining|flushing", one.values[0])
+]
 ARCHIVES = sorted(DATA.parent.glob("stored_*/*.tar.xz"))
 VIOLATED = "dead-leave-isr-at-failover"
 TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}"
