@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from pytest_kcontroller.model.takeover import most_leaders_after_failure
 from pytest_kcontroller.plugin.rebalancing import BrokerLoads, Sizes, Topics
 
 
+class Change(NamedTuple):
+    topic: str
+    number: int
+    old: tuple[int, ...]
+    new: tuple[int, ...]
+
+
 def plan_of(before: Topics, after: Topics) -> dict[str, Any]:
     """Returns the input of `kafka-reassign-partitions --execute`, with only the changed partitions."""
-    changes = _changes(before, after)
+    changes = changes_of(before, after)
     entries = [{"topic": topic, "partition": number, "replicas": list(new)} for topic, number, _, new in changes]
     return {"version": 1, "partitions": entries}
 
@@ -25,7 +32,7 @@ def figures_of(
     fixed_bytes: Mapping[int, int],
 ) -> dict[str, Any]:
     """Returns what moves, and the balance before and after. `brokers` are the brokers of the new placement."""
-    changes = list(_changes(before, after))
+    changes = list(changes_of(before, after))
     copies = [(len(set(new) - set(old)), sizes.get(topic, {}).get(number, 0)) for topic, number, old, new in changes]
     used = sorted({broker for partitions in before.values() for replicas in partitions for broker in replicas})
     return {
@@ -43,7 +50,7 @@ def figures_of(
 
 def moves(before: Topics, after: Topics) -> int:
     """Returns the number of replicas that a broker must copy."""
-    return sum(len(set(new) - set(old)) for _, _, old, new in _changes(before, after))
+    return sum(len(set(new) - set(old)) for _, _, old, new in changes_of(before, after))
 
 
 def fewest_moves(before: Topics, after: Topics) -> int:
@@ -52,11 +59,12 @@ def fewest_moves(before: Topics, after: Topics) -> int:
     return gains.total()
 
 
-def _changes(before: Topics, after: Topics) -> Iterator[tuple[str, int, tuple[int, ...], tuple[int, ...]]]:
+def changes_of(before: Topics, after: Topics) -> Iterator[Change]:
+    """Yields the partitions of the plan, in its order."""
     for topic in sorted(before):
         for number, (old, new) in enumerate(zip(before[topic], after[topic], strict=True)):
             if old != new:
-                yield topic, number, old, new
+                yield Change(topic, number, old, new)
 
 
 def _balance(

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
+from functools import partial
 from itertools import islice
 from typing import NamedTuple
 
-from kcontroller_chaos.campaign.layout import Layout
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.batch_cluster import BatchCluster
 from pytest_kcontroller.controller.decide.judge import ChoiceJudge, OwnRuleJudge
@@ -20,7 +20,7 @@ from pytest_kcontroller.model.history import HistoryEvent, SelectorBadAnswer
 from pytest_kcontroller.model.selection import LogEndsNeed, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.turns import CHUNK_SIZE
-from pytest_kcontroller.plugin.manager import Choice, Plugins
+from pytest_kcontroller.planner.proposal import PlanInput
 from pytest_kcontroller.runtime.own_rule import has_own_rule
 
 FLAG = "--selector"
@@ -47,6 +47,9 @@ class Failure(NamedTuple):
     description: str
 
 
+PREFERRED_ELECTION = Failure(ElectionReason.PREFERRED, (), "in a preferred election")
+
+
 def state_of(isr: tuple[int, ...]) -> LeaderAndIsr:
     """Returns the state in which the first member of this ISR leads."""
     return LeaderAndIsr(leader=isr[0], leader_epoch=1, isr=isr, controller_epoch=1)
@@ -55,20 +58,23 @@ def state_of(isr: tuple[int, ...]) -> LeaderAndIsr:
 class LayoutElections:
     """A cluster whose first replicas lead, with all replicas in sync. Elections do not change it.
 
-    The registered broker with the lowest id is the controller. `racks` has an entry for every broker.
+    If the controller crashes, the live broker with the lowest id takes over.
     Raises UsageError if the selector is unknown, or needs log ends.
     """
 
-    def __init__(
-        self, plugins: Plugins, choice: Choice, layout: Layout, racks: Mapping[int, str | None], limit_s: float
-    ) -> None:
-        selector = plugins.selectors.make(choice, where=FLAG)
+    def __init__(self, given: PlanInput) -> None:
+        plugins = given.plugins
+        layout = given.layout
+        create = partial(plugins.selectors.make, given.choice, where=FLAG)
+        selector = create()
         if LogEndsNeed.of(selector) is not LogEndsNeed.NEVER:
             what = f"the leader selector {selector.name!r} needs log ends, which a layout does not have"
             hint = "an order of replicas cannot follow their logs; choose a selector without `needs_log_ends`"
             raise UsageError(what, where=FLAG, hint=hint)
         self.name: str = selector.name
-        self.racks = racks
+        self.racks = given.racks
+        self.progress = given.progress
+        self._controller = given.controller
         self.reasons: Sequence[ElectionReason] = declared_reasons(selector) or tuple(ElectionReason)
         self.defines_preferred_leader = ElectionReason.PREFERRED in self.reasons and defines_preferred_leader(selector)
         self.has_own_rule = has_own_rule(selector)
@@ -79,17 +85,23 @@ class LayoutElections:
         record = self._events.append
         kafka = {reason: plugins.builtin_selector(reason) for reason in ElectionReason}
         chosen = kafka | dict.fromkeys(self.reasons, selector)
-        for_rule = plugins.selectors.make(choice, where=FLAG)
+        for_rule = create()
         judges = {reason: ChoiceJudge(for_rule, kafka[reason], reason, record) for reason in self.reasons}
-        self.judged_selector = Elections(chosen, kafka, record, limit_s=limit_s, judges=judges)
-        self.selector = Elections(chosen, kafka, record, limit_s=limit_s)
+        self.judged_selector = Elections(chosen, kafka, record, limit_s=given.limit_s, judges=judges)
+        self.selector = Elections(chosen, kafka, record, limit_s=given.limit_s)
         rules = {reason: OwnRuleJudge(for_rule, kafka[reason], reason, record) for reason in self.reasons}
         self.judged_kafka = Elections(kafka, kafka, record, judges=rules)
         """Kafka's rule, with the selector's own rule applied to its choices."""
+        self.judged_final_election: Elections | None = None
+        """The same for the preferred election, if the selector defines its result. A rule may keep state, so it is new."""
+        if self.has_own_rule and self.defines_preferred_leader:
+            preferred = ElectionReason.PREFERRED
+            final_rule = OwnRuleJudge(create(), kafka[preferred], preferred, record)
+            self.judged_final_election = Elections(kafka, kafka, record, judges={preferred: final_rule})
 
         self.context = Context(epoch=1, epoch_version=1)
         self.context.failed_over = True
-        for broker in racks:
+        for broker in self.racks:
             self._register(broker)
         for topic, partitions in layout.topics.items():
             self.context.add_topic(topic, None)
@@ -101,21 +113,27 @@ class LayoutElections:
         assignments = self.context.assignments
         return ((tp, assignments[tp].replicas) for tp in self.context.partitions())
 
+    def states(self) -> States:
+        """Returns the state of each partition, in the same order."""
+        return {tp: state_of(replicas) for tp, replicas in self.replicas()}
+
     def reorder(self, tp: TopicPartition, replicas: tuple[int, ...]) -> None:
         """Changes a partition's order, and lets its first replica lead."""
         self.context.reassign(tp, Assignment(replicas))
         self.context.set_leadership({tp: state_of(replicas)})
 
-    def elect(self, elections: Elections, failure: Failure, states: States) -> tuple[Leaders, list[HistoryEvent]]:
+    def elect(
+        self, elections: Elections, failure: Failure, states: States, stage: str = ""
+    ) -> tuple[Leaders, list[HistoryEvent]]:
         """Returns the leaders that one of this object's `Elections` chooses, and what the controller would record.
 
-        A declined election has no entry. Raises SelectorFailedError.
+        A declined election has no entry. With a `stage`, the progress follows this batch. Raises SelectorFailedError.
         """
         context = self.context
         counts = context.leader_counts()
         configs = self._configs if self.needs_config else None
         leaders: Leaders = {}
-        remaining = iter(states.items())
+        remaining = self.progress.track(stage, states.items()) if stage else iter(states.items())
         self._events.clear()
         with self._during(failure), closing(BatchCluster(context, configs)) as cluster:
             while chunk := dict(islice(remaining, CHUNK_SIZE)):
@@ -135,7 +153,8 @@ class LayoutElections:
                 context.begin_shutdown(broker)
             else:
                 context.unregister(broker)
-        context.node = min(context.brokers)
+        has_crashed = self._controller in failure.brokers and self._controller not in context.brokers
+        context.node = min(context.brokers) if has_crashed else self._controller
         try:
             yield
         finally:

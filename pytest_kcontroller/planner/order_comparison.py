@@ -33,7 +33,7 @@ class Agreement:
 def compare_elections(cluster: LayoutElections, on_kafka_elections: OnElections) -> list[Agreement]:
     """Returns a row for each situation. Each failure starts from the same cluster, in which the first replicas lead."""
     rows = {situation: Agreement(situation) for situation in SITUATIONS}
-    for situation, failure, states in _failures(cluster):
+    for situation, failure, states in cluster.progress.track("comparing the elections", list(_failures(cluster))):
         candidates = {tp: [broker for broker in states[tp].isr if broker not in failure.brokers] for tp in states}
         possible = {tp: state for tp, state in states.items() if candidates[tp]}
         if possible and cluster.has_own_rule and failure.reason in cluster.reasons:

@@ -8,6 +8,7 @@ from typing import Any
 
 from kcontroller_chaos.campaign.layout import Layout
 from pytest_kcontroller.planner.own_rule import PlanVerdict
+from pytest_kcontroller.planner.progress import Progress
 from pytest_kcontroller.plugin.manager import Choice, Plugins
 from pytest_kcontroller.plugin.rebalancing import Topics
 
@@ -24,6 +25,8 @@ class PlanInput:
     limit_s: float
     strict: bool
     strict_layout: bool
+    controller: int
+    progress: Progress
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,6 +39,8 @@ class Proposal:
     """The brokers of the new placement."""
     verdict: PlanVerdict | None
     """The result of the plugin's own rule, or None if it has none."""
+    hint: str
+    """What to do if the verdict withholds the plan. It may be empty."""
     notes: Sequence[str]
     fields: Mapping[str, Any]
     """The figures that only this kind of plugin has, by their keys in the JSON."""

@@ -8,8 +8,15 @@ from collections.abc import Callable, Sequence
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent
-from pytest_kcontroller.model.wording import inflect
-from pytest_kcontroller.planner.layout_elections import Failure, LayoutElections, Leaders, States, state_of
+from pytest_kcontroller.planner.layout_elections import (
+    PREFERRED_ELECTION,
+    Failure,
+    LayoutElections,
+    Leaders,
+    States,
+    state_of,
+)
+from pytest_kcontroller.planner.live_brokers import name_brokers
 
 OnElections = Callable[[Failure, int, Sequence[HistoryEvent]], None]
 """Receives the cause, the size and the recorded events of each judged batch of elections."""
@@ -18,22 +25,22 @@ OnElections = Callable[[Failure, int, Sequence[HistoryEvent]], None]
 def order_replicas(cluster: LayoutElections, on_elections: OnElections) -> None:
     """Reorders the cluster's replicas, one position after another. A declined election leaves its position as it is."""
 
-    def elect(failure: Failure, states: States) -> Leaders:
-        leaders, events = cluster.elect(cluster.judged_selector, failure, states)
+    def elect(failure: Failure, states: States, stage: str = "") -> Leaders:
+        leaders, events = cluster.elect(cluster.judged_selector, failure, states, stage)
         on_elections(failure, len(states), events)
         return leaders
 
     if cluster.defines_preferred_leader:
-        states = {tp: state_of(replicas) for tp, replicas in cluster.replicas()}
-        _move_to(cluster, 0, elect(Failure(ElectionReason.PREFERRED, (), "in a preferred election"), states))
+        _move_to(cluster, 0, elect(PREFERRED_ELECTION, cluster.states(), "choosing replica 1"))
     if ElectionReason.OFFLINE not in cluster.reasons:
         return
 
     longest = max(len(replicas) for _, replicas in cluster.replicas())
     for position in range(1, longest - 1):  # the last position leaves no choice
         leaders: Leaders = {}
-        for dead, batch in _batches(cluster, position).items():
-            description = f"without {inflect(len(dead), 'broker')} {', '.join(map(str, dead))}"
+        batches = _batches(cluster, position).items()
+        for dead, batch in cluster.progress.track(f"choosing replica {position + 1}", batches):
+            description = f"without {name_brokers(dead)}"
             leaders |= elect(Failure(ElectionReason.OFFLINE, dead, description), batch)
         _move_to(cluster, position, leaders)
 

@@ -13,7 +13,8 @@ from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginR
 from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
-from pytest_kcontroller.planner.layout_elections import Failure, LayoutElections
+from pytest_kcontroller.planner import finished_layout
+from pytest_kcontroller.planner.layout_elections import PREFERRED_ELECTION, Failure, LayoutElections
 from pytest_kcontroller.planner.order_comparison import compare_elections
 from pytest_kcontroller.planner.own_rule import Finding, OrderVerdict
 from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_notes
@@ -25,16 +26,23 @@ from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
 def propose(given: PlanInput) -> Proposal:
     """Returns the selector's order. Raises UsageError or SelectorFailedError."""
     layout = given.layout
-    cluster = LayoutElections(given.plugins, given.choice, layout, given.racks, given.limit_s)
+    cluster = LayoutElections(given)
     findings = _Findings(cluster.name)
     with rare_collections():
         order_replicas(cluster, partial(findings.add, cluster.name))
         agreements = compare_elections(cluster, partial(findings.add, "Kafka"))
+        finished = _judge_final_election(cluster)
 
     placed: dict[str, list[tuple[int, ...]]] = {topic: [] for topic in layout.topics}
     for tp, replicas in cluster.replicas():
         placed[tp.topic].append(replicas)
     notes = [*given.plugins.declaration_notes({ALL_REASONS: given.choice}, None), *findings.notes()]
+    hint = ""
+    if given.strict_layout:
+        findings.verdict.requests += finished.requests
+        hint = finished_layout.enforce(finished, findings.verdict)
+    else:
+        notes += finished_layout.describe(finished)
     if given.strict and not cluster.has_own_rule:
         notes.append(f"--strict checked nothing, because the selector has no method {METHOD}")
     elif given.strict and not findings.verdict.requests:
@@ -49,16 +57,26 @@ def propose(given: PlanInput) -> Proposal:
         notes.append(
             "the further replicas keep their order, because the selector does not declare the reason `offline`"
         )
-    controller = min(given.racks)
     return Proposal(
         kind="selector",
         name=cluster.name,
         placed=placed,
         brokers=sorted({broker for _, replicas in cluster.replicas() for broker in replicas}),
         verdict=findings.verdict if cluster.has_own_rule else None,
+        hint=hint,
         notes=notes,
-        fields={"elections": list(map(asdict, agreements)), "controller": controller},
+        fields={"elections": list(map(asdict, agreements)), "controller": given.controller},
     )
+
+
+def _judge_final_election(cluster: LayoutElections) -> OrderVerdict:
+    """Returns the own rule's verdict on Kafka's preferred election in the finished order, if that concerns the selector."""
+    findings = _Findings(cluster.name)
+    if (elections := cluster.judged_final_election) is not None:
+        states = cluster.states()
+        _, events = cluster.elect(elections, PREFERRED_ELECTION, states, "checking the finished layout")
+        findings.add("Kafka", PREFERRED_ELECTION, len(states), events)
+    return findings.verdict
 
 
 class _Findings:

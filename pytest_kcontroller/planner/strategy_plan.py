@@ -10,6 +10,7 @@ from kcontroller_plugins._ranking_strategy import KEEPING_STRATEGY
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.planner import finished_layout
 from pytest_kcontroller.planner.figures import fewest_moves, moves
 from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_notes
 from pytest_kcontroller.planner.strategy_rule import StrategyRule
@@ -42,14 +43,19 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         fixed_bytes=fixed_bytes,
         configs=layout.configs,
     )
+    track = partial(given.progress.track, "placing the topics")
     with KEEPING_STRATEGY.holding(strategy if keeps else None):
-        placed = place(strategy, limit_s=given.limit_s, on_allowed=allowed.update)
+        placed = place(strategy, limit_s=given.limit_s, on_allowed=allowed.update, track=track)
 
     verdict = None
+    hint = ""
     notes: list[str] = []
     if has_own_rule(strategy):
-        rule = StrategyRule(strategy, create, place, placed, strict=given.strict)
-        verdict, notes = rule.judge(layout.topics, strict_layout=given.strict_layout)
+        verdict, finished = StrategyRule(strategy, create, place, placed, given.strict, given.progress).judge()
+        if given.strict_layout:
+            hint = finished_layout.enforce(finished, verdict)
+        else:
+            notes += finished_layout.describe(finished)
     elif given.strict:
         notes.append(f"--strict checked nothing, because the strategy has no method {METHOD}")
     if needs_config(strategy):
@@ -64,6 +70,7 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         placed=placed,
         brokers=[broker for broker in racks if broker in allowed] or list(racks),  # `assign_all` excludes none
         verdict=verdict,
+        hint=hint,
         notes=notes,
         fields={"fewest_moves": fewest},
     )

@@ -1,15 +1,14 @@
 """Applies a strategy's own rule to a finished plan, which the rule therefore cannot change.
 
 A request has the later topics at their old places, so a rule that reads them is applied again in the finished layout.
-A rule about the best choice at the time can rightly fail there, and an uneven layout breaks such a rule too. The second
-result therefore counts only if today's layout keeps the rule, or if the user asks.
-If an even layout keeps such a rule, it cannot be told from a rule about the layout, and its second result counts.
+A rule about the best choice at the time can rightly fail there, so only the user can say whether that result counts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, NamedTuple
 
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -17,9 +16,8 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.cluster_view import LazyTopics, were_topics_read
 from pytest_kcontroller.model.config_input import needs_config
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import pluralize
-from pytest_kcontroller.planner.own_rule import Finding, PlanVerdict
+from pytest_kcontroller.planner.own_rule import PlanVerdict
+from pytest_kcontroller.planner.progress import Progress
 from pytest_kcontroller.plugin.plan_views import FinishedPlan
 from pytest_kcontroller.plugin.rebalancing import Topics
 from pytest_kcontroller.plugin.requests import copy_request
@@ -50,26 +48,17 @@ class StrategyRule:
     rebalance: Callable[..., Topics]
     placed: Topics
     strict: bool
+    progress: Progress
 
     def __post_init__(self) -> None:
         self._elapsed_s = stopwatch()
         self._applied = 0
 
-    def judge(self, today: Topics, *, strict_layout: bool) -> tuple[PlanVerdict, list[str]]:
-        """Returns the rule's verdict on the plan, and notes."""
+    def judge(self) -> tuple[PlanVerdict, PlanVerdict]:
+        """Returns the verdict on each choice as it was made, and that on the passed ones in the finished layout."""
         rulings, readers = self._apply_to_requests()
         passed_readers = {key for key in readers if not rulings[key].problem}
-        problems = self._problems_in(self.placed, passed_readers)
-        notes = []
-        if problems and (strict_layout or not self._problems_in(today, rulings.keys())):
-            rulings |= {key: _in_finished_layout(ruling) for key, ruling in problems.items()}
-        elif problems:
-            notes.append(_describe_not_counted(problems))
-
-        verdict = PlanVerdict()
-        for key, ruling in rulings.items():
-            verdict.add(key.topic, ruling)
-        return verdict, notes
+        return _verdict_of(rulings), _verdict_of(self._apply_in_finished_layout(passed_readers))
 
     def _apply_to_requests(self) -> tuple[dict[_RequestKey, Ruling], set[_RequestKey]]:
         """Returns the rulings on the requests as the strategy got them, and the requests whose topics the rule read."""
@@ -79,28 +68,28 @@ class StrategyRule:
 
         def visit(request: AssignmentRequest) -> None:
             others = request.topics if isinstance(request.topics, LazyTopics) else LazyTopics(grouped=request.topics)
-            rulings[_key_of(request)] = self._apply(rule, replace(request, topics=others), self.placed)
+            rulings[_key_of(request)] = self._apply(rule, replace(request, topics=others))
             if were_topics_read(others):
                 readers.add(_key_of(request))
 
-        self._replay(visit)
+        self._replay(visit, "checking the choices")
         return rulings, readers
 
-    def _problems_in(self, layout: Topics, keys: Collection[_RequestKey]) -> dict[_RequestKey, Ruling]:
-        """Returns the rulings with a problem on these requests, if every partition is at its place in `layout`."""
+    def _apply_in_finished_layout(self, keys: Collection[_RequestKey]) -> dict[_RequestKey, Ruling]:
+        """Returns the rulings on these requests, with every other partition at its final place."""
         if not keys:
             return {}
         rule = self._load_rule()
-        views = FinishedPlan(layout)
+        views = FinishedPlan(self.placed)
         rulings = {}
 
         def visit(request: AssignmentRequest) -> None:
             if _key_of(request) in keys:
                 others = views.without(request.topic, _numbers(request))
-                rulings[_key_of(request)] = self._apply(rule, replace(request, topics=others), layout)
+                rulings[_key_of(request)] = self._apply(rule, replace(request, topics=others))
 
-        self._replay(visit)
-        return {key: ruling for key, ruling in rulings.items() if ruling.problem}
+        self._replay(visit, "checking the finished layout")
+        return rulings
 
     def _load_rule(self) -> OwnRule | Ruling:
         """Returns the rule, or the ruling for all requests if there is no further instance."""
@@ -109,17 +98,18 @@ class StrategyRule:
         except UsageError as error:
             return Ruling(f"its second instance could not be created: {error.what}", decided=False)
 
-    def _replay(self, visit: Callable[[AssignmentRequest], None]) -> None:
-        self.rebalance(_Replay(self.strategy, self.placed, visit), limit_s=None)  # `OwnRule` limits each call
+    def _replay(self, visit: Callable[[AssignmentRequest], None], stage: str) -> None:
+        replay = _Replay(self.strategy, self.placed, visit)
+        self.rebalance(replay, limit_s=None, track=partial(self.progress.track, stage))  # `OwnRule` limits each call
 
-    def _apply(self, rule: OwnRule | Ruling, request: AssignmentRequest, layout: Topics) -> Ruling:
+    def _apply(self, rule: OwnRule | Ruling, request: AssignmentRequest) -> Ruling:
         budget_s = scale_timeout(BUDGET_S + BUDGET_PER_REQUEST_S * self._applied)
         if not self.strict and self._elapsed_s() > budget_s:
             return _OUT_OF_TIME
         if isinstance(rule, Ruling):
             return rule
         self._applied += 1
-        (ruling,) = rule.apply([(copy_request(request), _placement(request, layout))])
+        (ruling,) = rule.apply([(copy_request(request), _placement(request, self.placed))])
         return ruling
 
 
@@ -152,16 +142,8 @@ def _placement(request: AssignmentRequest, layout: Topics) -> dict[int, tuple[in
     return {number: tuple(layout[request.topic][number]) for number in _numbers(request)}
 
 
-def _in_finished_layout(ruling: Ruling) -> Ruling:
-    """Returns the ruling with a problem that names the second pass."""
-    return ruling._replace(problem=f"{ruling.problem} (with the other partitions at their final places)")
-
-
-def _describe_not_counted(problems: dict[_RequestKey, Ruling]) -> str:
-    key, ruling = next(iter(problems.items()))
-    example = Finding(key.topic, ruling.problem, ruling.traceback).describe()
-    return printable(
-        f"the strategy's own rule did not pass {pluralize(len(problems), 'request')} in the finished layout, such as "
-        f"{example}. This does not count, because it did not pass today's layout either; "
-        "if the rule must hold in the finished layout, pass --strict-layout"
-    )
+def _verdict_of(rulings: dict[_RequestKey, Ruling]) -> PlanVerdict:
+    verdict = PlanVerdict()
+    for key, ruling in rulings.items():
+        verdict.add(key.topic, ruling)
+    return verdict

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
@@ -79,6 +79,7 @@ def rebalance(
     fixed_bytes: Mapping[int, int] | None = None,
     configs: Mapping[str, Config] | None = None,
     on_allowed: Callable[[Sequence[int]], None] = lambda brokers: None,
+    track: Callable[[Sequence[AssignmentRequest]], Iterable[AssignmentRequest]] = iter,
 ) -> Topics:
     """Returns the new placement of `topics` on the brokers in `racks`. Raises StrategyFailedError.
 
@@ -86,7 +87,8 @@ def rebalance(
     names. `assign` gets one at a time, and sees its earlier results in `existing`, `topics` and the brokers' load. A
     strategy with the method `assign_all` gets all requests in one call instead. `limit_s` is the timeout of each call.
     `fixed_bytes` is each broker's load outside `topics`, which every request includes. `configs` maps a topic to its
-    configs. `on_allowed` receives the brokers that `assign` allowed for each request.
+    configs. `on_allowed` receives the brokers that `assign` allowed for each request. `track` yields the requests for
+    `assign`, and can thus show the progress.
     """
     placed = {topic: dict(enumerate(topics[topic])) for topic in sorted(topics)}
     fixed = BrokerLoads({}, {}, fixed_bytes)
@@ -107,7 +109,7 @@ def rebalance(
     else:
         loads = BrokerLoads(topics, sizes, fixed_bytes)
         views = PlanViews(topics, placed, loads.succession)
-        for request in requests:
+        for request in track(requests):
             numbers = range(request.first_partition, request.first_partition + request.partitions)
             loads.add({number: request.existing[number] for number in numbers}, request.sizes, sign=-1)
             loaded_brokers = tuple(loads.broker(broker.id, broker.rack) for broker in brokers)

@@ -13,6 +13,7 @@ from pathlib import Path
 from kcontroller_chaos.campaign.listing import ListedPartition, Listing, TopicHeader, observers_error
 from kcontroller_chaos.catalogue.key import short_repr
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.cluster import NO_LEADER
 
 _FLAGS = re.IGNORECASE | re.MULTILINE  # Kafka 0.8.0 prints the labels in lower case
 _NUMBER = r"[0-9]{1,10}+(?![0-9])"
@@ -136,9 +137,10 @@ def _read_header(record: re.Match[str], where: str, listing: Listing) -> int:
 def _read_partition(record: re.Match[str], where: str, listing: Listing) -> int:
     fields, end = _read_fields(record.string, record.end(), where, listing)
     isr, adding, removing = (_ids(fields.get(label, "")) for label in ("isr", "adding replicas", "removing replicas"))
-    partition = ListedPartition(
-        where, record["topic"], int(record["number"]), _ids(record["replicas"]), adding, removing
-    )
+    has_leader = record["leader"].isdecimal()
+    leader = int(record["leader"]) if has_leader else NO_LEADER
+    replicas = _ids(record["replicas"])
+    partition = ListedPartition(where, record["topic"], int(record["number"]), replicas, adding, removing, leader)
     if observers := _ids(fields.get("observers", "")) or _ids(fields.get("liveobservers", "")):
         raise observers_error(partition.name, list(observers), where)
     if unknown := [broker for broker in (*adding, *removing) if broker not in partition.replicas]:
@@ -149,7 +151,6 @@ def _read_partition(record: re.Match[str], where: str, listing: Listing) -> int:
         raise UsageError(
             f"{partition.name} has `Adding Replicas:` but no `Removing Replicas:`", where=where, hint=_EXPECTED
         )
-    has_leader = record["leader"].isdigit()
     if _END_OF_FILE.match(record.string, end):  # Kafka ends each line with a line break
         last = next(reversed(fields))
         cut_isr = last == "isr" and (isr[-1] not in partition.replicas if isr else has_leader)

@@ -21,6 +21,8 @@ _REPLICA_OBJECTS = re.compile(r'"replicas"\s*+:\s*+\[\s*+\{')
 _NUMBER = "[0-9]{1,10}+"
 _IDS = f"(?:{_NUMBER}(?:,{_NUMBER})*+)?"
 _COUNT = re.compile(f"({_NUMBER}) topics:")
+_BROKER_COUNT = re.compile(f"({_NUMBER}) brokers:")
+_BROKER = re.compile(f"broker ({_NUMBER}) at .*?( [(]controller[)])?")
 _TOPIC = re.compile(f'topic "([^"]++)" with ({_NUMBER}) partitions: *+(.*)')
 _PARTITION = re.compile(
     f"partition ({_NUMBER}), leader (-?{_NUMBER}), replicas: *+({_IDS}), isrs: *+({_IDS})(?:, *+(.*))?"
@@ -36,7 +38,7 @@ def is_json(text: str) -> bool:
 
 
 def parse_kcat_text(text: str, path: Path) -> Listing:
-    """Returns the topics and partitions, and skips all other lines. Raises UsageError with the line of the first error."""
+    """Returns the brokers, topics and partitions, and skips other lines. Raises UsageError with the first error's line."""
     listing = Listing()
     topic = None
     announced = 0
@@ -48,18 +50,35 @@ def parse_kcat_text(text: str, path: Path) -> Listing:
             topic = found[1]
             _add_topic(listing, where, topic, int(found[2]), found[3])
         elif topic is not None and (found := _PARTITION.fullmatch(line)):
-            partition = ListedPartition(where, topic, int(found[1]), _ids(found[3]))
-            _add_partition(listing, partition, int(found[2]), _ids(found[4]), found[5] or "")
+            partition = ListedPartition(where, topic, int(found[1]), _ids(found[3]), leader=int(found[2]))
+            _add_partition(listing, partition, _ids(found[4]), found[5] or "")
         elif line.startswith(("partition ", 'topic "')):
             raise UsageError(f"cannot parse {short_repr(line)}", where=where, hint="was the line wrapped or cut?")
     if len(listing.headers) < announced:
         what = f"announces {announced} topics, but lists {len(listing.headers)}"
         raise UsageError(what, where=str(path), hint=f"{_SAVE_AGAIN}, or delete the line with the count")
+    _add_brokers(listing, text)
     return listing
 
 
+def _add_brokers(listing: Listing, text: str) -> None:
+    """Takes the last list of brokers, which is the newest. If it was shortened, the live brokers stay unknown."""
+    announced = None
+    brokers: list[int] = []
+    for line in map(str.strip, text.split("\n")):
+        if found := _BROKER_COUNT.fullmatch(line):
+            announced = int(found[1])
+            brokers = []
+        elif found := _BROKER.fullmatch(line):
+            brokers.append(int(found[1]))
+            if found[2]:
+                listing.controller = brokers[-1]
+    if brokers and len(brokers) == announced:
+        listing.live_brokers = tuple(brokers)
+
+
 def parse_kcat_json(text: str, path: Path) -> Listing:
-    """Returns the topics and partitions of all documents, and skips the text around them. Raises UsageError."""
+    """Returns the topics of all documents and the brokers of the last, and skips other text. Raises UsageError."""
     listing = Listing()
     end = 0
     while found := _JSON.search(text, end):
@@ -69,7 +88,22 @@ def parse_kcat_json(text: str, path: Path) -> Listing:
             raise UsageError('has no list "topics"', where=str(path), hint=f"{_SAVE_AGAIN}, with -J")
         for index, topic in enumerate(topics):
             _add_json_topic(listing, f"{path}: `topics[{index}]`", topic)
+        _add_json_brokers(listing, document)
     return listing
+
+
+def _add_json_brokers(listing: Listing, document: dict[str, Any]) -> None:
+    """Takes the live brokers and the controller. They are optional, so an unexpected value leaves them unknown."""
+    match document:
+        case {"brokers": [_, *_] as brokers} if all(map(_is_broker, brokers)):
+            listing.live_brokers = tuple(broker["id"] for broker in brokers)
+    match document:
+        case {"controllerid": int(controller)} if controller >= 0:
+            listing.controller = controller
+
+
+def _is_broker(value: object) -> bool:
+    return isinstance(value, dict) and type(value.get("id")) is int
 
 
 def _decode(text: str, start: int, path: Path) -> tuple[Any, int]:
@@ -90,8 +124,8 @@ def _add_json_topic(listing: Listing, where: str, topic: Any) -> None:
     for entry in partitions:
         match entry:
             case {"partition": int(number), "leader": int(leader), "replicas": list(replicas), "isrs": list(isr)}:
-                partition = ListedPartition(where, name, number, _json_ids(replicas, where))
-                _add_partition(listing, partition, leader, _json_ids(isr, where), str(entry.get("error", "")))
+                partition = ListedPartition(where, name, number, _json_ids(replicas, where), leader=leader)
+                _add_partition(listing, partition, _json_ids(isr, where), str(entry.get("error", "")))
             case _:
                 raise UsageError(f"{short_repr(entry)} is not a partition", where=where, hint=_SAVE_AGAIN)
 
@@ -99,7 +133,7 @@ def _add_json_topic(listing: Listing, where: str, topic: Any) -> None:
 def _json_ids(brokers: list[Any], where: str) -> tuple[int, ...]:
     ids = []
     for broker in brokers:
-        if not isinstance(broker, dict) or type(broker.get("id")) is not int:
+        if not _is_broker(broker):
             raise UsageError(f"{short_repr(broker)} is not a broker", where=where, hint=_SAVE_AGAIN)
         ids.append(broker["id"])
     return tuple(ids)
@@ -112,13 +146,13 @@ def _add_topic(listing: Listing, where: str, name: str, partitions: int, error: 
     listing.headers.append(TopicHeader(where, name, partitions, None, None))
 
 
-def _add_partition(listing: Listing, partition: ListedPartition, leader: int, isr: tuple[int, ...], error: str) -> None:
+def _add_partition(listing: Listing, partition: ListedPartition, isr: tuple[int, ...], error: str) -> None:
     if _INCOMPLETE in error:
         what = f"the replicas of {partition.name} may be incomplete: {error}"
         raise UsageError(what, where=partition.where, hint="use the output of `kafka-topics.sh --describe`")
-    if leader < 0:
+    if partition.leader is None or partition.leader < 0:
         listing.omit(OFFLINE, partition.name)
-    elif partition.replicas[:1] != (leader,):
+    elif partition.replicas[:1] != (partition.leader,):
         listing.omit(LEADERS, partition.name)
     if any(broker not in isr for broker in partition.replicas):
         listing.omit(SHRUNK, partition.name)

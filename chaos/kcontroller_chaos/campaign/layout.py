@@ -32,7 +32,7 @@ MIXED = (
 _FOR_PLANS = {
     MOVING: "the plan assumes that these reassignments in progress have completed, so wait for them",
     OFFLINE: "these partitions have offline replicas or no leader, so their moves may not complete",
-    SHRUNK: "these partitions have replicas out of sync, so check that no broker of the plan is down",
+    SHRUNK: "these partitions have replicas out of sync, which Kafka does not elect",
     DELETIONS: "these topics are being deleted, so Kafka does not move them",
     LEADERS: None,
     LOG_DIRS: None,
@@ -52,6 +52,13 @@ class Layout:
     """The configs of each topic whose header has the field `Configs:`."""
     notes: tuple[str, ...] = field(default=(), compare=False)
     """What the file contains besides, such as shrunk ISRs or unknown fields. Show these to the user."""
+    out_of_sync: bool = field(default=False, compare=False)
+    """Whether some ISR lacks a replica."""
+    other_leaders: Mapping[tuple[str, int], int] | None = field(default=None, compare=False)
+    """Topic and partition number -> leader, if that is not the first replica. None if the file has no leaders."""
+    live_brokers: tuple[int, ...] | None = field(default=None, compare=False)
+    """The brokers that were running. Like `controller`, it is None unless the file is from kcat."""
+    controller: int | None = field(default=None, compare=False)
 
     @property
     def plan_notes(self) -> list[str]:
@@ -103,7 +110,22 @@ def _layout(listing: Listing, path: Path) -> Layout:
         {topic: tuple(numbered[n] for n in sorted(numbered)) for topic, numbered in topics.items()},
         {header.topic: header.configs for header in listing.headers if header.configs is not None},
         listing.notes,
+        SHRUNK in listing.omitted,
+        _other_leaders(listing, topics),
+        listing.live_brokers,
+        listing.controller,
     )
+
+
+def _other_leaders(listing: Listing, topics: Topics) -> dict[tuple[str, int], int] | None:
+    leaders = {(one.topic, one.number): one.leader for one in listing.partitions if one.leader is not None}
+    if not leaders:
+        return None
+    return {
+        (topic, number): leader
+        for (topic, number), leader in leaders.items()
+        if leader >= 0 and leader != topics[topic][number][0]
+    }
 
 
 def _check_partition_counts(listing: Listing, topics: Topics, path: Path) -> None:

@@ -30,6 +30,8 @@ class ListedPartition:
     replicas: tuple[int, ...]
     adding: tuple[int, ...] = ()
     removing: tuple[int, ...] = ()
+    leader: int | None = None
+    """-1 if the partition has no leader, and None if the format has no leaders."""
 
     def __post_init__(self) -> None:
         if len(self.replicas) > MAX_REPLICAS:
@@ -66,6 +68,8 @@ class Listing:
     headers: list[TopicHeader] = field(default_factory=list)
     omitted: dict[str, dict[str, None]] = field(default_factory=dict)
     """For each kind of thing that a run does not reproduce, its occurrences."""
+    live_brokers: tuple[int, ...] | None = None
+    controller: int | None = None
 
     def omit(self, what: str, occurrence: str) -> None:
         self.omitted.setdefault(what, {})[occurrence] = None

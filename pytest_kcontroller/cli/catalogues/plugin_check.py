@@ -174,7 +174,7 @@ def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingC
     from pytest_kcontroller.testing.layout_series import ExistingCluster
     from pytest_kcontroller.testing.names import Names, Pool
 
-    racks = parse_racks(args.broker_racks, "--broker-racks")
+    racks = parse_racks(args.broker_racks, "--broker-racks").by_broker
     names = _listed_names(args) + Names(racks=Pool.of(racks.values()))
     if args.layout is None:
         if racks:

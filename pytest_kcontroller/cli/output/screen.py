@@ -1,4 +1,4 @@
-"""Result lines, colours and the progress line of the commands that run campaigns."""
+"""Result lines, colours and the progress line of the commands that take long."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import TextIO
 
 from pytest_kcontroller.cli.output.streams import tolerant
+from pytest_kcontroller.runtime.debugger import is_stopped_in_debugger
 
 CLEAR_LINE = "\r\x1b[K"
 TERMINAL_INTERVAL_S = 1.0
@@ -37,18 +38,20 @@ class Screen:
         )
 
     @contextmanager
-    def progress(self, describe: Callable[[], str], *, in_logs: bool = False) -> Iterator[None]:
-        """Shows `describe()` every second on a terminal. `in_logs` prints it elsewhere too, less often."""
+    def progress(self, describe: Callable[[], str], *, in_logs: bool = False, after_s: float = 0) -> Iterator[None]:
+        """Shows `describe()` every second on a terminal, after `after_s`. `in_logs` prints it elsewhere too, less often."""
         done = threading.Event()
 
         def refresh() -> None:
+            done.wait(after_s)
             while not done.wait(TERMINAL_INTERVAL_S if self._is_terminal else LOG_INTERVAL_S):
-                self._write(describe() + ("" if self._is_terminal else "\n"))
+                if not is_stopped_in_debugger():
+                    self._write(describe() + ("" if self._is_terminal else "\n"))
 
         if not (self._is_terminal or in_logs):
             yield
             return
-        if self._is_terminal:
+        if self._is_terminal and not after_s:
             self._write(describe())
         thread = threading.Thread(target=refresh, name="progress", daemon=True)
         thread.start()

@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
@@ -47,24 +48,34 @@ def combine_brokers(texts: Sequence[str]) -> list[int]:
     return brokers
 
 
-def parse_racks(options: Iterable[str], flag: str = "--racks") -> dict[int, str]:
+class Racks(NamedTuple):
+    by_broker: dict[int, str]
+    live_brokers: dict[str, set[int]]
+    """The name of each output of `kafka-broker-api-versions` -> the brokers that it lists."""
+
+
+def parse_racks(options: Iterable[str], flag: str = "--racks") -> Racks:
     """Returns each broker's rack from texts, or from the files that they name. Raises UsageError.
 
     Accepts pairs such as `1=a`, `1:a` or `1 a`, a JSON object or TOML inline table of them, and the output of
-    `kafka-broker-api-versions`.
+    `kafka-broker-api-versions`. That output need not have a rack.
     """
     racks: dict[int, str] = {}
+    live_brokers: dict[str, set[int]] = {}
     for option in options:
         is_file = os.path.exists(option)  # noqa: PTH110 - Path.exists raises if the text is too long for a file name
         text, where = (read_text(Path(option), max_bytes=16 * MIB), option) if is_file else (option, flag)
-        pairs = [pair for pair in _API_VERSIONS.findall(text) or _pairs(text, where) if pair[1] != "null"]
-        if not pairs:
+        listed = _API_VERSIONS.findall(text)
+        pairs = [pair for pair in listed or _pairs(text, where) if pair[1] != "null"]
+        if listed:
+            live_brokers.setdefault(where, set()).update(int(broker) for broker, _ in listed)
+        elif not pairs:
             raise UsageError("no broker has a rack", where=where, hint=RACKS_HINT)
         for broker, rack in pairs:
             if racks.setdefault(int(broker), rack) != rack:
                 what = f"broker {broker} has two racks, {racks[int(broker)]!r} and {rack!r}"
                 raise UsageError(what, where=where, hint="give each broker one rack")
-    return racks
+    return Racks(racks, live_brokers)
 
 
 def _pairs(text: str, where: str) -> Iterator[tuple[str, str]]:

@@ -6,28 +6,32 @@ import argparse
 import os
 import sys
 import traceback
-from collections.abc import Mapping, Sequence
-from contextlib import nullcontext, redirect_stdout
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json, tolerant_stdout
 from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.errors import ExitCode, UsageError
+from pytest_kcontroller.model.text import printable
 
 if TYPE_CHECKING:
-    from kcontroller_chaos.campaign.layout import Layout
+    from pytest_kcontroller.cli.placement.cluster_input import ClusterInput
     from pytest_kcontroller.planner.layout_elections import SelectorFailedError
     from pytest_kcontroller.planner.own_rule import PlanVerdict
+    from pytest_kcontroller.planner.progress import Progress
     from pytest_kcontroller.planner.proposal import Proposal
     from pytest_kcontroller.plugin.manager import Choice
-    from pytest_kcontroller.plugin.rebalancing import Sizes, StrategyFailedError, Topics
+    from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
 
 HELP = "write a reassignment plan from a strategy or a selector, without a cluster"
 LIMIT_S = 10.0
-OUT_HINT = "delete it, or choose another file with -o"
+QUIET_S = 2.0
+"""A shorter plan shows no progress."""
+OUT_HINT = "choose a new name with -o; a plan that was executed keeps its name for --verify and its log"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -53,9 +57,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--seed", type=int, default=0, metavar="N", help="seed of a random strategy (default: 0)")
     text = "timeout of each call of a strategy, or of 1,000 calls of a selector (default: %(default)g)"
     parser.add_argument("--limit-s", type=arguments.seconds, default=LIMIT_S, metavar="S", help=text)
-    text = "write no plan if the plugin's own rule, kcontroller_check, is broken or gives no verdict"
+    text = "write no plan if a choice breaks the plugin's own rule, kcontroller_check, or gets no verdict"
     parser.add_argument("--strict", action="store_true", help=text)
-    text = "like --strict, and a strategy's rule must hold in the finished layout even if today's layout breaks it"
+    text = "like --strict, and the rule must also hold in the finished layout"
     parser.add_argument("--strict-layout", action="store_true", help=text)
     arguments.add_json(parser)
     arguments.add_epilog(
@@ -71,44 +75,30 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.campaign.layout import read_layout
+    from pytest_kcontroller.cli.placement.cluster_input import read_cluster
     from pytest_kcontroller.cli.placement.summary import proposal_lines
-    from pytest_kcontroller.planner.figures import figures_of
     from pytest_kcontroller.planner.layout_elections import SelectorFailedError
     from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
 
     _check_options(args)
     args.strict = args.strict or args.strict_layout
-    layout = read_layout(args.layout)
-    brokers, racks, rack_notes = _read_brokers(args, layout)
-    sizes, fixed_bytes, size_notes = (
-        _read_sizes(args.log_dirs, layout.topics, brokers) if args.log_dirs else ({}, {}, [])
-    )
-    broker_racks = {broker: racks.get(broker) for broker in brokers}
+    cluster = read_cluster(args)
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
-            proposal = _propose(args, layout, broker_racks, sizes, fixed_bytes)
+            proposal = _propose(args, cluster)
     except (StrategyFailedError, SelectorFailedError) as error:
         with tolerant_stdout():
             _report_failure(args, error)
         return ExitCode.VIOLATED
 
-    notes = [*layout.plan_notes, *rack_notes, *size_notes, *proposal.notes]
     verdict = proposal.verdict
     if args.strict and verdict is not None and verdict.strict_status != ExitCode.OK:
         with tolerant_stdout():
-            if args.selector is not None:  # they name the assumed controller, on which the verdict can depend
-                print("\n".join(proposal_lines(proposal)), file=sys.stderr)
-            _report_refusal(args, verdict, notes)
+            if args.selector is not None:  # they name the controller, on which the verdict can depend
+                print("\n".join(proposal_lines(proposal, cluster)), file=sys.stderr)
+            _report_refusal(args, verdict, proposal.hint, [*cluster.notes, *proposal.notes])
         return verdict.strict_status
-    figures = figures_of(layout.topics, proposal.placed, proposal.brokers, racks, sizes, fixed_bytes)
-    if not figures["partitions_changed"]:
-        notes.append("the plan is empty: there is nothing to execute")
-        if args.selector is not None:
-            notes.append("if a partition's current leader is not its first replica, run a preferred election")
-    if not racks and (figures["partitions_changed"] or args.selector is not None):
-        notes.append("racks were not considered; if the brokers have racks, pass --racks")
-    _write_plan(args, layout, proposal, figures, notes)
+    _write_plan(args, cluster, proposal)
     return ExitCode.OK
 
 
@@ -119,60 +109,55 @@ def _check_options(args: argparse.Namespace) -> None:
         moving = {"--assignment": args.assignment, "--brokers": args.brokers, "--keep-replicas": args.keep_replicas}
         for flag, value in moving.items():
             if value:
-                hint = "a selector's plan moves no replica; move them first, with another plan"
+                hint = (
+                    "a selector's plan moves no replica; execute a strategy's plan first, and export the layout again"
+                )
                 raise UsageError(f"cannot be used with {flag}", where="--selector", hint=hint)
     arguments.check_seed(args.seed, "--seed")
     if args.out is not None and os.path.lexists(args.out):  # an executed plan is still needed for --verify
         raise UsageError("already exists", where=str(args.out), hint=OUT_HINT)
 
 
-def _read_brokers(args: argparse.Namespace, layout: Layout) -> tuple[list[int], dict[int, str], list[str]]:
-    """Returns the brokers of the new placement, the racks, and notes on them. Raises UsageError."""
-    from pytest_kcontroller.cli.placement.brokers import combine_brokers, parse_racks
-
-    used = sorted({broker for partitions in layout.topics.values() for replicas in partitions for broker in replicas})
-    brokers = used if args.brokers is None else combine_brokers(args.brokers)
-    _check_enough(layout.topics, brokers)
-    racks = parse_racks(args.racks)
-    if args.selector is not None:  # a broker without a replica is still part of the cluster
-        brokers = sorted({*used, *racks})
-    # A file lists the whole cluster, which may include brokers that an earlier plan has drained.
-    from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
-    return brokers, racks, _check_racks(racks, brokers, layout.brokers, allow_unused=from_files)
-
-
-def _propose(
-    args: argparse.Namespace,
-    layout: Layout,
-    racks: Mapping[int, str | None],
-    sizes: Sizes,
-    fixed_bytes: Mapping[int, int],
-) -> Proposal:
+def _propose(args: argparse.Namespace, cluster: ClusterInput) -> Proposal:
     """Returns the chosen plugin's proposal. Raises UsageError, StrategyFailedError or SelectorFailedError."""
     from pytest_kcontroller.planner import selector_plan, strategy_plan
+    from pytest_kcontroller.planner.progress import Progress
     from pytest_kcontroller.planner.proposal import PlanInput
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.runtime.scale import scale_timeout
 
     given = PlanInput(
-        layout=layout,
-        racks=racks,
+        layout=cluster.layout,
+        racks={broker: cluster.racks.get(broker) for broker in cluster.brokers},
         choice=_choice(args),
         plugins=load_plugins(args.plugin),
         limit_s=scale_timeout(args.limit_s),
         strict=args.strict,
         strict_layout=args.strict_layout,
+        controller=cluster.controller,
+        progress=Progress(),
     )
-    if args.selector is not None:
-        return selector_plan.propose(given)
-    return strategy_plan.propose(given, sizes, fixed_bytes, seed=args.seed, keeps=args.keep_replicas)
+    with _showing(given.progress):
+        if args.selector is not None:
+            return selector_plan.propose(given)
+        return strategy_plan.propose(
+            given, cluster.sizes, cluster.fixed_bytes, seed=args.seed, keeps=args.keep_replicas
+        )
+
+
+def _showing(progress: Progress) -> AbstractContextManager[None]:
+    """Returns a block during which a terminal shows the progress."""
+    from kcontroller_chaos.search.stopwatch import stopwatch
+    from pytest_kcontroller.cli.output.screen import Screen, duration
+
+    elapsed_s = stopwatch()
+    return Screen(sys.stderr).progress(lambda: f"{progress.text} ({duration(elapsed_s())})", after_s=QUIET_S)
 
 
 def _choice(args: argparse.Namespace) -> Choice:
     """Returns the name and the options of the chosen plugin. Raises UsageError."""
     from pytest_kcontroller.model.election import ElectionReason
     from pytest_kcontroller.model.selection import ALL_REASONS
-    from pytest_kcontroller.model.text import printable
 
     if args.selector is None:
         return arguments.plugin_choice(args.assignment, "--assignment")
@@ -183,21 +168,29 @@ def _choice(args: argparse.Namespace) -> Choice:
     return arguments.plugin_choice(args.selector.removeprefix(f"{ALL_REASONS}="), "--selector")
 
 
-def _write_plan(
-    args: argparse.Namespace, layout: Layout, proposal: Proposal, figures: Mapping[str, Any], notes: Sequence[str]
-) -> None:
+def _write_plan(args: argparse.Namespace, cluster: ClusterInput, proposal: Proposal) -> None:
     """Writes the plan, and prints its summary."""
     from pytest_kcontroller.cli.placement.next_commands import next_commands
     from pytest_kcontroller.cli.placement.summary import plan_text, proposal_lines, summary_lines
-    from pytest_kcontroller.planner.figures import plan_of
+    from pytest_kcontroller.planner.execution import Execution
+    from pytest_kcontroller.planner.figures import figures_of, plan_of
 
-    plan = plan_of(layout.topics, proposal.placed)
-    lines = [*summary_lines(proposal.name, figures), *proposal_lines(proposal), *(f"note: {note}" for note in notes)]
+    topics = cluster.layout.topics
+    plan = plan_of(topics, proposal.placed)
+    figures = figures_of(topics, proposal.placed, proposal.brokers, cluster.racks, cluster.sizes, cluster.fixed_bytes)
+    execution = Execution(cluster.layout, proposal.placed, cluster.racks, cluster.live)
+    notes = [*cluster.notes, *proposal.notes, *execution.notes()]
+    notes += _notes_on_options(args, cluster, is_empty=not plan["partitions"])
+    lines = [
+        *summary_lines(proposal.name, figures, cluster.live),
+        *proposal_lines(proposal, cluster),
+        *(printable(f"note: {note}") for note in notes),
+    ]
     if args.out is not None:
         write_new(args.out, plan_text(plan), OUT_HINT)
         lines.append(f"wrote {args.out}")
     if plan["partitions"]:
-        lines += next_commands(args.out, moves_data=figures["replicas_moved"] > 0)
+        lines += next_commands(args.out, execution, figures["drained"])
     if proposal.verdict is not None:
         lines += proposal.verdict.lines()
 
@@ -211,6 +204,22 @@ def _write_plan(
             print("\n".join(lines), file=sys.stderr)
         else:
             print("\n".join(lines))
+
+
+def _notes_on_options(args: argparse.Namespace, cluster: ClusterInput, *, is_empty: bool) -> Iterator[str]:
+    from pytest_kcontroller.cli.placement.next_commands import log_of
+
+    if is_empty:
+        yield "the plan is empty: there is nothing to execute"
+    elif os.path.lexists(log := log_of(args.out or Path("plan.json"))):
+        yield f"{log} exists, so it would give the rollback of an earlier plan; choose a new name with -o"
+    if args.selector is not None and cluster.layout.other_leaders is None:
+        yield (
+            "the layout has no leaders; if a partition outside the plan is not led by its first replica, "
+            "run a preferred election with --all-topic-partitions"
+        )
+    if not args.racks and (args.selector is not None or not is_empty):
+        yield "racks were not considered; if the brokers have racks, pass --racks"
 
 
 def _header(status: int) -> dict[str, object]:
@@ -229,79 +238,13 @@ def _report_failure(args: argparse.Namespace, error: StrategyFailedError | Selec
         print_json({**_header(ExitCode.VIOLATED), "error": str(error), "plan": None})
 
 
-def _report_refusal(args: argparse.Namespace, verdict: PlanVerdict, notes: Sequence[str]) -> None:
+def _report_refusal(args: argparse.Namespace, verdict: PlanVerdict, hint: str, notes: Sequence[str]) -> None:
     error = "\n".join(verdict.lines())
+    if hint:
+        error += f"\n  -> {hint}"
     for note in notes:
         print(f"note: {note}", file=sys.stderr)
     print(f"no plan was written: {error}", file=sys.stderr)
     if args.json:
         results = {"error": error, "notes": notes, "plan": None, "own_rule": asdict(verdict)}
         print_json({**_header(verdict.strict_status), **results})
-
-
-def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:
-    for topic, partitions in topics.items():
-        if (needed := max(map(len, partitions))) > len(brokers):
-            what = f"too few brokers ({len(brokers)}): the topic {topic!r} has a partition with {needed} replicas"
-            raise UsageError(what, where="--brokers", hint="list all brokers that remain, not those to drain")
-
-
-def _check_racks(
-    racks: Mapping[int, str], brokers: Sequence[int], in_layout: Sequence[int], *, allow_unused: bool
-) -> list[str]:
-    """Returns a note on brokers that have only a rack. Raises UsageError."""
-    if (unknown := sorted(racks.keys() - {*brokers, *in_layout})) and not allow_unused:
-        hint = "correct or remove it; to add a broker, list it in --brokers too"
-        raise UsageError(f"unknown broker {unknown[0]}: it has no replica in the layout", where="--racks", hint=hint)
-    if racks and (missing := [broker for broker in brokers if broker not in racks]):
-        hint = "give a rack to every broker that has replicas after the plan"
-        raise UsageError(f"brokers without a rack: {missing}", where="--racks", hint=hint)
-    return [f"these brokers stay empty, because --brokers does not list them: {unknown}"] if unknown else []
-
-
-def _read_sizes(
-    paths: Sequence[Path], topics: Topics, brokers: Sequence[int]
-) -> tuple[Sizes, dict[int, int], list[str]]:
-    """Returns the sizes of the layout's partitions, each broker's bytes outside the layout, and notes on both."""
-    from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
-
-    found = read_log_dirs(paths)
-    sizes = {
-        topic: {number: size for number, size in sorted(found.sizes.get(topic, {}).items()) if number < len(partitions)}
-        for topic, partitions in topics.items()
-    }
-    if not any(sizes.values()):
-        hint = "describe the log directories of the same cluster"
-        raise UsageError("has the size of no partition in the layout", where=", ".join(map(str, paths)), hint=hint)
-    notes = [f"the log directory {name} of broker {broker} has failed" for broker, name in dict.fromkeys(found.failed)]
-    unknown = [f"{topic}-{n}" for topic in topics for n in range(len(topics[topic])) if n not in sizes[topic]]
-    if unknown:
-        notes.append(f"partitions without a size count as 0 bytes: {len(unknown)}, such as {unknown[0]}")
-    strays = [
-        f"{topic}-{number} on broker {broker}"
-        for broker, hosted in sorted(found.replicas.items())
-        for topic, number in hosted
-        if number in sizes.get(topic, ()) and broker not in topics[topic][number]
-    ]
-    if strays:
-        notes.append(
-            f"--log-dirs has replicas that the layout lacks: {len(strays)}, such as {strays[0]}; "
-            "they count only for their partition's size, so check that both files are current"
-        )
-    absent = [f"{topic}-{n}" for topic, known in found.sizes.items() for n in known if n not in sizes.get(topic, ())]
-    fixed_bytes: dict[int, int] = {}
-    for broker, hosted in sorted(found.replicas.items()):
-        if others := [size for (topic, number), size in hosted.items() if number not in sizes.get(topic, ())]:
-            fixed_bytes[broker] = sum(others)
-    if absent:
-        notes.append(
-            f"partitions outside the layout do not move, and count as fixed load: {len(absent)}, such as {absent[0]}"
-        )
-        used = {broker for partitions in topics.values() for replicas in partitions for broker in replicas}
-        affected = {
-            "are not in the new placement, but keep partitions outside the layout": fixed_bytes.keys() - brokers,
-            "are not empty, because they hold partitions outside the layout": (fixed_bytes.keys() - used) & {*brokers},
-            "count no fixed load, because --log-dirs does not list them": {*brokers} - found.replicas.keys(),
-        }
-        notes += [f"these brokers {text}: {sorted(ids)}" for text, ids in affected.items() if ids]
-    return sizes, fixed_bytes, notes

@@ -7,8 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.cli.placement.cluster_input import ClusterInput
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.planner.live_brokers import LiveBrokers
 from pytest_kcontroller.planner.order_comparison import SITUATIONS
 from pytest_kcontroller.planner.proposal import Proposal
 
@@ -21,7 +23,7 @@ def plan_text(plan: Mapping[str, Any]) -> str:
     return f'{{"version": {plan["version"]}, "partitions": [{entries}\n]}}\n'
 
 
-def summary_lines(plugin: str, figures: Mapping[str, Any]) -> list[str]:
+def summary_lines(plugin: str, figures: Mapping[str, Any], live: LiveBrokers) -> list[str]:
     """Formats the result of `figures_of`."""
     moved = figures["replicas_moved"]
     sized = figures["bytes_moved"] is not None
@@ -38,8 +40,10 @@ def summary_lines(plugin: str, figures: Mapping[str, Any]) -> list[str]:
     for broker, old in before.items():
         new = after.get(broker, {"bytes": old["fixed_bytes"]})
         cells = [f"{_amount(measure, old[measure])} -> {_amount(measure, new.get(measure, 0))}" for measure in measures]
-        state = next((state for state in ("drained", "added") if broker in figures[state]), "")
-        rows.append([str(broker), old["rack"] or "-", *cells, state])
+        states = [state for state in ("drained", "added") if broker in figures[state]]
+        if live.down([broker]):
+            states.append("down")
+        rows.append([str(broker), old["rack"] or "-", *cells, ", ".join(states)])
     rows.append(
         ["max - min", "", *(f"{_spread(measure, before)} -> {_spread(measure, after)}" for measure in measures), ""]
     )
@@ -55,7 +59,7 @@ def summary_lines(plugin: str, figures: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def proposal_lines(proposal: Proposal) -> list[str]:
+def proposal_lines(proposal: Proposal, cluster: ClusterInput) -> list[str]:
     """Formats the figures that only this kind of plugin has."""
     if proposal.kind == "assignment":
         return [f"fewest moves that give each broker this number of replicas: {proposal.fields['fewest_moves']}"]
@@ -64,12 +68,12 @@ def proposal_lines(proposal: Proposal) -> list[str]:
     for row in rows:
         counts = (row["elections"], row["same"], row["elections"] - row["same"])
         table.append([SITUATIONS[row["situation"]], *map(str, counts)])
-    controller = proposal.fields["controller"]
+    label = "assumed controller" if cluster.layout.controller is None else "controller"
     return [
         f"Kafka's elections with this order, compared with {proposal.name}'s, where two or more replicas could lead:",
         *columns(table, indent="  "),
         *(printable(f"  for example, {row['example']}") for row in rows if row["example"]),
-        f"assumed controller: broker {controller}, and after its crash the live broker with the lowest id",
+        f"{label}: broker {cluster.controller}, and after its crash the live broker with the lowest id",
     ]
 
 

@@ -95,6 +95,34 @@ class ApartTogether(Apart):
         return [self.assign(request, draw) for request in requests]
 
 
+class ApartDrained(Apart):
+    """Also drains broker 4, so today's layout breaks its first assertion."""
+
+    name = "apart-drained"
+
+    def assign(self, request, draw):
+        placement = super().assign(request, draw)
+        return {number: tuple(min(broker, 3) for broker in placement[number]) for number in placement}
+
+    def kcontroller_check(self, request, placement):
+        assert all(4 not in replicas for replicas in placement.values()), "on the drained broker"
+        super().kcontroller_check(request, placement)
+
+
+class EmptiestTied:
+    """Puts each topic on broker 1, and accepts any brokers that have the fewest replicas of `b`."""
+
+    name = "emptiest-tied"
+
+    def assign(self, request, draw):
+        return dict.fromkeys(range(request.partitions), (1,))
+
+    def kcontroller_check(self, request, placement):
+        load = Counter(placed.replicas[0] for placed in request.topics.get("b", {}).values())
+        fewest = min(load[broker.id] for broker in request.brokers)
+        assert all(load[replicas[0]] == fewest for replicas in placement.values())
+
+
 class Emptiest:
     """Takes the brokers with the fewest replicas at the time of the request, and its rule asks for just that."""
 
@@ -138,7 +166,7 @@ class Once(Apart):
 
 @hookimpl
 def kcontroller_assignment_strategies():
-    return [Ruled, Together, Apart, ApartTogether, Emptiest, EmptiestByName, Once]
+    return [Ruled, Together, Apart, ApartTogether, ApartDrained, EmptiestTied, Emptiest, EmptiestByName, Once]
 
 
 @pytest.fixture(autouse=True)
@@ -240,9 +268,25 @@ def test_broker_racks_must_cover_a_layout(flags, error, capsys):
 def test_a_rule_about_two_topics_sees_the_finished_plan(capsys, strategy):
     command = ["rebalance", "layout.json", "--plugin", __name__, "--assignment", strategy]
 
-    assert main([*command, "--strict"]) == 1
+    assert main([*command, "--strict-layout"]) == 1
     assert "shared leader" in capsys.readouterr().err
-    assert main(command) == 0
+    assert main([*command, "--strict", "--json"]) == 0
+    [note] = [note for note in json.loads(capsys.readouterr().out)["notes"] if "shared leader" in note]
+    assert "--strict-layout" in note
+
+
+def test_a_drain_does_not_switch_off_the_rule_of_the_finished_layout(capsys):
+    assert rebalance("apart-drained", "--brokers", "1-3", "--strict-layout") == 1
+    assert "shared leader" in capsys.readouterr().err
+
+
+def test_strict_accepts_a_rule_with_ties_that_an_even_layout_keeps():
+    even = {"a": [[1], [2], [3]], "b": [[1], [2], [3]]}
+    entries = [{"topic": topic, "partition": n, "replicas": even[topic][n]} for topic in even for n in range(3)]
+    Path("layout.json").write_text(json.dumps({"partitions": entries}))
+
+    assert rebalance("emptiest-tied", "--strict") == 0
+    assert rebalance("emptiest-tied", "--strict-layout") == 1
 
 
 def test_a_rule_with_state_sees_each_placement_once():
@@ -258,7 +302,9 @@ def test_a_rule_about_the_best_choice_at_the_time_fails_only_with_strict_layout(
     assert "not the emptiest" in note
 
     assert rebalance(strategy, "--strict-layout", "-o", "plan.json") == 1
-    assert "not the emptiest (with the other partitions at their final places)" in capsys.readouterr().err
+    refusal = capsys.readouterr().err
+    assert "not the emptiest (with the other partitions at their final places)" in refusal
+    assert refusal.endswith("best choice at the time needs --strict in place of --strict-layout\n")
     assert not Path("plan.json").exists()
 
 

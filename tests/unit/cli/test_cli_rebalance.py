@@ -93,7 +93,7 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
     assert run(*DRAIN) == 0
     out, err = capsys.readouterr()
     assert json.loads(out) == PLAN
-    assert err.splitlines()[:-4] == [
+    assert err.splitlines()[:10] == [
         "fewest-moves moves 1 replica and changes 1 of 3 partitions (1 with a new preferred leader)",
         "  broker     rack  replicas  preferred leaders",
         "  1          a     1 -> 1    1 -> 1",
@@ -105,7 +105,7 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
         "partitions in fewer racks than possible: 0 -> 0",
         "fewest moves that give each broker this number of replicas: 1",
     ]
-    assert "--reassignment-json-file plan.json --execute --throttle 50000000\n" in err
+    assert "--reassignment-json-file plan.json --execute --throttle 50000000 | tee -a plan.json.log\n" in err
 
 
 @pytest.mark.slow
@@ -192,9 +192,13 @@ def test_a_drain_without_racks_has_a_note(capsys: Capture) -> None:
 @pytest.mark.parametrize(
     ("fields", "notes"),
     [
-        ("Leader: 2 Replicas: 1,2 Isr: 1,2", []),
-        ("Leader: 4 Replicas: 1,2,4 Isr: 2,4 Adding Replicas: 1 Removing Replicas: 4", ["in progress"]),
-        ("Leader: none Replicas: 1,2 Isr: 1", ["no leader", "out of sync"]),
+        ("Leader: 1 Replicas: 1,2 Isr: 1,2", []),
+        ("Leader: 2 Replicas: 1,2 Isr: 1,2", ["first replica does not lead"]),
+        (
+            "Leader: 4 Replicas: 1,2,4 Isr: 2,4 Adding Replicas: 1 Removing Replicas: 4",
+            ["in progress", "does not lead"],
+        ),
+        ("Leader: none Replicas: 1,2 Isr: 1", ["no leader", "out of sync", "which brokers are running"]),
         ("Leader: 1 Replicas: 1,2 Isr: 1,2 MarkedForDeletion: true", ["being deleted"]),
         ("Leader: 1 Replicas: 1,2 Isr: 1,2 Tier: hot", ["unknown fields are ignored: Tier"]),
     ],
@@ -283,7 +287,7 @@ def test_invalid_input_is_rejected(options: str, message: str, capsys: Capture) 
 )
 def test_racks_in_a_text_or_a_file(text: str) -> None:
     Path("racks.txt").write_text(text)
-    assert parse_racks([text]) == parse_racks(["racks.txt"]) == {1: "eu-1a", 20: "/eu/b"}
+    assert parse_racks([text]).by_broker == parse_racks(["racks.txt"]).by_broker == {1: "eu-1a", 20: "/eu/b"}
 
 
 def test_brokers_as_zookeeper_lists_them() -> None:

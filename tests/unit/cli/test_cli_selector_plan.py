@@ -60,9 +60,26 @@ class HighestOffline(Highest):
     defines_preferred_leader = False
 
 
+class Together(RankingSelector):
+    """Demotes broker 1, and lets the leader of `orders` also lead the same partition of any other topic."""
+
+    name = "together"
+    defines_preferred_leader = True
+
+    def partner(self, partition):
+        return None if partition.topic == "orders" else partition.cluster.topics["orders"][partition.partition].leader
+
+    def rank(self, partition, broker):
+        return broker != self.partner(partition), broker == 1
+
+    def kcontroller_check(self, partition, reason, choice):
+        if self.partner(partition) in partition.candidates:
+            assert choice.leader == self.partner(partition), "different leaders"
+
+
 @hookimpl
 def kcontroller_leader_selectors():
-    return [DemoteEven, FewestLeaders, Highest, HighestOffline]
+    return [DemoteEven, FewestLeaders, Highest, HighestOffline, Together]
 
 
 @pytest.fixture(autouse=True)
@@ -172,8 +189,9 @@ def test_the_summary_shows_a_difference_the_controller_and_the_next_commands(cap
     text = capsys.readouterr().out
     assert "highest moves 0 replicas and changes 3 of 4 partitions (3 with a new preferred leader)" in text
     assert "assumed controller: broker 1" in text
-    assert "--reassignment-json-file 'my plan.json' --execute\n" in text
-    assert "--election-type preferred" in text
+    assert "--reassignment-json-file 'my plan.json' --execute | tee -a 'my plan.json.log'\n" in text
+    assert "--verify --preserve-throttles\n" in text
+    assert "--election-type preferred --path-to-json-file 'my plan.json'" in text
 
     assert main(["rebalance", "layout.json", "--plugin", __name__, "--selector", "highest:does=decline"]) == 0
     example = "orders-0 [1, 2, 3], when broker 1 crashes: Kafka elects 2, and highest no leader"
@@ -192,6 +210,20 @@ def test_strict_refuses_an_order_with_which_kafka_breaks_the_selectors_rule(caps
     assert strict["status"] == 1
     assert "Kafka's choice when" in strict["error"] and "not the fewest" in strict["error"]
     assert not Path("plan.json").exists()
+
+
+@pytest.mark.parametrize(("topic", "is_decided_first"), [("clicks", True), ("views", False)])
+def test_strict_layout_checks_the_preferred_election_on_the_finished_order(capsys, topic, is_decided_first):
+    layout = {("orders", 0): [1, 2], (topic, 0): [1, 2]}
+
+    enforced = plan(capsys, "together", "--strict-layout", layout=layout)
+    noted = plan(capsys, "together", "--strict", layout=layout)
+
+    after = planned(layout, noted)
+    assert (after["orders", 0] != after[topic, 0]) == is_decided_first
+    assert enforced["status"] == (1 if is_decided_first else 0)
+    assert ("in a preferred election: different leaders" in enforced.get("error", "")) == is_decided_first
+    assert any("--strict-layout" in note for note in noted["notes"]) == is_decided_first
 
 
 @pytest.mark.parametrize(("selector", "status"), [("highest", 0), ("highest:does=typo", 4), ("highest:does=raise", 1)])

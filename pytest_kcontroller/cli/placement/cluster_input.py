@@ -1,0 +1,142 @@
+"""Reads the cluster that `kcontroller rebalance` plans for, and checks its files and options against each other."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from kcontroller_chaos.campaign.layout import Layout, read_layout
+from pytest_kcontroller.cli.placement.brokers import Racks, combine_brokers, parse_racks
+from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.planner.live_brokers import LiveBrokers
+from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterInput:
+    layout: Layout
+    brokers: Sequence[int]
+    """The brokers that the plan may use."""
+    racks: Mapping[int, str]
+    live: LiveBrokers
+    sizes: Sizes
+    fixed_bytes: Mapping[int, int]
+    """Each broker's bytes outside the layout."""
+    notes: Sequence[str]
+
+    @property
+    def controller(self) -> int:
+        """The controller that the layout names, or else the lowest id that is not known to be down."""
+        if self.layout.controller is not None:
+            return self.layout.controller
+        return min({*self.brokers}.difference(self.live.down(self.brokers)) or self.brokers)
+
+
+def read_cluster(args: argparse.Namespace) -> ClusterInput:
+    """Returns the layout, with `--brokers`, `--racks` and `--log-dirs`. Raises UsageError."""
+    layout = read_layout(args.layout)
+    used = sorted({broker for partitions in layout.topics.values() for replicas in partitions for broker in replicas})
+    brokers = used if args.brokers is None else combine_brokers(args.brokers)
+    _check_enough(layout.topics, brokers)
+    parsed = parse_racks(args.racks)
+    racks = parsed.by_broker
+    live = _live_brokers(args.layout, layout, parsed)
+    if args.selector is not None:  # a broker without a replica is still part of the cluster
+        brokers = sorted({*used, *racks})
+    # A file lists the whole cluster, which may include brokers that an earlier plan has drained.
+    from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
+    rack_notes = _check_racks(racks, brokers, layout.brokers, live, allow_unused=from_files)
+    sizes, fixed_bytes, size_notes = (
+        _read_sizes(args.log_dirs, layout.topics, brokers, live) if args.log_dirs else ({}, {}, [])
+    )
+    return ClusterInput(
+        layout, brokers, racks, live, sizes, fixed_bytes, [*layout.plan_notes, *rack_notes, *size_notes]
+    )
+
+
+def _live_brokers(path: Path, layout: Layout, racks: Racks) -> LiveBrokers:
+    """Several values of `--racks` add up, so they form one list."""
+    lists = {}
+    if layout.live_brokers is not None:
+        lists[str(path)] = set(layout.live_brokers)
+    if racks.live_brokers:
+        lists[" and ".join(racks.live_brokers)] = set[int]().union(*racks.live_brokers.values())
+    return LiveBrokers(lists)
+
+
+def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:
+    for topic, partitions in topics.items():
+        if (needed := max(map(len, partitions))) > len(brokers):
+            what = f"too few brokers ({len(brokers)}): the topic {topic!r} has a partition with {needed} replicas"
+            raise UsageError(what, where="--brokers", hint="list all brokers that remain, not those to drain")
+
+
+def _check_racks(
+    racks: Mapping[int, str], brokers: Sequence[int], in_layout: Sequence[int], live: LiveBrokers, *, allow_unused: bool
+) -> list[str]:
+    """Returns a note on brokers that have only a rack. Raises UsageError."""
+    if (unknown := sorted(racks.keys() - {*brokers, *in_layout})) and not allow_unused:
+        hint = "correct or remove it; to add a broker, list it in --brokers too"
+        what = f"unknown broker {unknown[0]}: it has no replica in the layout{live.remark(unknown[:1])}"
+        raise UsageError(what, where="--racks", hint=hint)
+    if racks and (missing := [broker for broker in brokers if broker not in racks]):
+        hint = "give a rack to every broker that has replicas after the plan"
+        if live.down(missing):
+            hint = "start or drain it first, because Kafka rejects a plan that names it; to plan anyway, add --racks ID=RACK"
+        raise UsageError(f"brokers without a rack: {missing}{live.remark(missing)}", where="--racks", hint=hint)
+    if not unknown:
+        return []
+    return [f"these brokers stay empty, because --brokers does not list them: {unknown}{live.remark(unknown)}"]
+
+
+def _read_sizes(
+    paths: Sequence[Path], topics: Topics, brokers: Sequence[int], live: LiveBrokers
+) -> tuple[Sizes, dict[int, int], list[str]]:
+    """Returns the sizes of the layout's partitions, each broker's bytes outside the layout, and notes on both."""
+    found = read_log_dirs(paths)
+    sizes = {
+        topic: {number: size for number, size in sorted(found.sizes.get(topic, {}).items()) if number < len(partitions)}
+        for topic, partitions in topics.items()
+    }
+    if not any(sizes.values()):
+        hint = "describe the log directories of the same cluster"
+        raise UsageError("has the size of no partition in the layout", where=", ".join(map(str, paths)), hint=hint)
+    notes = [
+        f"the log directory {name} of broker {broker} has failed{live.remark([broker])}"
+        for broker, name in dict.fromkeys(found.failed)
+    ]
+    unknown = [f"{topic}-{n}" for topic in topics for n in range(len(topics[topic])) if n not in sizes[topic]]
+    if unknown:
+        notes.append(f"partitions without a size count as 0 bytes: {len(unknown)}, such as {unknown[0]}")
+    strays = [
+        f"{topic}-{number} on broker {broker}{live.remark([broker])}"
+        for broker, hosted in sorted(found.replicas.items())
+        for topic, number in hosted
+        if number in sizes.get(topic, ()) and broker not in topics[topic][number]
+    ]
+    if strays:
+        notes.append(
+            f"--log-dirs has replicas that the layout lacks: {len(strays)}, such as {strays[0]}; "
+            "they count only for their partition's size, so check that both files are current"
+        )
+    absent = [f"{topic}-{n}" for topic, known in found.sizes.items() for n in known if n not in sizes.get(topic, ())]
+    fixed_bytes: dict[int, int] = {}
+    for broker, hosted in sorted(found.replicas.items()):
+        if others := [size for (topic, number), size in hosted.items() if number not in sizes.get(topic, ())]:
+            fixed_bytes[broker] = sum(others)
+    if absent:
+        notes.append(
+            f"partitions outside the layout do not move, and count as fixed load: {len(absent)}, such as {absent[0]}"
+        )
+        used = {broker for partitions in topics.values() for replicas in partitions for broker in replicas}
+        affected = {
+            "are not in the new placement, but keep partitions outside the layout": fixed_bytes.keys() - brokers,
+            "are not empty, because they hold partitions outside the layout": (fixed_bytes.keys() - used) & {*brokers},
+            "count no fixed load, because --log-dirs does not list them": {*brokers} - found.replicas.keys(),
+        }
+        notes += [f"these brokers {text}: {sorted(ids)}{live.remark(ids)}" for text, ids in affected.items() if ids]
+    return sizes, fixed_bytes, notes

@@ -1,0 +1,81 @@
+"""What happens when Kafka executes a plan and then elects its preferred leaders."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+
+from kcontroller_chaos.campaign.layout import Layout
+from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.planner.figures import changes_of
+from pytest_kcontroller.planner.live_brokers import LiveBrokers, name_brokers
+from pytest_kcontroller.plugin.rebalancing import Topics
+
+
+class Execution:
+    """The execution of the plan that turns `layout` into `placed`."""
+
+    def __init__(self, layout: Layout, placed: Topics, racks: Mapping[int, str], live: LiveBrokers) -> None:
+        self._layout = layout
+        self._racks = racks
+        self._live = live
+        self._changes = list(changes_of(layout.topics, placed))
+        self.dead_targets = live.down({broker for change in self._changes for broker in change.new})
+        """Kafka rejects all of a plan that names one of these."""
+        self._dead_sources = live.down({broker for change in self._changes for broker in change.old})
+        copies_data = any(set(change.new) != set(change.old) for change in self._changes)
+        self.has_throttle = copies_data and not self._dead_sources
+        """Kafka's tool sets a throttle on each old and new replica, and times out on a dead one (KAFKA-13392)."""
+
+    def notes(self) -> list[str]:
+        return [*self._notes_on_brokers(), *self._notes_on_racks(), *self._notes_on_leaders()]
+
+    def _notes_on_brokers(self) -> Iterator[str]:
+        live = self._live
+        if self.dead_targets:
+            yield f"Kafka rejects the whole plan, because it names a dead broker{live.remark(self.dead_targets)}"
+        elif self._dead_sources:
+            yield (
+                f"{live.describe_down(self._dead_sources)}, so --throttle would time out and move nothing; "
+                "without it, copying is unlimited"
+            )
+        if others := set(live.down(self._layout.brokers)) - {*(self.dead_targets or self._dead_sources)}:
+            yield live.describe_down(others)
+        if self._changes and self._layout.out_of_sync and not live.lists:
+            yield (
+                "the input does not show which brokers are running, and the commands fail if one of the plan's "
+                "partitions has a replica on a dead one; pass the output of kafka-broker-api-versions to --racks"
+            )
+
+    def _notes_on_racks(self) -> Iterator[str]:
+        """A drained broker may have no known rack, and then does not count."""
+
+        def racks_of(replicas: tuple[int, ...]) -> list[str]:
+            return sorted({self._racks[broker] for broker in replicas if broker in self._racks})
+
+        if fewer := [change for change in self._changes if len(racks_of(change.new)) < len(racks_of(change.old))]:
+            topic, number, old, new = fewer[0]
+            yield (
+                f"partitions that end in fewer racks than today: {len(fewer)}, such as {topic}-{number}, "
+                f"from {list(old)} in {', '.join(racks_of(old))} to {list(new)} in {', '.join(racks_of(new))}"
+                f"{self._live.remark((*old, *new))}"
+            )
+
+    def _notes_on_leaders(self) -> Iterator[str]:
+        """Describes the partitions that their first replica does not lead, if the plan gives them no new one."""
+        leaders = self._layout.other_leaders or {}
+        planned = {(change.topic, change.number): change for change in self._changes}
+        if returning := [key for key in leaders if key in planned and planned[key].old[0] == planned[key].new[0]]:
+            yield (
+                f"the election also moves the leaders of {pluralize(len(returning), 'partition')} whose first replica "
+                "stays, but does not lead today"
+            )
+        if outside := [key for key in leaders if key not in planned]:
+            counts = sorted(Counter(leaders[key] for key in outside).items())
+            shares = ", ".join(f"{name_brokers([broker])} leads {count}" for broker, count in counts)
+            first_replicas = {self._layout.topics[topic][number][0] for topic, number in outside}
+            yield (
+                f"partitions outside the plan that their first replica does not lead: {len(outside)} ({shares}); "
+                "to move these leaders too, elect with --all-topic-partitions in place of --path-to-json-file"
+                f"{self._live.remark({*first_replicas, *dict(counts)})}"
+            )

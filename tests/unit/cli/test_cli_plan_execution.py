@@ -1,0 +1,218 @@
+"""The commands and notes that `kcontroller rebalance` prints for a cluster that is busy or partly down."""
+
+import io
+import json
+import threading
+from pathlib import Path
+
+import pytest
+
+from kcontroller_plugins import RankingSelector, RankingStrategy
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.hookspecs import hookimpl
+from tests.tools.planned_layouts import planned, random_layout, rebalance
+
+REPLICAS = [(1, 3, 2), (3, 2, 4), (2, 4, 1), (4, 1, 3)]
+RACKS = {1: "a", 2: "a", 3: "b", 4: "b"}
+TYPED_RACKS = ["--racks", "1=a,2=a,3=b,4=b"]
+DRAIN = ["--assignment", "fewest-moves", "--brokers", "1,3,4"]
+PROGRESS_SHOWN = threading.Event()
+
+
+class SpareController(RankingSelector):
+    name = "spare-controller"
+    defines_preferred_leader = True
+
+    def rank(self, partition, broker):
+        return broker == partition.cluster.controller
+
+
+class WaitsForProgress(RankingSelector):
+    name = "waits-for-progress"
+    defines_preferred_leader = True
+
+    def rank(self, partition, broker):
+        return PROGRESS_SHOWN.wait()
+
+
+class OnlySpareOnNine(RankingStrategy):
+    name = "only-spare-on-nine"
+
+    def allows(self, slot, broker):
+        return (broker.id == 9) == (slot.request.topic == "spare")
+
+
+@hookimpl
+def kcontroller_assignment_strategies():
+    return [OnlySpareOnNine]
+
+
+@hookimpl
+def kcontroller_leader_selectors():
+    return [SpareController, WaitsForProgress]
+
+
+@pytest.fixture(autouse=True)
+def _directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def export(*, live=(1, 2, 3, 4), controller=1, racks=RACKS, leaders=()):
+    """Writes what kcat, kafka-topics and kafka-broker-api-versions print. `leaders` overrides some by partition."""
+    kcat = [f" {len(live)} brokers:"]
+    kcat += [f"  broker {broker} at host:9092{' (controller)' * (broker == controller)}" for broker in live]
+    kcat.append('  topic "orders" with 4 partitions:')
+    described = []
+    for number, replicas in enumerate(REPLICAS):
+        isr = [broker for broker in replicas if broker in live]
+        leader = dict(leaders).get(number, isr[0])
+        all_ids, isr_ids = (",".join(map(str, ids)) for ids in (replicas, isr))
+        kcat.append(f"    partition {number}, leader {leader}, replicas: {all_ids}, isrs: {isr_ids}")
+        described.append(f"Topic: orders Partition: {number} Leader: {leader} Replicas: {all_ids} Isr: {isr_ids}\n")
+    Path("kcat.txt").write_text("\n".join(kcat))
+    Path("topics.txt").write_text("".join(described))
+    versions = [f"host:9092 (id: {broker} rack: {racks.get(broker, 'null')}) -> (\n)\n" for broker in live]
+    Path("racks.txt").write_text("".join(versions))
+
+
+def summary(capsys, *options, status=0):
+    assert main(["rebalance", *options, "--plugin", __name__]) == status
+    return capsys.readouterr().err
+
+
+@pytest.mark.parametrize("files", [["kcat.txt"], ["topics.txt", "--racks", "racks.txt"]], ids=["kcat", "api-versions"])
+@pytest.mark.parametrize("racks", [RACKS, {}], ids=["racks", "no racks"])
+def test_only_the_drain_of_a_dead_broker_has_no_throttle(capsys, files, racks):
+    export(racks=racks)
+    running = summary(capsys, *files, *DRAIN)
+    export(racks=racks, live=(1, 3, 4))
+    dead = summary(capsys, *files, *DRAIN)
+
+    assert "--execute --throttle" in running and "--verify\n" in running and "down" not in running
+    assert "--execute | tee -a plan.json.log" in dead and "--verify --preserve-throttles" in dead
+    assert "broker 2 is down" in dead and "copying is unlimited" in dead
+    assert dead.endswith("must show no replica on broker 2\n")
+    assert ("racks were not considered" in dead) == ("--racks" not in files)
+
+
+def test_typed_racks_do_not_show_that_a_broker_is_down(capsys):
+    export()
+    Path("racks.txt").write_text("1=a,3=b,4=b")
+
+    text = summary(capsys, "topics.txt", "--racks", "racks.txt", *DRAIN)
+
+    assert "--throttle" in text and "down" not in text
+
+
+def test_a_plan_that_names_a_dead_broker_is_written_without_commands(capsys):
+    export(live=(1, 3, 4))
+    selector = ["topics.txt", "--selector", "same-rack", "--racks", "racks.txt"]
+
+    assert "without a rack: [2] (broker 2 is down" in summary(capsys, *selector, status=2)
+    assert main(["rebalance", *selector, "--racks", "2=a", "-o", "plan.json"]) == 0
+    text = capsys.readouterr().out
+    assert "Kafka rejects the whole plan" in text and "broker 2 is down, according to racks.txt" in text
+    assert "--execute" not in text
+    assert json.loads(Path("plan.json").read_text())["partitions"]
+
+
+def test_a_mistyped_new_broker_is_down(capsys):
+    export()
+
+    text = summary(capsys, "kcat.txt", "--assignment", "fewest-moves", "--brokers", "1,3,4,55")
+
+    assert "broker 55 is down" in text and "--execute" not in text
+
+
+def test_a_dead_broker_outside_the_plan_keeps_the_throttle(capsys):
+    export()
+    spare = '\n  topic "spare" with 1 partitions:\n    partition 0, leader -1, replicas: 9, isrs: 9\n'
+    Path("kcat.txt").write_text(Path("kcat.txt").read_text() + spare)
+
+    text = summary(capsys, "kcat.txt", "--assignment", "only-spare-on-nine", "--keep-replicas", "--brokers", "1,3,4,9")
+
+    assert "note: broker 9 is down" in text and "--execute --throttle" in text
+
+
+@pytest.mark.parametrize(
+    ("files", "live", "controller"),
+    [
+        (["kcat.txt"], (1, 2, 3, 4), 3),
+        (["topics.txt"], (1, 2, 3, 4), 1),
+        (["topics.txt", "--racks", "racks.txt"], (2, 3, 4), 2),
+    ],
+)
+def test_a_selector_gets_kcats_controller_or_the_lowest_live_id(capsys, files, live, controller):
+    export(live=live, controller=3)
+
+    assert (
+        main(["rebalance", *files, *TYPED_RACKS, "--plugin", __name__, "--selector", "spare-controller", "--json"]) == 0
+    )
+
+    document = json.loads(capsys.readouterr().out)
+    assert document["controller"] == controller
+    assert [row["id"] for row in document["after"]["brokers"] if not row["leaders"]] == [controller]
+
+
+def test_notes_count_the_leaders_that_the_plan_does_not_announce(capsys):
+    export(leaders={0: 3, 1: 2, 2: 1})
+
+    text = summary(capsys, "topics.txt", "--selector", "spare-controller")
+
+    assert "changes 2 of 4 partitions" in text
+    assert "first replica does not lead: 2 (broker 1 leads 1, broker 2 leads 1)" in text
+    assert "elect with --all-topic-partitions" in text
+    assert "the election also moves" not in text
+
+    export(leaders={3: 3})
+    text = summary(capsys, "topics.txt", "--selector", "spare-controller")
+    assert "the election also moves the leaders of 1 partition" in text
+    assert "--all-topic-partitions" not in text
+
+
+def test_the_log_of_an_earlier_plan_gets_a_note(capsys):
+    export()
+    assert "earlier plan" not in summary(capsys, "topics.txt", *DRAIN)
+
+    Path("plan.json.log").touch()
+
+    assert "plan.json.log exists" in summary(capsys, "topics.txt", *DRAIN)
+
+
+def test_a_note_counts_the_partitions_that_lose_a_rack(capsys):
+    counts = []
+    for seed in range(15):
+        layout, racks = random_layout(seed)
+        brokers = ",".join(map(str, racks))
+
+        document = rebalance(capsys, layout, "--assignment", "striped", "--brokers", brokers, racks=racks)
+
+        after = planned(layout, document)
+        count = sum(len({*map(racks.get, after[key])}) < len({*map(racks.get, layout[key])}) for key in layout)
+        noted = [note.split(",")[0] for note in document["notes"] if "fewer racks" in note]
+        assert noted == [f"partitions that end in fewer racks than today: {count}"] * bool(count)
+        counts.append(count)
+    assert min(counts) == 0 < max(counts)
+
+
+def test_a_terminal_shows_the_progress_of_a_long_plan(monkeypatch):
+    class Terminal(io.StringIO):
+        def isatty(self):
+            return True
+
+        def write(self, text):
+            if "choosing replica 1: " in text:
+                PROGRESS_SHOWN.set()
+            return super().write(text)
+
+    export()
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setattr("sys.stderr", Terminal())
+    monkeypatch.setattr("pytest_kcontroller.cli.placement.rebalance.QUIET_S", 0.01)
+    monkeypatch.setattr("pytest_kcontroller.cli.output.screen.TERMINAL_INTERVAL_S", 0.01)
+
+    status = main(
+        ["rebalance", "topics.txt", "--plugin", __name__, "--selector", "waits-for-progress", "--limit-s", "60"]
+    )
+
+    assert status == 0 and PROGRESS_SHOWN.is_set()
