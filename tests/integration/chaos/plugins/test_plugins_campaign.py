@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
+from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.situations import POSSIBLE
@@ -210,3 +211,9 @@ def test_it_holds_on_real_nodes(run):
     assert {"session_expiry", "partition"} <= applied
     (offline,) = (entry for entry in verdicts["plugin_calls"] if entry["reason"] == "offline")
     assert offline["situations"]["new-controller"] > 0
+
+
+def test_no_shift_lets_the_partition_of_node_2_meet_its_session_expiry():
+    (run,) = InProcessExecutor().run([RunSpec.from_file("builtin:plugins", backend="sim", seed=107, keep=False)])
+    assert run.verdict == "held"
+    assert all(fault["applied_us"] is not None for fault in run.details["faults"])
