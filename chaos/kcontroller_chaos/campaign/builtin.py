@@ -7,6 +7,7 @@ from pathlib import Path
 from pytest_kcontroller.errors import UsageError
 
 PREFIX = "builtin:"
+EXPLORE = f"{PREFIX}explore"
 
 
 def builtin_campaigns() -> dict[str, Path]:

@@ -9,6 +9,7 @@ The verdict:
     outage_limit     checking the longest outage, and notes on unmeasured outages
     known_failures   matching violations against `[[expected]]`
     attribution      violations that only repeat a known failure under another name
+    fallback         excusing a user's invariants after the default strategy placed a topic
     host_trouble     what the host did to the run, and which violations that can explain
     documents        the types of verdicts.json and timeline.json
 

@@ -25,6 +25,7 @@ from kcontroller_chaos.evaluation.coverage import (
     unexercised_notes,
 )
 from kcontroller_chaos.evaluation.documents import Verdicts
+from kcontroller_chaos.evaluation.fallback import excuse_user_invariants
 from kcontroller_chaos.evaluation.fault_lengths import overrun_notes, overruns, restart_notes
 from kcontroller_chaos.evaluation.host_trouble import host_trouble
 from kcontroller_chaos.evaluation.known_failures import mark_known
@@ -157,7 +158,7 @@ def evaluate_history(
     admin = operations(history)
     elected = elections(history)
     ended = bool(history.of(RunEnded) or history.of(RunFailed)) or history.tree is not None
-    entries = _check_invariants(history, invariants)
+    entries, excuse_notes = excuse_user_invariants(history, run, invariants, _check_invariants(history, invariants))
 
     # Measure the run, and check the limits. They use the built-in figures, even if a plugin takes a name.
     if run.get("system"):
@@ -187,7 +188,7 @@ def evaluate_history(
     # Build the document.
     plugin_values, plugin_notes = measure_plugin_figures(history, plugin_figures)
     notes = list(_notes(history, run, invariants, entries, measured, plugin_notes))
-    notes += [*overrun_notes(overran), *restart_notes(history, run, plan)]
+    notes += [*excuse_notes, *overrun_notes(overran), *restart_notes(history, run, plan)]
     notes += [note for note in unexercised if note not in parts["invariants"]["detail"]]
     verdicts = Verdicts(
         schema=SCHEMA,
