@@ -7,7 +7,6 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.compat.plain_names import plain_text
@@ -18,11 +17,11 @@ from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.cli.campaigns.documents import cause_document, run_document
 from pytest_kcontroller.cli.output.failures import print_error
 from pytest_kcontroller.cli.output.screen import Screen, duration
+from pytest_kcontroller.cli.output.step_summary import STEP_SUMMARY, append_failure, append_lines
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.infra.markdown import escape
 from pytest_kcontroller.model.text import printable, printable_lines
 
-STEP_SUMMARY = "GITHUB_STEP_SUMMARY"
 SUMMARY_ROWS = 200
 """GitHub accepts 1 MiB per step, which holds this many rows of the maximum length."""
 
@@ -41,6 +40,8 @@ class Batch:
     """Why the remaining runs of the batch were skipped, if any were."""
     needs_placement: bool = False
     """Whether the batch is inconclusive if only `assignment_fallback` let its runs go on."""
+    shards: int = 1
+    """The number of shards, of which this batch is one. Only a report sees the runs of all of them."""
     _started: dict[tuple[str, int], int] = field(default_factory=dict)
     """The position in `specs` of each file and seed that the executor has read."""
     _first_with_cause: dict[object, str] = field(default_factory=dict)
@@ -69,8 +70,12 @@ class Batch:
         else:
             self._print_totals(screen)
         codes = [run.exit_code for run in self.runs]
-        if problem := self._untested_strategy():
+        problem = self._untested_strategy()
+        if problem and self.shards > 1:
+            screen.print(printable(f"note: in this shard, {problem}"))
+        elif problem:
             screen.print(printable(f"unknown: {problem}"))
+            append_failure("campaign run", problem)
             codes.append(ExitCode.UNKNOWN)
         return worst_exit_code(codes)
 
@@ -169,7 +174,7 @@ def _note_key(line: str, run: RunSummary) -> str:
 
 def append_step_summary(runs: Sequence[RunSummary], planned: int) -> None:
     """In GitHub Actions, appends a table of verdicts to the job's summary page, failures first."""
-    if not (path := os.environ.get(STEP_SUMMARY)) or not runs:
+    if not os.environ.get(STEP_SUMMARY) or not runs:
         return
     lines = [
         f"### kcontroller campaign run: {describe.totals_line(runs)}",
@@ -184,8 +189,4 @@ def append_step_summary(runs: Sequence[RunSummary], planned: int) -> None:
         lines.append(f"\nand {len(runs) - SUMMARY_ROWS} more runs")
     if planned > len(runs):
         lines.append(f"\n{planned - len(runs)} more runs were planned but did not run")
-    try:
-        with Path(path).open("a", encoding="utf-8") as file:
-            file.write("\n".join(lines) + "\n\n")
-    except OSError as error:
-        print(f"kcontroller: {STEP_SUMMARY}: {path}: cannot be written ({error.strerror})", file=sys.stderr)
+    append_lines(lines)

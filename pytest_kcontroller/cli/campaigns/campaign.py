@@ -16,6 +16,7 @@ from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.campaigns import executors, plan
 from pytest_kcontroller.cli.campaigns.plugin_names import print_names_in_use
 from pytest_kcontroller.cli.output.json_output import run_documented, tolerant_stdout
+from pytest_kcontroller.cli.output.step_summary import append_failure, appending_errors
 from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
@@ -78,6 +79,11 @@ def run(args: argparse.Namespace) -> int:
     if args.verb == "new":
         with tolerant_stdout():
             return new.run(args)
+    with appending_errors("campaign run"):
+        return _run_campaigns(args)
+
+
+def _run_campaigns(args: argparse.Namespace) -> int:
     if args.owns_process:
         _preload(args.backend)
     from kcontroller_chaos.search.describe import run_command
@@ -85,6 +91,7 @@ def run(args: argparse.Namespace) -> int:
 
     open_executor = partial(executors.chosen, args, in_process=True)
     batch = Batch(_specs(args), open_executor, args.max_seconds, args.fail_fast, args.verbose, needs_placement=True)
+    _, batch.shards = parse_shard(args.shard)
 
     def work() -> int:
         status = batch.execute()
@@ -154,7 +161,9 @@ def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
     planned = Chain(_with_seeds(replace(spec, plan=plan), its) for (spec, its), plan in zip(batch, plans, strict=True))
     if index > len(planned):
         runs = "is only 1 run" if len(planned) == 1 else f"are only {len(planned)} runs"
-        print(f"--shard {args.shard}: there {runs}, none for this shard", file=sys.stderr)
+        problem = f"--shard {args.shard}: there {runs}, none for this shard"
+        print(problem, file=sys.stderr)
+        append_failure("campaign run", problem)
     return planned[index - 1 :: count]
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.cli.output.step_summary import append_failure, appending_errors
 from pytest_kcontroller.errors import ExitCode, MissingExtraError, UsageError
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
 from pytest_kcontroller.runtime.garbage import rare_collections
@@ -71,7 +72,8 @@ def _nonempty(text: str) -> str:
 
 def run(args: argparse.Namespace, *, submitted: bool = False) -> int:
     """With `submitted`, uses the session of the `spark-submit` that started this process."""
-    with rare_collections():  # imports and plots create many objects, and little garbage
+    # Imports and plots create many objects, and little garbage.
+    with rare_collections(), appending_errors("report"):
         return _run(args, submitted)
 
 
@@ -178,7 +180,9 @@ def _report_without_runs(
 
     _warn(remarks, document)
     if not comparisons:
-        print("there is nothing to report: no run directory (one with a run.json) was found", file=sys.stderr)
+        problem = "there is nothing to report: no run directory (one with a run.json) was found"
+        print(problem, file=sys.stderr)
+        append_failure("report", problem)
         return ExitCode.NOTHING_RAN
     write_comparisons(comparisons, out)
     _append_to_step_summary(lambda file: append_comparisons(file, comparisons_md(comparisons)))

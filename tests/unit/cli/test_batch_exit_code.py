@@ -10,7 +10,9 @@ import pytest
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.search import RunSpec, RunSummary
-from pytest_kcontroller.cli.campaigns.batch import STEP_SUMMARY, Batch
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.campaigns.batch import Batch
+from pytest_kcontroller.cli.output.step_summary import STEP_SUMMARY
 from pytest_kcontroller.errors import ExitCode, UsageError
 
 CAMPAIGN = '[campaign]\nname = "x"\nduration_s = 5\n'
@@ -71,3 +73,21 @@ def test_ctrl_c_is_raised_even_after_a_violation():
     with pytest.raises(KeyboardInterrupt):
         batch.execute()
     assert batch.stopped == "interrupted"
+
+
+@pytest.mark.parametrize(
+    ("options", "status", "reason"),
+    [
+        (["missing.toml"], ExitCode.USAGE, "missing.toml"),
+        (["builtin:smoke", "--seeds", "1", "--shard", "2/2"], 5, "none for this shard"),
+    ],
+    ids=["an error", "an empty shard"],
+)
+def test_a_command_without_runs_gives_its_reason_in_the_step_summary(options, status, reason, tmp_path, monkeypatch):
+    monkeypatch.setenv(STEP_SUMMARY, str(tmp_path / "summary.md"))
+
+    assert main(["campaign", "run", *options, "--backend", "sim"]) == status
+
+    summary = (tmp_path / "summary.md").read_text()
+    assert summary.startswith("**kcontroller campaign run failed:**")
+    assert reason in summary

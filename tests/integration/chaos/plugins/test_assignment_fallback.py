@@ -100,13 +100,25 @@ def test_a_later_request_stays_rejected():
 
 
 @pytest.mark.parametrize("command", [RUN, ("hunt", "small.toml", "--max-runs", "1", *PLUGINS)], ids=["run", "hunt"])
-def test_a_command_in_which_the_strategy_placed_nothing_is_unknown(command):
+def test_a_command_in_which_the_strategy_placed_nothing_is_unknown(command, monkeypatch):
     write_campaign()
+    monkeypatch.setenv("GITHUB_STEP_SUMMARY", "summary.md")
 
     done = kcontroller(*command)
 
     assert done.returncode == 4
     assert f"unknown: {PLACED_NOTHING}" in done.stdout
+    if command == RUN:
+        assert f"failed:** {PLACED_NOTHING}" in Path("summary.md").read_text()
+
+
+def test_one_of_several_shards_only_notes_that_the_strategy_placed_nothing():
+    write_campaign()
+
+    done = kcontroller(*RUN, "--seeds", "1..2", "--shard", "2/2")
+
+    assert done.returncode == 0
+    assert f"note: in this shard, {PLACED_NOTHING}" in done.stdout
 
 
 @pytest.mark.parametrize(("more", "status"), [("", 1), exhaustive(FITTING_TOPIC, 0)], ids=["nothing", "one topic"])
