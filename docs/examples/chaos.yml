@@ -1,5 +1,5 @@
 # Copy to .github/workflows/chaos.yml. Four machines run the campaigns, one runs your tests,
-# one hunts with new seeds, and one writes the report.
+# and one writes the report.
 # Build the wheel of pytest-kcontroller, and commit it to your repository:
 #   pip wheel --no-deps --wheel-dir _vendor /path/to/checkout
 # Without the underscore, setuptools would take that folder for one of your packages.
@@ -15,7 +15,6 @@ env:
   PLUGIN: demote:brokers=[0]
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
-  HUNT_SECONDS: "600"
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies real-time limits, but no sleep or session timeout
 
 on:
@@ -102,29 +101,6 @@ jobs:
             tests.xml
             kept
             runs
-          overwrite: true
-          if-no-files-found: ignore
-
-  hunt: # new schedules every night; they stay out of the store, whose fixed seeds show when a failure began
-    runs-on: ubuntu-24.04
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v7
-      - uses: actions/setup-python@v7
-        with:
-          python-version: "3.12"
-      - run: pip install "${WHEEL}"
-      - run: pip install . # your plugin, which its entry point loads
-      - name: hunt # fails only for your plugin, rules and limits
-        run: >-
-          kcontroller hunt builtin:explore $SIM_PLUGINS --only-plugins
-          --from-seed $((GITHUB_RUN_NUMBER * 100000))
-          --max-seconds $HUNT_SECONDS --jobs "$(nproc)" --out finds
-      - uses: actions/upload-artifact@v7 # the runs that did not hold; a violation has its regression test
-        if: always()
-        with:
-          name: finds
-          path: finds
           overwrite: true
           if-no-files-found: ignore
 

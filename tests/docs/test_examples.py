@@ -99,7 +99,8 @@ def test_make_targets_in_the_readme_exist(tmp_path: Path) -> None:
 def test_every_kind_of_block_is_known() -> None:
     """A block in another language would never be checked. Text blocks are output."""
     seen = Counter(block.language for block in blocks())
-    assert set(seen) <= {"python", "toml", "ini", "json", "sql", "console", "text", "diff"}, seen
+    assert set(seen) <= {"python", "toml", "ini", "json", "sql", "console", "text", "diff", "yaml"}, seen
+    assert seen["yaml"] == 2, "test_workflow.py runs these additions to the workflow"
 
 
 def test_the_store_query_counts_the_stored_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

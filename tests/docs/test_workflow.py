@@ -1,6 +1,8 @@
 """The example GitHub Actions workflow: its shell steps run as written, and its jobs fit together."""
 
+import argparse
 import fnmatch
+import io
 import os
 import shutil
 import subprocess
@@ -13,15 +15,30 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 from examples import starter_files
-from pages import ROOT
+from pages import ROOT, blocks
 
+from kcontroller_chaos.checking import Outcome, Verdict
+from kcontroller_chaos.search import RunSpec, RunSummary, describe
 from pytest_kcontroller import __version__
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.campaigns import campaign
+from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import cordon
 from tests.tools.projects import install
 
 WORKFLOW = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
-JOBS, ENV = WORKFLOW["jobs"], WORKFLOW["env"]
+MANUAL = ROOT / "docs/1-manual/6-campaigns.md"
+ENV = WORKFLOW["env"]
+
+
+def addition_in(page):
+    """Returns the part of the workflow that this page tells the reader to add."""
+    (block,) = [block for block in blocks(page) if block.language == "yaml"]
+    return yaml.safe_load(block.text)
+
+
+JOBS = WORKFLOW["jobs"] | addition_in(ROOT / "docs/2-other-uses/hunting.md")["jobs"]
 
 
 def step_using(job, action):
@@ -44,6 +61,12 @@ def check_out(workspace):
             wheel.writestr(f"pytest_kcontroller-{__version__}.dist-info/{name}", "\n".join(lines))
 
 
+def shell_command(script, hunted_seeds=1):
+    """Returns the command with which GitHub runs a step for shard 1. A hunt ends after `hunted_seeds`."""
+    script = script.replace("${{ matrix.shard }}", "1")
+    return ["bash", "-ec", script.replace("kcontroller hunt ", f"kcontroller hunt --max-runs {hunted_seeds} ")]
+
+
 def run_job(job, workspace, artifacts, *, campaigns="success"):
     """Runs the steps as GitHub does, for shard 1, which gets one seed. Only the plugin is really installed."""
     workspace.mkdir(exist_ok=True)
@@ -51,7 +74,7 @@ def run_job(job, workspace, artifacts, *, campaigns="success"):
     env |= ENV | {"PYTHONPATH": str(workspace / "site")}
     env |= {"SEEDS": "1..2", "PIP_DRY_RUN": "1", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     env |= {"PLUGIN": "demote:brokers=[0] --reason controlled_shutdown"}  # the smallest contract
-    env |= {"GITHUB_RUN_NUMBER": "1", "HUNT_SECONDS": "600 --max-runs 1"}
+    env |= {"GITHUB_RUN_NUMBER": "1"}
     env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
     env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
     for step in JOBS[job]["steps"]:
@@ -71,7 +94,7 @@ def run_job(job, workspace, artifacts, *, campaigns="success"):
         elif step.get("run") == "pip install .":
             install(workspace, workspace / "site")
         elif action != "actions/setup-python":
-            command = ["bash", "-ec", step["run"].replace("${{ matrix.shard }}", "1")]
+            command = shell_command(step["run"])
             done = subprocess.run(
                 command, cwd=workspace, env=env, capture_output=True, text=True, check=False, timeout=scaled(300)
             )
@@ -122,7 +145,9 @@ def test_a_job_that_checks_nothing_fails(tmp_path):
         run_job("tests", tmp_path, {})
     with pytest.raises(AssertionError, match="contains no runs"):
         run_job("report", tmp_path / "report", {})
-    assert not (tmp_path / "report/summary.md").exists()  # no campaign job failed, so there is no warning
+    summary = (tmp_path / "report/summary.md").read_text()
+    assert summary.startswith("**kcontroller report failed:**")  # no campaign job failed, so there is no warning
+    assert "there is nothing to report" in summary
 
 
 @pytest.mark.exhaustive
@@ -152,17 +177,45 @@ def test_a_strategy_that_excludes_a_broker_passes_the_simulated_steps(tmp_path):
     (tmp_path / "cordon.py").write_text(Path(cordon.__file__).read_text())
     env = os.environ | ENV | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     env |= {"SIM_CAMPAIGNS": "builtin:explore", "SIM_PLUGINS": "--plugin cordon --assignment cordon", "SEEDS": "2"}
-    env |= {"GITHUB_RUN_NUMBER": "0", "HUNT_SECONDS": "600 --max-runs 3"}
+    env |= {"GITHUB_RUN_NUMBER": "0"}
     steps = [*JOBS["campaigns"]["steps"], *JOBS["hunt"]["steps"]]
     scripts = [step["run"] for step in steps if step.get("name") in ("simulation", "hunt")]
     assert len(scripts) == 2
     for script in scripts:
-        command = ["bash", "-ec", script.replace("${{ matrix.shard }}", "1")]
+        command = shell_command(script, hunted_seeds=3)
         done = subprocess.run(
             command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False, timeout=scaled(300)
         )
         assert done.returncode == 0, done.stdout + done.stderr
         assert "which the default strategy placed" in done.stdout
+
+
+def test_the_manuals_gate_and_options_pass_through_the_shell(tmp_path):
+    (step,) = [step for step in JOBS["campaigns"]["steps"] if step.get("name") == "simulation"]
+    command = shell_command(f'kcontroller() {{ printf "%s\\n" "$@"; }}\n{step["run"]}')
+    env = os.environ | ENV | addition_in(MANUAL)["env"]
+
+    done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=True)
+
+    parser = argparse.ArgumentParser()
+    campaign.add_arguments(parser)
+    args = parser.parse_args(done.stdout.splitlines()[1:])
+    assert Path("gate.toml") in args.files
+    assert arguments.overrides(args)["assignment"] == {"name": "mine", "brokers": [0, 1], "rack": "west"}
+
+
+@pytest.mark.parametrize(("violated", "status"), [("max_records_lost", 1), ("selector-results-valid", 0)])
+def test_the_manuals_bisection_fails_only_for_one_failure(violated, status):
+    entry = Verdict.violated(1, seen="it broke", where="here", witness={}).entry(violated, "safety")
+    details = {"invariants": [entry], "notes": ["not checked by max_records_lost: orders-0"]}
+    run = RunSummary(spec=RunSpec(campaign=""), verdict=Outcome.VIOLATED, details=details, directory=Path("run"))
+    Screen(output := io.StringIO()).print("gate seed 1: violated", describe.detail_lines(run))
+    (line,) = [line for line in MANUAL.read_text().splitlines() if "COMMAND | grep" in line]
+
+    command = ["sh", "-c", line.replace("COMMAND", "{ cat; exit 1; }")]
+    done = subprocess.run(command, input=output.getvalue(), capture_output=True, text=True, check=False)
+
+    assert done.returncode == status
 
 
 def test_finds_are_uploaded_but_stay_out_of_the_store():
