@@ -7,7 +7,6 @@ from pathlib import Path
 from pytest_kcontroller.errors import UsageError
 
 PREFIX = "builtin:"
-EXPLORE = f"{PREFIX}explore"
 
 
 def builtin_campaigns() -> dict[str, Path]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kcontroller_chaos.campaign.builtin import EXPLORE
 from kcontroller_chaos.checking import InvariantEntry, Outcome, Verdict
 from kcontroller_chaos.evaluation.attribution import is_user_rule
 from kcontroller_chaos.evaluation.rejections import judged_requests
@@ -17,6 +16,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.situations import PLACED_BY_DEFAULT
 
+EXPLORE = "builtin:explore"
 _CAUSE = "the default strategy placed an initial topic"
 
 

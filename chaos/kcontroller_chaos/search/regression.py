@@ -12,8 +12,8 @@ from dataclasses import fields, replace
 from typing import Any
 
 from kcontroller_chaos.campaign.actions import ATTRIBUTE_OF_KEY, Action
-from kcontroller_chaos.campaign.builtin import EXPLORE
 from kcontroller_chaos.campaign.toml_format import document_lines
+from kcontroller_chaos.evaluation.fallback import EXPLORE
 from kcontroller_chaos.search.spec import RunSpec
 
 _MINIMUMS = {"faults_applied": 0, "operations_ok": 0, "invariants_exercised": 0}
@@ -90,7 +90,7 @@ def source_of(spec: RunSpec, invariant: str) -> str:
     limits.pop("choices_differed", None)  # its default is 0
     options = {"seed": spec.seed, "backend": spec.backend, "thresholds": limits | _MINIMUMS}
     options |= {name: value for name in _OPTIONS if (value := getattr(spec, name))}
-    if spec.file == EXPLORE:  # the verdict depends on it: see evaluation/fallback.py
+    if spec.file == EXPLORE:  # the verdict depends on it
         options["file"] = spec.file
     if spec.controllers is not None:  # 0 overrides the campaign too
         options["controllers"] = spec.controllers
