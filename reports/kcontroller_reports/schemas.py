@@ -71,6 +71,7 @@ _PLUGIN_CALLS = {
     **dict.fromkeys(("situations", "noted"), MapType(_TEXT, _NUMBER)),
     "with_choice": _NUMBER,
     "situations_with_choice": MapType(_TEXT, _NUMBER),
+    "rejected": _NUMBER,
 }
 
 RUN_JSON: Final = _struct(

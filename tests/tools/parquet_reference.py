@@ -54,6 +54,7 @@ _TABLES = {
         "name reason options": "A chosen plugin, its election reason (null for a strategy), and JSON options",
         "calls differed with_choice": "All calls, those unlike the built-in rule, and those with a real choice",
         "situations situations_with_choice noted": "Calls by situation, and noted breaches by rule",
+        "rejected": "A strategy's rejected requests; null if none were recorded",
     },
 }
 

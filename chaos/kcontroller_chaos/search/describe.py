@@ -399,11 +399,12 @@ def replay_command(run: RunSummary) -> str:
     return shell_command(["kcontroller", "replay", str(run.directory)], run.spec.plugins, _server_variables(run.spec))
 
 
-def run_command(spec: RunSpec, seeds: Sequence[int] = ()) -> str:
-    """Returns the command that runs the spec's campaign file with `seeds`, or with the spec's own seed."""
+def run_command(spec: RunSpec, seeds: Sequence[int] = (), files: Sequence[str] = ()) -> str:
+    """Returns the command that runs the spec. `seeds` and `files` replace its seed and its campaign file."""
     backend = [] if spec.backend == backends.DEFAULT else ["--backend", spec.backend]
     seed_list = ",".join(map(str, seeds or [spec.seed]))
-    return command_line(spec, "kcontroller", "campaign", "run", spec.file, "--seeds", seed_list, *backend, *flags(spec))
+    arguments = [*(files or [spec.file]), "--seeds", seed_list, *backend, *flags(spec)]
+    return command_line(spec, "kcontroller", "campaign", "run", *arguments)
 
 
 def _choice(choice: str | Mapping[str, object] | None) -> str | None:

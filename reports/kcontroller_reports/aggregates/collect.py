@@ -16,10 +16,10 @@ from kcontroller_chaos.evaluation.figures import FIGURES
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import coverage_matrix
 from kcontroller_reports.aggregates.current import current_campaigns, has_several_campaigns
-from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug, failure_rows
+from kcontroller_reports.aggregates.failures import LIMITS_BY_NAME, Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
 from kcontroller_reports.aggregates.history import build_history
-from kcontroller_reports.aggregates.history_types import History, Origin
+from kcontroller_reports.aggregates.history_types import GroupedHistory, History, Origin
 from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
 from kcontroller_reports.aggregates.outages import summarize_outages
@@ -64,14 +64,16 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     summary = count_runs(rows)
     if not summary.total:
         raise UsageError("there is nothing to report: the input has no run", hint="pass directories that hold runs")
-    history = threads.submit(_history, runs, stored, summary)
+    histories = threads.submit(_history, runs, stored, summary)
     records = threads.submit(sum_records, runs) if summary.runs_with_records else None
     plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
     found = failure_rows(runs, _EXAMPLE, by_site=True).collect() if summary.failing else []
-    summary = replace(summary, setups=_newest_first(summary.setups, history.result()), history=history.result())
+    history, with_limits = histories.result()
+    setups = _newest_first(summary.setups, history)
+    summary = replace(summary, setups=setups, history=history, history_with_limits=with_limits)
     campaign_figures = _campaign_figures(runs, summary, threads)
-    origins = {origin.key: origin for origin in history.result().grouped.origins}
+    origins = {origin.key: origin for origin in summary.failure_history.origins}
     failures = _ordered([(_failure(row, origins), row) for row in found], summary.setups)
     shown = failures[:SHOWN_FAILURES]
     recovery, fault_kinds, fault_failures = faults.result()
@@ -80,7 +82,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         failures=tuple(failure for failure, _ in failures),
         failures_by_cause=_failures_by_cause(runs, found, summary.setups),
         stored_failures=_stored_failures(
-            runs if stored is None else stored, history.result(), [failure for failure, _ in failures]
+            runs if stored is None else stored, summary.failure_history, [failure for failure, _ in failures]
         ),
         failure_faults={failure.directory: _example_faults(row) for failure, row in shown},
         recovery=recovery,
@@ -96,7 +98,8 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         plugin_calls=plugin_calls.result() if plugin_calls else (),
         service=service.result() if service else Service(),
     )
-    return summary, [failure.example for failure, _ in shown if failure.example]
+    examples = {failure.directory: failure.example for failure, _ in shown if failure.example}
+    return summary, list(examples.values())
 
 
 def _campaign_figures(runs: DataFrame, summary: Summary, threads: Executor) -> CampaignFigures | None:
@@ -122,7 +125,7 @@ def _campaign_figures(runs: DataFrame, summary: Summary, threads: Executor) -> C
     )
 
 
-def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> History:
+def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> tuple[History, GroupedHistory | None]:
     commits = summary.facts["commit"]
     one_commit = list(commits.values()) in ([], [summary.total])
     one_day = len({start[:10] for start in summary.started}) < 2
@@ -135,18 +138,19 @@ def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> His
 
 def _failures_by_cause(runs: DataFrame, by_site: Sequence[Row], setups: Sequence[Setup]) -> tuple[Failure, ...]:
     causes = {(row["example"]["setup"], row["example"]["verdict"], row["cause_key"]) for row in by_site}
-    if len(causes) == len(by_site):
+    has_later_limit = any(name in LIMITS_BY_NAME for row in by_site for name, _ in row["later"])
+    if len(causes) == len(by_site) and not has_later_limit:
         return ()
     failures = [(_failure(row, {}), row) for row in failure_rows(runs, _EXAMPLE).collect()]
     return tuple(failure for failure, _ in _ordered(failures, setups))
 
 
-def _stored_failures(stored: DataFrame, history: History, reported: Sequence[Failure]) -> tuple[Failure, ...]:
+def _stored_failures(stored: DataFrame, history: GroupedHistory, reported: Sequence[Failure]) -> tuple[Failure, ...]:
     """Describes the open failures that the `reported` ones lack. Most reports need no query."""
     described = {(failure.setup_key, *failure.key[1:]) for failure in reported}
     lacking = [
         entry
-        for entry in history.grouped.open
+        for entry in history.open
         if not (entry.reported and (entry.origin.setup_key, *entry.origin.key[1:]) in described)
     ]
     if not lacking:

@@ -1,4 +1,7 @@
-"""Groups failed runs by cause. The cause is a run's first violation; later violations are listed under it."""
+"""Groups failed runs by cause. The cause is a run's first violation; its other violations are listed under it.
+
+In the list that people read, a missed limit is a cause too, so a run can count under several.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.analysis.failed_calls import call_lines
+from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
 from kcontroller_reports.aggregates.flags import INVOCATION
@@ -17,6 +21,8 @@ from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
 from pytest_kcontroller.model.text import json_or_none
 
 SHOWN_PLUGIN_BUGS = 4
+LIMITS_BY_NAME = {limit.name: limit for limit in LIMITS}
+LIMIT_NAMES_SQL = ", ".join(f"'{name}'" for name in LIMITS_BY_NAME)
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +36,7 @@ class PluginBug:
 
 @dataclass(frozen=True, slots=True)
 class Consequence:
-    """An invariant that was violated after the cause, in this number of `runs`."""
+    """Another invariant that a failure's runs violated, in this number of `runs`."""
 
     invariant: str
     kind: str | None
@@ -86,6 +92,10 @@ class Failure:
     @property
     def bug(self) -> str:
         return bug_key(self.site, self.canonical_line or self.line)
+
+    @property
+    def is_limit(self) -> bool:
+        return self.verdict == Outcome.VIOLATED and self.cause in LIMITS_BY_NAME
 
     @property
     def key(self) -> tuple[str, str, str, str]:
@@ -144,15 +154,19 @@ def with_cause(runs: DataFrame) -> DataFrame:
 
 
 def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> DataFrame:
-    """Returns one row per setup, verdict, cause and optionally site and line, from the rows of `with_cause`.
+    """Returns one row per setup, verdict and cause, from the rows of `with_cause`.
 
+    `by_site` gives the list that people read, which also separates sites and lines, and has each missed limit.
     The first undamaged run is the example. The row has its `cause`, its `violations`, its `faults` as JSON, and the
     value of the SQL expression `example`. `later` counts the runs of each later violation, and `campaigns` those of each
     campaign file.
     """
     keys = ["setup", "verdict", "cause_key"]
+    failed = runs.where("cause IS NOT NULL")
+    failed = failed.selectExpr("*", f"if(verdict = 'violated', {_VIOLATIONS}, NULL) AS violations")
     if by_site:
         keys += ["site", "line"]
+        failed = _with_limits_as_causes(failed)
     details = f"""struct({example} AS example, setup_key, cause, site, line, violations, to_json(result.faults) AS faults,
         to_json({INVOCATION}) AS invocation)"""
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"
@@ -160,9 +174,7 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
     previous = "lag(bug) OVER (PARTITION BY setup, verdict, cause_key ORDER BY bug, campaign, seed, run, directory)"
     bugs = f"sort_array(collect_list(if(first_of_bug, struct(campaign, seed, {_WITNESS} AS witness), NULL)))"
     return aggregate(
-        runs.where("cause IS NOT NULL")
-        .selectExpr("*", f"if(verdict = 'violated', {_VIOLATIONS}, NULL) AS violations")
-        .selectExpr("*", f"{site_sql(_WITNESS)} AS site", f"{own_line_sql(_WITNESS)} AS line")
+        failed.selectExpr("*", f"{site_sql(_WITNESS)} AS site", f"{own_line_sql(_WITNESS)} AS line")
         .selectExpr("*", f"concat(nullif(site, ''), ' ', {line_sql(_WITNESS)}) AS bug")
         .selectExpr("*", f"NOT bug <=> {previous} AS first_of_bug")
         .groupBy(*keys),
@@ -174,4 +186,17 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
         details=f"min_by({details}, struct(damage IS NOT NULL, campaign, seed, run, directory, started))",
     ).selectExpr(
         "cause_key", "runs", "known", "plugin_bugs", f"{counts} AS later", f"{by_file} AS campaigns", "details.*"
+    )
+
+
+def _with_limits_as_causes(failed: DataFrame) -> DataFrame:
+    """Repeats a run for each further limit that it missed unexpectedly, with that limit as its first violation."""
+    limits = f"filter(violations, (v, place) -> place > 0 AND NOT v.known AND v.invariant IN ({LIMIT_NAMES_SQL}))"
+    reordered = "concat(filter(violations, v -> v.invariant = lead), filter(violations, v -> v.invariant != lead))"
+    leads = f"concat(array(cause_key), coalesce({limits}.invariant, array()))"
+    return failed.selectExpr("*", f"explode({leads}) AS lead").selectExpr(
+        "* EXCEPT (cause, cause_key, violations, lead)",
+        "if(lead = cause_key, cause, lead) AS cause",
+        f"if(lead = cause_key, violations, {reordered}) AS violations",
+        "lead AS cause_key",
     )

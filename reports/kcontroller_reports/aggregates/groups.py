@@ -79,6 +79,7 @@ class Group:
     messages: Sequence[tuple[int, int, Sequence[str]]] = ()  # a seed, its schedule's hash, and a message for each site
     trials: Sequence[Sequence[int]] = ()  # each run's seed, the hash of its schedule, and its start
     invocation: str | None = None  # see `flags.py`; None if the campaign never failed
+    missed_limits: Sequence[str] = ()  # those of `violated` that are limits, unless the campaign expects that
 
     @property
     def revision(self) -> str:

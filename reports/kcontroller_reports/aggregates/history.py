@@ -10,10 +10,15 @@ from pyspark.sql import functions as F
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.groups import Group
 from kcontroller_reports.aggregates.history_facts import ancestor_rows, group_rows, run_facts
-from kcontroller_reports.aggregates.history_types import Flaky, History
+from kcontroller_reports.aggregates.history_types import Flaky, GroupedHistory, History
 from kcontroller_reports.aggregates.missing import Part, missing_runs, part_rows
 from kcontroller_reports.aggregates.nights import nights_of
-from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_key, released_history_by_setup
+from kcontroller_reports.aggregates.origins import (
+    history_by_site,
+    history_with_limits,
+    released_history_by_key,
+    released_history_by_setup,
+)
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.aggregates.trends import MAX_TRENDS, trend_of, trend_rows
 from kcontroller_reports.spark.cluster import is_local
@@ -24,14 +29,15 @@ _HELD, _VIOLATED = (f"verdict = '{verdict}'" for verdict in (Outcome.HELD, Outco
 
 def build_history(
     all_rows: DataFrame, scope_rows: DataFrame, *, failed: bool = True, revisions: bool = True, plans: bool = True
-) -> History:
-    """Returns the history of `scope_rows` within `all_rows`, in one query. Both are run rows without duplicates.
+) -> tuple[History, GroupedHistory | None]:
+    """Returns the history of `scope_rows` within `all_rows`, and their `history_with_limits`, in one query.
 
+    Both arguments are run rows without duplicates.
     The caller can save work: `failed` is False if every run in scope held, `revisions` is False if all runs have the
     same commit and day, and `plans` is False if no planned run can be missing.
     """
     if not (failed or revisions or plans):
-        return History()
+        return History(), None
     facts = run_facts(all_rows, scope_rows)
     parts = {}
     if failed or revisions:
@@ -58,7 +64,7 @@ def build_history(
     missing, skipped, nightly = missing_runs(jobs)
     flaky, trends = (sorted(rows.get(name, ()), key=lambda row: row["rank"]) for name in ("flaky", "trend"))
     lines = (trend_of(row, tested.ancestry, tested.tip(tested.last)) for row in trends if tested.last)
-    return History(
+    history = History(
         origins=origins,
         flaky=tuple(map(_flaky, flaky)),
         flaky_omitted=_omitted(flaky),
@@ -73,6 +79,7 @@ def build_history(
         by_site=history_by_site(groups, tested),
         branch=tested.branch,
     )
+    return history, history_with_limits(groups, tested)
 
 
 def flaky_rows(facts: DataFrame) -> DataFrame:

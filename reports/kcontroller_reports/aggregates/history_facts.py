@@ -6,7 +6,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from kcontroller_chaos import backends
-from kcontroller_reports.aggregates.failures import CAUSE_KEY
+from kcontroller_reports.aggregates.failures import CAUSE_KEY, LIMIT_NAMES_SQL
 from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.sites import message_sql, own_line_sql, site_sql, trace_sql
 from kcontroller_reports.columns import LINEAGE, PLATFORM, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
@@ -21,6 +21,8 @@ _LEADERLESS = "result.figures['leaderless_partition_s']"
 _FAULTS_WORKED = " AND ".join(
     f"coalesce(result.parts.{part}.verdict, 'held') = 'held'" for part in PARTS if part != "invariants"
 )
+_UNEXPECTED_LIMITS = f"""coalesce(zip_with(result.invariants.name, result.invariants.known,
+    (name, known) -> if(name IN ({LIMIT_NAMES_SQL}) AND coalesce(known, '') = '', name, '')), array())"""
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
     "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
@@ -69,7 +71,7 @@ def group_rows(facts: DataFrame) -> DataFrame:
             F.expr(
                 f"""struct(count(*) AS runs, min(started_us) AS first_us, collect_set(if(troubled, seed, NULL)) AS seeds,
                 max(coalesce(planned_us, started_us)) AS last_job_us, collect_list({trial}) AS trials,
-                collect_set({messages}) AS messages,
+                collect_set({messages}) AS messages, array_distinct(flatten(collect_set(limits))) AS missed_limits,
                 collect_set(if(troubled, {identity}, NULL)) AS identities, max(committed) AS committed,
                 max(commit_url) AS commit_url, max(struct(job_url IS NOT NULL, started_us, job_url)).job_url AS job_url
                 ) AS of"""
@@ -117,6 +119,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"if({verdict} = 'violated', {_of_witnesses(own_line_sql('w'))}, array()) AS lines",
         f"if({verdict} = 'violated', {_of_witnesses(trace_sql('w'))}, array()) AS traces",
         f"if({verdict} = 'violated', {_of_witnesses(message_sql('w'))}, array()) AS messages",
+        f"if({verdict} = 'violated', array_intersect({_invariants('violated')}, {_UNEXPECTED_LIMITS}), array()) AS limits",
         f"{_invariants('held')} AS held",
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",

@@ -31,6 +31,7 @@ class LimitResult:
     unknown: int
     never_exercised: int
     worst: float | None  # of the runs that met or missed it
+    total: float | None = None  # of the runs that missed it, also as expected
 
     @property
     def is_minimum(self) -> bool:
@@ -93,5 +94,6 @@ def limit_results(runs: DataFrame) -> tuple[LimitResult, ...]:
         runs="count(*)",
         **{state: f"count_if(state = '{state}')" for state in ("met", "missed", "known", "unknown", "never_exercised")},
         worst=f"if(startswith(limit, 'max_'), max({measured}), min({measured}))",
+        total=f"sum(if(state = 'met', NULL, {measured}))",
     )
     return tuple(LimitResult(**row.asDict()) for row in sorted(rows.collect(), key=lambda row: row[:4]))

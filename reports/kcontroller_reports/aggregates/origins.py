@@ -1,12 +1,14 @@
 """The histories of a report's failures, which differ in what counts as one failure.
 
-People read `history_by_site`. The `released_` ones only fill the keys of summary.json that earlier releases defined.
+People read `history_by_site`, or `history_with_limits` if that differs. The `released_` ones only fill the keys of
+summary.json that earlier releases defined.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from kcontroller_reports.aggregates.configurations import by_configuration
 from kcontroller_reports.aggregates.groups import Group, grouped
@@ -25,6 +27,29 @@ MAX_GONE = 50
 def history_by_site(groups: Sequence[Group], revisions: Revisions) -> GroupedHistory:
     """A failure is a verdict, a cause and a `bug_key` in one configuration."""
     return _with_open(_lineages(by_configuration(with_canonical_lines(groups)), revisions, by_site=True))
+
+
+def history_with_limits(groups: Sequence[Group], revisions: Revisions) -> GroupedHistory | None:
+    """Like `history_by_site`, but a limit fails in every run that missed it. Returns None if that is the same."""
+    if all(limit == group.cause_key for group in groups for limit in group.missed_limits):
+        return None
+    configurations = by_configuration(with_canonical_lines(groups))
+    limits = sorted({limit for group in groups for limit in group.missed_limits})
+
+    def lineages(cause_of: Callable[[Group], str | None]) -> list[Lineage]:
+        by_name = {
+            name: [replace(group, cause_key=cause_of(group)) for group in its] for name, its in configurations.items()
+        }
+        return _lineages(by_name, revisions, by_site=True)
+
+    found = lineages(lambda group: None if group.cause_key in limits else group.cause_key)
+    for limit in limits:
+        found += lineages(partial(_if_missed, limit))
+    return _with_open(found)
+
+
+def _if_missed(limit: str, group: Group) -> str | None:
+    return limit if limit in (group.cause_key, *group.missed_limits) else None
 
 
 def released_history_by_setup(

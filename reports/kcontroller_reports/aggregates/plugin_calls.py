@@ -19,7 +19,7 @@ _COUNTS = ("situations", "noted")
 class PluginCalls:
     """The calls of one chosen plugin, with the same options, in a setup's runs.
 
-    Runs that recorded only the number of calls have their own row, in which the fields with a default are None.
+    Runs that recorded only the number of calls have their own row, in which the optional fields are None.
     """
 
     setup: str
@@ -32,6 +32,7 @@ class PluginCalls:
     differed: int | None = None  # also None for a strategy
     situations: dict[str, int] | None = None
     noted: dict[str, int] | None = None
+    rejected: int = 0  # the recorded requests that a strategy rejected
 
     @property
     def choice(self) -> tuple[str, str, str | None, bool]:
@@ -51,6 +52,7 @@ def sum_plugin_calls(runs: DataFrame) -> tuple[PluginCalls, ...]:
         calls="sum(calls)",
         runs="count(*)",
         runs_without_calls="count_if(calls = 0)",
+        rejected="coalesce(sum(rejected), 0L)",
         differed="if(count(differed) = count(*), sum(differed), NULL)",
         **{field: f"count({field}) = count(*)" for field in _COUNTS},
     ).collect()
@@ -74,6 +76,7 @@ def added_calls(rows: Sequence[PluginCalls], setup: str) -> PluginCalls:
         runs=sum(row.runs for row in rows),
         runs_without_calls=sum(row.runs_without_calls for row in rows),
         differed=None if None in differed else sum(filter(None, differed)),
+        rejected=sum(row.rejected for row in rows),
         situations=_added([row.situations for row in rows]),
         noted=_added([row.noted for row in rows]),
     )

@@ -28,7 +28,7 @@ OTHER_LIMITS = "other limits"
 _OUTAGE_LIMIT = "max_longest_outage_s"
 _LOSS_LIMITS = ("max_records_lost", "max_writes_lost")
 _NOT_MEASURED = Cell("not measured", "soft")
-_BUILTIN = "Built-in campaigns may stop writes and lose records on purpose, so this table shows only their verdicts."
+_BUILTIN = "Built-in campaigns may stop writes and lose records on purpose, so the table has only their verdicts."
 _MAX_DETAILS = 100
 _EMPTY = Cell("")
 
@@ -69,12 +69,13 @@ class Campaigns:
 
 
 def build_campaigns(summary: Summary) -> Campaigns:
-    """Returns the table of the current setups, with the user's campaigns first."""
+    """Returns the table of the current setups, with the user's campaigns first, and among them those that warn."""
     rows = current_campaigns(summary)
     own = [row for row in rows if not row.is_builtin]
     builtin = _by_command([row for row in rows if row.is_builtin])
     shown_setups = _setup_labels([*own, *builtin])
     lines = [_line(row, shown_setups[row.key], view_of(summary, [row])) for row in own]
+    lines.sort(key=lambda line: not line.warns)
     lines += [CampaignLine(row.title, shown_setups[row.key], _runs(row)) for row in builtin]
 
     setups = _setup_labels(rows)
@@ -151,7 +152,7 @@ def _line(row: CampaignRow, setup: str, view: Summary) -> CampaignLine:
         runs=_runs(row),
         outage=_outage(view, on_outage),
         outage_limit=_joined([_beside_figure(limit) for limit in on_outage]),
-        lost=_lost(view),
+        lost=_lost(view, on_loss),
         loss_limit=_joined([_beside_figure(limit) for limit in on_loss]),
         other_limits=tuple(map(_with_figure, others)),
     )
@@ -174,7 +175,7 @@ def _outage(view: Summary, limits: Sequence[LimitResult]) -> Cell:
     return Cell(text + (_share(runs, view.total, "run") or _share(faults, applied, "fault")))
 
 
-def _lost(view: Summary) -> Cell:
+def _lost(view: Summary, limits: Sequence[LimitResult]) -> Cell:
     sums: list[Records | Writes] = [*view.records, *view.service.writes]
     if not sums:
         return _NOT_MEASURED
@@ -182,7 +183,8 @@ def _lost(view: Summary) -> Cell:
     lost = sum(map(count_lost, sums))
     counted = sum(entry.runs - entry.uncounted for entry in sums)
     if lost:
-        return Cell(f"{'at least ' if counted < view.total else ''}{lost:,} of {acknowledged:,}", "unknown")
+        style = "violated" if any(limit.missed for limit in limits) else "unknown"
+        return Cell(f"{'at least ' if counted < view.total else ''}{lost:,} of {acknowledged:,}", style)
     if not counted:
         return Cell("unknown", "unknown")
     if not acknowledged:

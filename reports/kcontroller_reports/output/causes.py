@@ -56,10 +56,10 @@ def _line(witness: str | None) -> str:
 
 
 def message_of(failure: Failure) -> str:
-    """Returns a plugin's own exception, or else what the invariant saw and any later exception of a plugin."""
+    """Returns a plugin's own exception, or else what the invariant saw and, except for a limit, any other exception."""
     if exception := _exception(failure.witness):
         return exception
-    later = (_exception(consequence.witness) for consequence in failure.consequences)
+    later = (_exception(consequence.witness) for consequence in failure.consequences if not failure.is_limit)
     rule_error = failure.cause.partition(" gave no verdict: ")[2]  # the title is cut before it
     texts = plain_text(failure.seen or rule_error), next(filter(None, later), "")
     return "; also ".join(filter(None, texts))

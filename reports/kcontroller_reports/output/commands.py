@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from kcontroller_chaos.runner.provenance import tracked_path
+from kcontroller_reports.aggregates.campaigns import Part
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.flags import ASSIGNMENT, Flags, passed_flags
+from kcontroller_reports.aggregates.history_types import Retest
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS
 
 _BETWEEN_SELECTORS = re.compile(f", (?=(?:{'|'.join(ElectionReason)})=)")  # an option can contain a comma too
@@ -56,6 +61,47 @@ def repeat(failure: Failure) -> Reproduction:
     return Reproduction(command, f"at commit {run.commit[:10]}" if run.commit else "")
 
 
+def retest_command(failure: Failure, retests: Sequence[Retest], latest: Sequence[Part]) -> str | None:
+    """Returns one command for the failing seeds that have not passed again, or None if no campaign's file is known.
+
+    `latest` has the campaigns of the latest runs. All `retests` have the setup of `failure`.
+    """
+    files = {retest.campaign: _file_of(retest.campaign, failure, latest) for retest in retests}
+    remaining = [retest for retest in retests if retest.held < retest.failing and files[retest.campaign]]
+    seeds = {seed for retest in remaining for seed in (*retest.inconclusive_seeds, *retest.not_run_seeds) if seed >= 0}
+    run = failure.example
+    if run is None or not seeds:
+        return None
+    is_example = [retest.campaign for retest in remaining] == [failure.campaign]
+    flags = passed_flags(failure.invocation) if is_example else None
+    paths = [files[retest.campaign] for retest in remaining]
+    run = replace(run, campaign_file=paths[0])
+    return _from_seed(run, _choices_as_flags(run) if flags is None else flags, sorted(seeds), paths)
+
+
+def _file_of(campaign: str, failure: Failure, latest: Sequence[Part]) -> str:
+    """Prefers the file as git has it now to the report's copy of the example's. Returns "" if none is known."""
+    files = {part.file for part in latest if part.campaign == campaign}
+    current = files.pop() if len(files) == 1 else ""
+    of_example = failure.campaign_file if campaign == failure.campaign else None
+    return (current and tracked_path(current)) or of_example or current
+
+
+def _choices_as_flags(run: Run) -> Flags:
+    """Returns flags that give any campaign the run's plugins. A default placement differs by seed, so it has none."""
+    flags = _selectors(run)
+    if len(flags) == len(ElectionReason) and len(set(flags.values())) == 1:
+        flags = {ALL_REASONS: flags[ElectionReason.OFFLINE]}
+    if run.assignment and not run.default_assignment:
+        flags[ASSIGNMENT] = run.assignment
+    return tuple(flags.items())
+
+
+def _selectors(run: Run) -> dict[str, str]:
+    choices = (choice.partition("=") for choice in _BETWEEN_SELECTORS.split(run.selectors or "") if choice)
+    return {reason: choice for reason, _, choice in choices}
+
+
 def replay(directory: str, location: str | None, seed: int | None) -> Reproduction:
     """Returns the command that replays a run directory, or only a note on why there is no directory."""
     if location is None:
@@ -70,19 +116,20 @@ def replay(directory: str, location: str | None, seed: int | None) -> Reproducti
     return Reproduction(replay_command(directory if same else str(at), seed))
 
 
-def _from_seed(run: Run, flags: Flags | None = None) -> str | None:
-    """Without the job's `flags`, the command repeats every recorded choice."""
+def _from_seed(
+    run: Run, flags: Flags | None = None, seeds: Sequence[int] = (), files: Sequence[str] = ()
+) -> str | None:
+    """Without the job's `flags`, the command repeats every recorded choice. `seeds` and `files` replace the run's own."""
     if run.seed is None or not run.campaign_file:
         return None
     from kcontroller_chaos.search.describe import run_command  # slow, and a passing report seldom needs it
     from kcontroller_chaos.search.spec import RunSpec
 
-    choices = (choice.partition("=") for choice in _BETWEEN_SELECTORS.split(run.selectors or "") if choice)
     kafka = _KAFKA.fullmatch(run.kafka_release or "")
     assert kafka is not None
     # The default with racks differs from the chosen strategy of its name. A run does not show if it chose `striped`.
     is_implied = run.default_assignment and run.assignment == DEFAULT_WITH_RACKS
-    selectors = {reason: choice for reason, _, choice in choices}
+    selectors = _selectors(run)
     assignment = None if is_implied else run.assignment
     if flags is not None:
         selectors = dict(flags)
@@ -101,7 +148,7 @@ def _from_seed(run: Run, flags: Flags | None = None) -> str | None:
             controllers=int(kafka["controllers"]) if kafka["controllers"] else None,
             zookeeper_image=None if _NO_IMAGE.fullmatch(run.zookeeper or "unknown") else run.zookeeper,
         )
-        command = run_command(spec)
+        command = run_command(spec, seeds, files)
     except UsageError:  # run.json is damaged, or has a backend of a later release
         return None
     # As a part of the spec, the modules would add the import path of this machine.

@@ -71,11 +71,11 @@ def occurrence_text(occurrence: Occurrence) -> str:
 
 
 def retest_text(retest: Retest) -> str:
-    """Returns `gate: 3 of its 4 failing seeds now hold; seed 1 did not run`."""
+    """Returns `gate: 3 of its 4 failing seeds no longer show this failure; seed 1 did not run`."""
     parts = []
     if retest.held:
         seeds = pluralize(retest.failing, "failing seed")
-        parts.append(f"{retest.held} of its {seeds} now {inflect(retest.held, 'holds', 'hold')}")
+        parts.append(f"{retest.held} of its {seeds} no longer {inflect(retest.held, 'shows', 'show')} this failure")
     noun = "seed" if retest.held else "failing seed"
     if retest.inconclusive:
         seeds = _seeds_text(noun, retest.inconclusive_seeds, retest.inconclusive)
@@ -84,6 +84,20 @@ def retest_text(retest: Retest) -> str:
         seeds = _seeds_text(noun, retest.not_run_seeds, retest.not_run)
         parts.append(f"{seeds} did not run" if retest.held else f"{seeds} did not run again")
     return f"{shorten(retest.campaign, 40)}: {'; '.join(parts)}"
+
+
+def waiting_text(retests: Sequence[Retest]) -> str:
+    """Returns `6 of 8 failing seeds no longer show this failure; the others did not run: seed 1 of gate, zones`."""
+    passed = sum(retest.held for retest in retests)
+    failing = pluralize(sum(retest.failing for retest in retests), "failing seed")
+    waiting = (retest for retest in retests if retest.not_run)
+    by_seeds = grouped(waiting, lambda retest: _seeds_text("seed", retest.not_run_seeds, retest.not_run))
+    texts = []
+    for seeds, alike in by_seeds.items():
+        campaigns = dict.fromkeys(shorten(retest.campaign, 40) for retest in alike)
+        texts.append(f"{seeds} of {abridge([*campaigns])}")
+    shows = inflect(passed, "shows", "show")
+    return f"{passed} of {failing} no longer {shows} this failure; the others did not run: {abridge(texts, '; ')}"
 
 
 def _seeds_text(noun: str, lowest: Sequence[int], count: int) -> str:

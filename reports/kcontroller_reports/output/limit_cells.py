@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_reports.aggregates.limits import LimitResult
-from kcontroller_reports.formatting import rounded_beside
+from kcontroller_reports.formatting import rounded_beside, shorten
 from kcontroller_reports.output.table import Cell
 from pytest_kcontroller.model.wording import pluralize
 
@@ -41,3 +43,17 @@ def runs_text(row: LimitResult) -> str:
     counts["never exercised"] = row.never_exercised
     first, *others = (f"{words} in {n:,}" for words, n in counts.items() if n)
     return ", ".join((f"{first} of {pluralize(row.runs, 'run')}", *others))
+
+
+def missed_text(rows: Sequence[LimitResult]) -> str:
+    """Returns `488 in total over 4 runs of gate (limit: 0 per run)` for one campaign's bound. A time gives its worst."""
+    worst = max(rows, key=lambda row: row.worst or 0)
+    runs = sum(row.missed + row.known for row in rows)
+    campaign = shorten(worst.campaign, 40)
+    bound = amount_text(worst, worst.bound)
+    if runs == 1:
+        return f"{worst_text(worst)} in 1 run of {campaign} (limit: {bound})"
+    if worst.limit in _TIME_UNITS:
+        return f"{worst_text(worst)} at worst over {runs:,} runs of {campaign} (limit: {bound})"
+    total = amount_text(worst, sum(row.total or 0 for row in rows))
+    return f"{total} in total over {runs:,} runs of {campaign} (limit: {bound} per run)"

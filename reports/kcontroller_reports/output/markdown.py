@@ -16,10 +16,11 @@ from urllib.parse import quote
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import MAX_COMMAND, capitalize_first
 from kcontroller_reports.output.campaign_table import CampaignDetails, Campaigns
+from kcontroller_reports.output.failure_entries import FailureLines
 from kcontroller_reports.output.failure_fields import Field
 from kcontroller_reports.output.history_text import night_text
 from kcontroller_reports.output.impact import Impact
-from kcontroller_reports.output.overview import FailureLines, Overview
+from kcontroller_reports.output.overview import Overview
 from kcontroller_reports.output.sections import Section
 from kcontroller_reports.output.status import OUTCOME_WORDS, night_outcome
 from kcontroller_reports.output.summary_tables import Tables
@@ -37,12 +38,13 @@ _SQUARES = {"violated": "🟥", "unknown": "🟨", "known": "🟦", "held": "�
 def report_md(
     summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "", sections: Sequence[Section] = ()
 ) -> str:
-    """Returns at most `limit` bytes: the verdict, the failures, what changed and the tables, as far as they fit."""
+    """Returns at most `limit` bytes: the verdict, the campaigns, the failures, the changes and the tables that fit."""
     current = [_failure(failure) for failure in overview.failures if not failure.past]
     past = [_failure(failure) for failure in overview.failures if failure.past]
     more = overview.failure_count - len(overview.failures)
     parts = {
         "headings": [_head(overview)],
+        "campaign tables": [table_md(overview.campaigns.table)] if overview.campaigns else [],
         "failures": [("## Open failures\n\n" if number == 0 else "") + text for number, text in enumerate(current)],
         "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "overviews": [("## Runs\n\n" if current else "") + _runs(summary, overview)],
@@ -118,7 +120,7 @@ def _fold(title: str, headline: str, body: str) -> str:
 def _head(overview: Overview) -> str:
     status = overview.status
     verdicts = escape(status.latest) or ", ".join(text for _, text in overview.verdicts)
-    headline = ", ".join(filter(None, (status.unfixed, verdicts, status.missing)))
+    headline = ", ".join(filter(None, (status.unfixed, verdicts, status.missing, escape(status.untested))))
     return _paragraphs(f"# {escape(overview.title)}: {headline}", *map(escape, status.gaps), escape(status.failures))
 
 
@@ -137,14 +139,14 @@ def _runs(summary: Summary, overview: Overview) -> str:
         f"{escape(nights[0].day)} {squares} {escape(night_text(nights[-1]))}" if nights else "",
         "\n".join([*news, *(f"- {escape(line)}" for line in status.changes)]),
         " · ".join(escape(part) for part in overview.header),
-        (_campaigns(overview.campaigns) if overview.campaigns else _impact(overview.impact)).rstrip(),
+        (_campaign_notes(overview.campaigns) if overview.campaigns else _impact(overview.impact)).rstrip(),
         *(f"{tested}: {escape(words)}." for _, words in overview.coverage if len(overview.coverage) == 1),
         escape(status.store),
     )
 
 
-def _campaigns(campaigns: Campaigns) -> str:
-    return table_md(campaigns.table) + _paragraphs(*(escape(note.text) for note in campaigns.notes))
+def _campaign_notes(campaigns: Campaigns) -> str:
+    return _paragraphs(*(escape(note.text) for note in campaigns.notes))
 
 
 def _campaign_fold(details: CampaignDetails) -> str:
@@ -192,7 +194,7 @@ def _failure(failure: FailureLines) -> str:
     title = f"{failure.number}. **{escape(failure.title)}** ({OUTCOME_WORDS[failure.outcome]}){state}\n"
     links = " · ".join(f"[{label}]({quote(url, safe=':/?=&#%+@')})" for label, url in failure.links)
     fields = _bullets(map(_field, failure.fields))
-    command = code_block(failure.command) if failure.command else ""
+    command = "".join(map(code_block, failure.commands))
     call = _fenced("\n".join(failure.failed_call), "text") if failure.failed_call else ""
     details = _bullets(map(escape, failure.details))
     body = f"{fields}{command}\n{_paragraphs(links)}{_fold('Details', '', details + call)}"

@@ -6,30 +6,25 @@ Every count comes with its total, every failure with a cause and a replay comman
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from kcontroller_chaos.analysis.failed_calls import call_lines
-from kcontroller_chaos.checking import plain_name, plain_text
 from kcontroller_reports.aggregates.current import current_campaigns, current_setups, has_several_campaigns
-from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
-from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options
+from kcontroller_reports.formatting import seconds, shorten, with_plain_options
 from kcontroller_reports.output.campaign_table import OTHER_LIMITS, Campaigns, build_campaigns
 from kcontroller_reports.output.campaign_views import view_of
-from kcontroller_reports.output.causes import by_cause, message_label, message_of, other_bugs, title_of
-from kcontroller_reports.output.commands import Reproduction, repeat
+from kcontroller_reports.output.causes import by_cause
+from kcontroller_reports.output.failure_entries import FailureLines, failure_lines, only_waits
 from kcontroller_reports.output.failure_fields import Field
-from kcontroller_reports.output.history_text import occurrence_text, origin_links
 from kcontroller_reports.output.impact import Impact, build_impact
 from kcontroller_reports.output.plugin_lines import plugin_lines
 from kcontroller_reports.output.screen import Block, fit, table, wrap
 from kcontroller_reports.output.setup_labels import shared_settings, with_chosen_labels
 from kcontroller_reports.output.status import (
     OUTCOME_WORDS,
-    Finding,
     Status,
     Verdicts,
     build_status,
@@ -39,7 +34,6 @@ from kcontroller_reports.output.status import (
 )
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table
-from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.model.wording import inflect, pluralize
 
 #: With the five lines that list the report's files, the summary fills a screen of 30 lines.
@@ -48,59 +42,14 @@ SCREEN_LINES = 25
 SHOWN_SETUPS = 4
 SHOWN_LIMITS = 12
 _MAX_FAILURES = 500
-_MAX_FAULTS = 4
-_MAX_OTHER_SETUPS = 3
+_PAST = "earlier failures"
+_OTHER_CAMPAIGNS = "passing campaigns"
 #: The terminal counts the rows that warn under a topic of their own.
 _WARNINGS = {
     "met limits": "warnings on limits",
     "plugin calls": "warnings on plugin calls",
     "campaigns": "campaigns with warnings",
 }
-
-
-@dataclass(frozen=True, slots=True)
-class FailureLines:
-    number: int
-    failure: Failure
-    title: str
-    messages: tuple[Field, ...]  # a plugin's exceptions, or what the invariant saw
-    frequency: str  # in how many runs of which campaigns and setups; if `retested`, what became of its seeds
-    retested: bool
-    past: bool
-    state: str  # such as `new`; empty without a history
-    history: tuple[Field, ...]
-    occurrences: str  # its campaigns and seeds
-    links: tuple[tuple[str, str], ...]  # (label, URL)
-    details: tuple[str, ...]
-    reproduction: Reproduction
-
-    @property
-    def outcome(self) -> str:
-        return self.failure.outcome
-
-    @property
-    def seen(self) -> Field:
-        return Field("Status" if self.retested else "Seen", self.frequency)
-
-    @property
-    def fields(self) -> list[Field]:
-        """What broke, since when and how often. The command follows the last field."""
-        fields = [*self.messages, *self.history, self.seen, Field("Repeat", self.reproduction.note)]
-        return [field for field in fields if field.text]
-
-    @property
-    def unexpected(self) -> bool:
-        """Whether the failure is current and not known."""
-        return not self.past and self.outcome != "known"
-
-    @property
-    def failed_call(self) -> list[str]:
-        """The traceback and the input, if a plugin failed."""
-        return call_lines(json_or_none(self.failure.witness or ""), local=False)
-
-    @property
-    def command(self) -> str | None:
-        return self.reproduction.command
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +68,7 @@ class Overview:
     coverage: tuple[tuple[str, str], ...]  # (setup, how much was tested), for the first current setups
     failures: tuple[FailureLines, ...]  # a failure that occurs at several commits is listed once
     failure_count: int
+    open_count: int  # the failures that are not past
     recovery: tuple[tuple[str, Table], ...]  # by setup, for the first current setups
     remarks: tuple[str, ...]
 
@@ -127,6 +77,7 @@ def build_overview(summary: Summary) -> Overview:
     chosen = replace(summary, setups=with_chosen_labels(current_setups(summary)))
     current = chosen.setups[:SHOWN_SETUPS]
     found = by_cause(findings(summary))
+    found.sort(key=lambda same: (same[0].past, same[0].failure.outcome == "known", only_waits(same)))
     tables = Tables(summary)
     merged = _without_defaults(chosen)
     plugins = Tables(merged)
@@ -149,8 +100,9 @@ def build_overview(summary: Summary) -> Overview:
         coverage=tuple(
             (with_plain_options(setup.label), ", ".join(setup.coverage)) for setup in current if setup.coverage
         ),
-        failures=tuple(_failure(number, same) for number, same in enumerate(found[:_MAX_FAILURES], 1)),
+        failures=tuple(failure_lines(number, same, summary) for number, same in enumerate(found[:_MAX_FAILURES], 1)),
         failure_count=len(found),
+        open_count=sum(not same[0].past for same in found),
         recovery=tuple(
             (with_plain_options(label), replace(recovery, rows=rows)) for label, rows in by_setup.items() if rows
         ),
@@ -190,12 +142,12 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
     omitted = ["setups"] if len(overview.setups.rows) > SHOWN_SETUPS else []
     if overview.impact.others.rows:
         omitted.append("faults")
-    totals = {"failures": overview.failure_count}
+    totals = {"failures": overview.open_count, _PAST: overview.failure_count - overview.open_count}
     if overview.campaigns:
         omitted.append("figures by campaign")
         lines = overview.campaigns.table.rows
         totals[_WARNINGS["campaigns"]] = sum(line.warns for line in lines)
-        totals["campaigns"] = sum(not line.warns for line in lines)
+        totals[_OTHER_CAMPAIGNS] = sum(not line.warns for line in lines)
     for topic, content in (("met limits", overview.limits), ("plugin calls", overview.plugin_lines)):
         warnings = sum(bool(content.warns(row)) for row in content.rows)
         totals[_WARNINGS[topic]] = warnings
@@ -206,28 +158,33 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
 
 
 def _blocks(overview: Overview, width: int) -> Iterator[Block]:
-    """Ranks the status first, then three failures with their commands, warnings, details and figures."""
+    """Ranks the status first, then three failures, the campaigns, other warnings, details and figures."""
     status = overview.status
     yield Block(0, "header", wrap("kcontroller  " + "  ·  ".join((overview.title, *overview.header)), width))
     counts = " · ".join(text for _, text in overview.verdicts)
     for label, text in (
-        ("VERDICT", " · ".join(filter(None, (status.unfixed, status.latest or counts, status.missing)))),
+        (
+            "VERDICT",
+            " · ".join(filter(None, (status.unfixed, status.latest or counts, status.missing, status.untested))),
+        ),
         ("OVERALL", counts if status.latest else ""),
         ("FAILURES", status.failures),
         ("STORE", status.store),
     ):
-        yield Block(0, label.lower(), wrap(f"{label}  {text}", width) if text else [])
-    for failure in overview.failures[:SCREEN_LINES]:  # more cannot fit
-        yield from _failure_blocks(failure, width)
+        yield Block(0, "status", wrap(f"{label}  {text}", width) if text else [])
     for line in status.gaps:
         yield Block(1, "missing runs", wrap(line, width))
+    if overview.campaigns:
+        yield from _campaign_blocks(overview.campaigns, width)
+    for failure in overview.failures[:SCREEN_LINES]:  # more cannot fit
+        yield from _failure_blocks(failure, width)
     for news in status.news:
         fields = _indented((field for field in news.fields if not field.minor), width, most=2)
         yield Block(3, "changes", [*wrap(f"{news.state}: {news.title}", width), *fields])
     for line in status.changes:
         yield Block(3, "changes", wrap(line, width))
-    if overview.campaigns:
-        yield from _campaign_blocks(overview.campaigns, width)
+    for note in overview.campaigns.notes if overview.campaigns else ():
+        yield Block(4, "notes on campaigns", wrap(note.text, width))
     yield from _table_blocks("met limits", overview.limits)
     yield from _impact_blocks(overview.impact, width)
     for plugin in overview.plugin_lines.rows:
@@ -243,14 +200,12 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
 
 
 def _campaign_blocks(campaigns: Campaigns, width: int) -> Iterator[Block]:
-    """Yields the titles and a block for each row. A row's other limits follow it, because they would not fit beside it."""
+    """Yields a block for each row, the first with the titles. A row's other limits do not fit beside it."""
     titles, *texts = table(campaigns.table, without=OTHER_LIMITS)
-    yield Block(1, "campaign table", [titles])
-    for line, text in zip(campaigns.table.rows, texts, strict=True):
+    for number, (line, text) in enumerate(zip(campaigns.table.rows, texts, strict=True)):
         lines = [text, *_indented((limit.text for limit in line.other_limits), width, most=1)]
-        yield Block(2, _WARNINGS["campaigns"], lines) if line.warns else Block(3, "campaigns", lines)
-    for note in campaigns.notes:
-        yield Block(4, "notes on campaigns", wrap(note.text, width))
+        rank, topic = (2, _WARNINGS["campaigns"]) if line.warns else (3, _OTHER_CAMPAIGNS)
+        yield Block(rank, topic, lines) if number else Block(0, topic, [titles, *lines])
 
 
 def _impact_blocks(impact: Impact, width: int) -> Iterator[Block]:
@@ -282,15 +237,23 @@ def _indented(details: Iterable[Field | str], width: int, *, most: int) -> list[
 
 
 def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
+    """Yields what broke apart from the rest, so that one long entry cannot hide the next bug."""
     first = failure.number == 1 and not failure.past
     rank = 1 if first else 2 if failure.number <= 3 and not failure.past else 5
     known = f" ({OUTCOME_WORDS['known']})" if failure.outcome == "known" else ""
     state = f" ({failure.state})" if failure.state else ""
     title = wrap(f"  {failure.number}. {failure.title}{known}{state}", width, indent=5, most=1 + first)
-    command = [f"     -> {failure.command}"] if failure.command and len(failure.command) < 5 * width else []
-    fields = _indented((field for field in failure.fields if not field.minor), width, most=2)
-    yield Block(rank, "failures", [*title, *fields, *command])
-    if not failure.past:
+    commands = [f"     -> {command}" for command in failure.commands if len(command) < 5 * width]
+    messages = _indented(failure.messages, width, most=2)
+    others = (field for field in failure.fields if not field.minor and field not in failure.messages)
+    yield Block(1 if rank <= 2 else rank, _PAST if failure.past else "failures", [*title, *messages])
+    yield Block(
+        max(rank, 4) if failure.waits else rank,
+        "commands",
+        [*_indented(others, width, most=2), *commands],
+        continues=True,
+    )
+    if not (failure.past or failure.waits):
         details = [*(str(field) for field in failure.fields if field.minor), *failure.details]
         yield Block(4 if first else 10, "details", _indented(details, width, most=1), continues=True)
 
@@ -298,6 +261,7 @@ def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
 def _header(summary: Summary) -> tuple[str, ...]:
     facts = summary.facts
     total = summary.total
+    zookeepers = {version: runs for version, runs in facts["zookeeper"].items() if version != "unknown"}
     return tuple(
         part
         for part in (
@@ -306,7 +270,7 @@ def _header(summary: Summary) -> tuple[str, ...]:
             _named("branch", (shorten(branch, 40) for branch in summary.branches), plural="branches"),
             _seeds(summary.seeds),
             _named("backend", facts["backend"]),
-            _named("ZooKeeper", facts["zookeeper"], plural="ZooKeeper"),
+            _of_some("ZooKeeper", zookeepers, total, plural="ZooKeeper"),
             _named("Kafka", facts["kafka_release"], plural="Kafka"),
             _of_some("kafka_compat", facts["kafka_compat"], total, plural="kafka_compat"),
             _of_some("mutant", facts["mutant"], total, plural="mutants"),
@@ -339,7 +303,7 @@ def _named(word: str, values: Iterable[str], plural: str = "") -> str:
 
 
 def _of_some(word: str, runs: Mapping[str, int], total: int, plural: str) -> str:
-    """Like `_named`, but adds the run count if only some runs have a value, so the others do not look like mutants."""
+    """Like `_named`, but adds the run count if only some runs have a value, so that it is not taken for the others' too."""
     given = sum(count for value, count in runs.items() if value)
     return _named(word, runs, plural) + (f" in {pluralize(given, 'run')}" if 0 < given < total else "")
 
@@ -353,60 +317,3 @@ def _seeds(seeds: Seeds) -> str:
     if seeds.highest == lowest + seeds.count - 1:
         return f"seeds {lowest}..{seeds.highest}"
     return f"seeds {', '.join(map(str, seeds.first))}" if seeds.count == len(seeds.first) else f"{seeds.count} seeds"
-
-
-def _failure(number: int, same: Sequence[Finding]) -> FailureLines:
-    finding, *others = same
-    failure = finding.failure
-    origin = finding.origin
-    occurrences = "; ".join(map(occurrence_text, finding.occurrences))
-    faults = [fault_name(fault) for fault in failure.faults[-_MAX_FAULTS:]]
-    if len(failure.faults) > _MAX_FAULTS:
-        faults.insert(0, f"{len(failure.faults) - _MAX_FAULTS} earlier")
-    after = [
-        f"{plain_name(consequence.invariant)} (in {pluralize(consequence.runs, 'run')})"
-        for consequence in failure.consequences
-    ]
-    reproduction = repeat(failure)
-    message = message_of(failure)
-    seen = plain_text(failure.seen or "")
-    frequency = _frequency(finding, others)
-    messages = [Field(message_label(failure), message)] if message else []
-    messages += [Field("Error", bug) for bug in other_bugs(same)]
-    details = [
-        f"example: {failure.directory}",
-        f"runs: {occurrences}" if occurrences else "",
-        f"known: the campaign expects it in {failure.known} of them" if failure.known else "",
-        f"faults: {' + '.join(faults)}" if faults else "",
-        f"where: {failure.where}" if failure.where else "",
-        f"expected: {failure.expected}" if failure.expected else "",
-        f"seen: {seen}" if seen not in message else "",
-        f"also violated later: {', '.join(after)}" if after else "",
-    ]
-    return FailureLines(
-        number=number,
-        failure=failure,
-        title=title_of(failure),
-        messages=tuple(messages),
-        frequency=frequency,
-        retested=finding.retested,
-        past=finding.past,
-        state=finding.state,
-        history=finding.history,
-        occurrences=occurrences,
-        links=tuple(origin_links(origin)) if origin else (),
-        details=tuple(filter(None, details)),
-        reproduction=reproduction,
-    )
-
-
-def _frequency(first: Finding, others: Sequence[Finding]) -> str:
-    texts = []
-    for finding in (first, *others[:_MAX_OTHER_SETUPS]):
-        setup = f" with {with_plain_options(finding.label)}" if finding.label else ""
-        state = finding.state if finding.state != first.state else ""
-        remark = finding.remark or state
-        texts.append(finding.frequency + setup + (f" ({remark})" if remark else ""))
-    if more := others[_MAX_OTHER_SETUPS:]:
-        texts.append(f"in {pluralize(len(more), 'more setup')}")
-    return "; also ".join(texts)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.analysis.breaches import rule_label
+from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls, added_calls
 from kcontroller_reports.aggregates.summary import Summary
@@ -23,12 +24,24 @@ def plugin_lines(summary: Summary) -> Table:
     return Table("Plugins", [shown("plugin", lambda line: line)], lines, warns=lambda line: line.style)
 
 
+def idle_strategies(summary: Summary) -> list[str]:
+    """Returns the strategies that rejected every request in all current runs together."""
+    current = {setup.name for setup in current_setups(summary)}
+    by_choice = grouped(
+        (row for row in summary.plugin_calls if row.setup in current), lambda row: (row.label, row.options)
+    )
+    totals = (added_calls(rows, "") for rows in by_choice.values())
+    return sorted({total.name for total in totals if 0 < total.rejected == total.calls})
+
+
 def _line(rows: Sequence[PluginCalls], setup: str) -> Cell:
     total = added_calls([row for row in rows if row.calls] or rows, rows[0].setup)
     kind = "selector" if total.reason else "assignment strategy"
     calls = pluralize(total.calls, "call") if total.calls else "NEVER CALLED"
-    is_idle = not total.calls or total.differed == 0
+    is_idle = total.rejected == total.calls or total.differed == 0
     remarks = [] if is_idle or _has_every_reason(rows) else list(_idle_reasons(rows))
+    if total.rejected:
+        remarks.append(f"rejected {total.rejected:,} of them")
     for rule, count in (total.noted or {}).items():
         remarks.append(f"broke {rule_label(rule)} in {pluralize(count, 'call')}")
     effect = describe_effect(total.calls, total.differed, None)

@@ -17,7 +17,8 @@ from kcontroller_reports.aggregates.summary import SHOWN_FAILURES, Fault, Summar
 from kcontroller_reports.output.clients_plot import clients_svg
 from kcontroller_reports.output.commands import Reproduction, replay, reproduce
 from kcontroller_reports.output.drawing import FaultStyles
-from kcontroller_reports.output.overview import FailureLines, Overview
+from kcontroller_reports.output.failure_entries import FailureLines
+from kcontroller_reports.output.overview import Overview
 from kcontroller_reports.output.plots import NARROW, WIDE, View, timeline_svg
 from kcontroller_reports.output.timelines import Timeline, Window, WindowEvent, read_timeline
 from pytest_kcontroller.model.text import format_item
@@ -59,7 +60,7 @@ class WindowView:
 
 @dataclass(frozen=True, slots=True)
 class Card:
-    """A failure with its window, and the windows of later violations in the same run."""
+    """A failure with its window, and the windows of the other violations in the same run."""
 
     lines: FailureLines
     failure: Failure

@@ -15,13 +15,15 @@ from kcontroller_reports.aggregates.current import current_setups, latest_setup,
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.flags import passed_flags
 from kcontroller_reports.aggregates.groups import grouped
-from kcontroller_reports.aggregates.history_types import Night, Occurrence, OpenFailure, Origin
+from kcontroller_reports.aggregates.history_types import Night, Occurrence, OpenFailure, Origin, Retest
+from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.lineage import MAX_SEEDS
 from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Setup, Summary
 from kcontroller_reports.formatting import shorten, shorten_words, with_plain_options
 from kcontroller_reports.output import history_text as words
 from kcontroller_reports.output.failure_fields import Field, gone_fields, origin_fields, quote_code
+from kcontroller_reports.output.plugin_lines import idle_strategies
 from kcontroller_reports.output.setup_labels import chosen_settings, own_settings, shared_settings
 from pytest_kcontroller.model.wording import abridge, pluralize
 
@@ -52,7 +54,10 @@ class Finding:
     frequency: str = ""  # such as `in 2 of 4 runs of gate`; if `retested`, what became of its seeds
     label: str = ""  # of its setups; empty if the report has no others
     retested: bool = False  # it is open and `earlier`, and no other failure may hide it
-    remark: str = ""  # what to do about a `retested` failure, or when its campaign last ran
+    retests: tuple[Retest, ...] = ()  # if it is `retested`
+    missed: tuple[LimitResult, ...] = ()  # if it is a limit: the results of the runs that `frequency` counts
+    also_violated: tuple[str, ...] = ()  # the other invariants that its runs violated
+    remark: str = ""  # why a `retested` failure has no proven fix
     occurrences: tuple[Occurrence, ...] = ()
 
 
@@ -78,6 +83,7 @@ class Status:
     store: str
     unfixed: str  # how many failures the verdict does not count, although they are open or `unproven`
     unproven: int  # the number of violations that are only not seen
+    untested: str  # which strategies placed nothing
 
     @property
     def latest(self) -> str:
@@ -85,15 +91,21 @@ class Status:
 
 
 def findings(summary: Summary) -> list[Finding]:
-    """Returns the open failures, worst first, then the past ones, most recent first."""
+    """Returns the open failures by `_urgency`, then the past ones, most recent first."""
     found = _reported(summary)
     listed = {(_identity(finding), finding.failure.outcome) for finding in found if not finding.past}
     found += [finding for finding in _stored(summary) if (_identity(finding), finding.failure.outcome) not in listed]
-    unfixed = {entry.origin.identity: entry for entry in summary.history.grouped.open}
+    unfixed = {entry.origin.identity: entry for entry in summary.failure_history.open}
 
     current = [_with_retests(finding, unfixed.get(_identity(finding))) for finding in found if not finding.past]
-    current.sort(key=lambda finding: _severity(finding.failure.outcome))
+    current.sort(key=_urgency)
     return [*current, *(finding for finding in found if finding.past)]
+
+
+def _urgency(finding: Finding) -> tuple[bool, bool, int, bool]:
+    """Puts the unexpected failures of the latest runs first. Among equally bad ones, a missed limit leads."""
+    failure = finding.failure
+    return failure.outcome == "known", finding.earlier, _severity(failure.outcome), not failure.is_limit
 
 
 def _with_retests(finding: Finding, entry: OpenFailure | None) -> Finding:
@@ -101,21 +113,21 @@ def _with_retests(finding: Finding, entry: OpenFailure | None) -> Finding:
     if entry is None or not finding.earlier or entry.origin.hidden:
         return finding
     retests = entry.retests
+    remarks = []
     if all(retest.held == retest.failing for retest in retests):
-        remark = "this does not prove a fix"
-    elif any(retest.held for retest in retests):
-        remark = "to confirm a fix, run the rest at the latest commit"
-    else:
-        remark = f"its campaign {shorten(entry.campaign, 40)} last ran with this setup on {entry.last_ran}"
+        remarks.append("this does not prove a fix")
+    elif not any(retest.held for retest in retests):
+        remarks.append(f"its campaign {shorten(entry.campaign, 40)} last ran with this setup on {entry.last_ran}")
     example = finding.failure.example
     has_plugins = example and (example.selectors or (example.assignment and not example.default_assignment))
     if has_plugins and passed_flags(finding.failure.invocation) is None:
-        remark += "; the runs cannot tell if an edit of its file replaced that setup"
+        remarks.append("the runs cannot tell if an edit of its file replaced that setup")
+    remark = "; ".join(remarks)
     texts = [words.retest_text(retest) for retest in retests]
     if len(texts) > _SHOWN_CAMPAIGNS:
         texts[_SHOWN_CAMPAIGNS:] = [f"and {pluralize(len(texts) - _SHOWN_CAMPAIGNS, 'more campaign')}"]
     history = tuple(origin_fields(finding.origin or entry.origin, with_end=False))
-    return replace(finding, retested=True, frequency="; ".join(texts), remark=remark, history=history)
+    return replace(finding, retested=True, retests=retests, frequency="; ".join(texts), remark=remark, history=history)
 
 
 def _severity(outcome: str) -> int:
@@ -136,14 +148,14 @@ def _reported(summary: Summary) -> list[Finding]:
     setups = {setup.name: setup for setup in newest_first(summary)}
     current = {setup.name for setup in current_setups(summary)}
     age = {name: -1 if name in current else place for place, name in enumerate(setups)}
-    origins = grouped(summary.history.grouped.origins, lambda origin: origin.key)
+    origins = grouped(summary.failure_history.origins, lambda origin: origin.key)
     found = []
     for failure in sorted(summary.failures, key=lambda failure: age[failure.setup]):
         origin = _origin_of(failure, origins.get(failure.key, []))
         superseded = failure.setup not in current
         found.append(_finding(failure, setups[failure.setup], origin, summary.history.nights, superseded=superseded))
     rows = {part: row for row in summary.campaigns for part in row.parts}
-    return [_merged(same, setups, rows) for same in grouped(found, _identity).values()]
+    return [_merged(same, setups, rows, summary.limits) for same in grouped(found, _identity).values()]
 
 
 def _origin_of(failure: Failure, origins: Sequence[Origin]) -> Origin | None:
@@ -156,7 +168,12 @@ def _origin_of(failure: Failure, origins: Sequence[Origin]) -> Origin | None:
     return replace(min(origins, key=rank), occurrences=occurrences) if origins else None
 
 
-def _merged(same: Sequence[Finding], setups: Mapping[str, Setup], rows: Mapping[Part, CampaignRow]) -> Finding:
+def _merged(
+    same: Sequence[Finding],
+    setups: Mapping[str, Setup],
+    rows: Mapping[Part, CampaignRow],
+    limits: Sequence[LimitResult],
+) -> Finding:
     """Returns the newest finding, with the runs of all setups that have its key and commit."""
     newest = min(same, key=lambda finding: finding.past)
     commit = setups[newest.failure.setup].commit
@@ -173,9 +190,12 @@ def _merged(same: Sequence[Finding], setups: Mapping[str, Setup], rows: Mapping[
     if commit and any(setup.commit != commit for setup in setups.values()):
         frequency += f" at commit {commit[:10]}"
     has_others = bool(set(map(setup_key, setups.values())) - set(map(setup_key, alike)))
+    of_limit = (row for row in limits if row.limit == newest.failure.cause and row.setup in failed)
     return replace(
         newest,
         failure=replace(newest.failure, runs=runs, known=known, plugin_bugs=bugs),
+        missed=tuple(row for row in of_limit if row.total is not None),
+        also_violated=tuple(other.invariant for part in parts for other in part.failure.consequences),
         frequency=frequency,
         label=shared_settings(map(chosen_settings, alike)) if has_others else "",
         occurrences=tuple(_added(by_campaign[campaign]) for campaign in sorted(by_campaign)),
@@ -205,7 +225,7 @@ def _added(parts: Sequence[Occurrence]) -> Occurrence:
 
 
 def _stored(summary: Summary) -> Iterator[Finding]:
-    origins = [entry.origin for entry in summary.history.grouped.open]
+    origins = [entry.origin for entry in summary.failure_history.open]
     by_failure = {origin.key: origin for origin in origins}
     keys = {*map(setup_key, summary.setups), *(origin.setup_key for origin in origins)}
     for failure in summary.stored_failures:
@@ -221,6 +241,7 @@ def _stored(summary: Summary) -> Iterator[Finding]:
             earlier=True,
             frequency=f"in {pluralize(failure.runs, 'earlier run')} of {campaigns}",
             label=own_settings(origin.setup_key, keys) if len(keys) > 1 else "",
+            also_violated=tuple(other.invariant for other in failure.consequences),
             occurrences=origin.occurrences,
         )
 
@@ -275,10 +296,10 @@ def banner_outcome(counts: Verdicts, *, missing: bool, unfixed: Iterable[str] = 
 def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
     """Returns the failures that are gone. One names its setup unless its cause is gone alike from all of them."""
     still_open = {_identity(finding) for finding in found if not finding.past}
-    still_open |= {entry.origin.identity for entry in summary.history.grouped.open}
+    still_open |= {entry.origin.identity for entry in summary.failure_history.open}
     gone = (
         old
-        for old in summary.history.grouped.gone
+        for old in summary.failure_history.gone
         if (old.setup, old.verdict, old.cause_key, old.bug) not in still_open
     )
     news = []
@@ -309,17 +330,15 @@ def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Statu
     latest = latest_setup(summary)
     tested = {setup.name: setup for setup in summary.setups if latest and setup.commit == latest.commit}
     outcomes = sum((Counter(setup.outcomes) for setup in tested.values()), Counter[str]())
-    known = sum(
-        failure.known for failure in summary.failures if failure.setup in tested and failure.verdict == Outcome.VIOLATED
-    )
+    by_run = summary.failures_by_cause or summary.failures
+    known = sum(failure.known for failure in by_run if failure.setup in tested and failure.verdict == Outcome.VIOLATED)
     missing = sum(gap.runs for gap in summary.history.missing if not latest or gap.commit in (None, latest.commit))
     news = _news(summary, [finding for same in causes for finding in same])
     more = len(news[_SHOWN_NEWS:])
     further = [f"{pluralize(more, 'more failure')} disappeared; see summary.json"] if more else []
-    unfixed = sum(finding.earlier and not finding.past for finding in found)
     unproven = sum(entry.state == "not seen" for entry in news)
     uncounted = (
-        f"{pluralize(unfixed, 'open failure')} from earlier runs" if unfixed else "",
+        _unfixed(found),
         f"{pluralize(unproven, 'failure')} without a proven fix" if unproven else "",
     )
     branch = summary.history.branch
@@ -335,7 +354,18 @@ def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Statu
         store=_store(summary),
         unfixed=", ".join(filter(None, uncounted)),
         unproven=unproven,
+        untested=", ".join(f"the strategy {shorten(name, 40)} placed nothing" for name in idle_strategies(summary)),
     )
+
+
+def _unfixed(found: Sequence[Finding]) -> str:
+    """Counts all open failures, if some are only from earlier runs."""
+    current = [finding for finding in found if not finding.past]
+    earlier = sum(finding.earlier for finding in current)
+    if not earlier:
+        return ""
+    share = "" if earlier == len(current) else f", {earlier} of them only"
+    return f"{pluralize(len(current), 'open failure')}{share} from earlier runs"
 
 
 def _deleted_runs(summary: Summary) -> Iterator[str]:

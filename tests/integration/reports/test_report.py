@@ -221,7 +221,6 @@ def test_overview_has_verdicts_causes_and_replay_commands(
         "faults: kill (node 0)",
         "where: /brokers/topics/orders/partitions/0/state",
         "expected: no write of an older epoch",
-        "also violated later: converges (in 1 run)",
     )
     assert result.remarks == (
         "runs/smoke/seed-5: verdicts.json is missing: the run was killed, or is still running; its verdict is unknown",

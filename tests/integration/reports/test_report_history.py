@@ -141,7 +141,7 @@ def rows(spark: SparkSession, tmp_path_factory: pytest.TempPathFactory) -> Rows:
 @pytest.fixture(scope="module")
 def history(rows: Rows) -> History:
     everything = rows(scenarios())
-    return build_history(everything, everything)
+    return build_history(everything, everything)[0]
 
 
 def origin(history: History, setup: str, cause: str) -> Origin:
@@ -184,7 +184,7 @@ def test_failures_and_trends_follow_the_recorded_ancestors(rows: Rows) -> None:
         for seed in range(1, 12)
     ]
     everything = rows(stored)
-    found = build_history(everything, everything)
+    found, _ = build_history(everything, everything)
     assert (found.commits, found.gone) == (("side", "base", "tip"), ())
     assert (found.origins[0].state, found.origins[0].past, found.nights[1].branch) == (
         "past",
@@ -248,7 +248,7 @@ def test_days_replace_commits_and_an_edited_campaign_is_not_a_slowdown(history: 
 def test_the_given_runs_select_from_the_same_history_in_any_stored_order(history: History, rows: Rows) -> None:
     stored = list(scenarios())[::-1]
     given = [one for one in stored if one["directory"] in ("broken/4/1", "flaky/8/1", "slower/4/1", "daily/2/1")]
-    selected = build_history(rows(stored).repartition(3), rows(given))
+    selected, _ = build_history(rows(stored).repartition(3), rows(given))
     assert selected.origins[0] == origin(history, "broken · commit w", "old")
     assert [(one.setup, one.new) for one in selected.origins[1:]] == [("daily", True)]
     assert (selected.flaky, selected.trends, selected.missing) == (history.flaky, (trend(history, "slower"),), ())
@@ -260,7 +260,7 @@ def test_limits_keep_the_latest_and_count_the_rest(rows: Rows) -> None:
     runs += [run(f"short-{n}", f"c{day}", day, took=1) for n in range(MAX_TRENDS + 1) for day in (1, 2)]
     runs += [run("flaky", "c1", 1, seed, violated=name) for seed in range(MAX_FLAKY + 3) for name in ("", "race")]
     everything = rows(runs)
-    history = build_history(everything, everything)
+    history, _ = build_history(everything, everything)
     assert (len(history.trends), history.trends_omitted) == (MAX_TRENDS, 2)
     assert (len(history.flaky), history.flaky_omitted) == (MAX_FLAKY, 3)
     long = history.trends[0]
@@ -287,7 +287,7 @@ def test_spark_gives_a_generated_team_the_history_that_the_unit_tests_check(rows
     night = team.runs[-1].night
     tonight = rows(row_of(run) for run in team.runs if run.night == night)
 
-    found = build_history(rows(map(row_of, team.runs)), tonight).by_site
+    found = build_history(rows(map(row_of, team.runs)), tonight)[0].by_site
 
     expected = history_of(team.runs, night)
     assert found.open

@@ -155,11 +155,12 @@ def test_an_edit_of_one_campaign_fixes_no_other_campaign(file, is_open):
 @pytest.mark.parametrize(
     ("commits", "text"),
     [
-        (("FFFF", " ..."), "3 of its 4 failing seeds now hold; seed 0 did not run"),
-        (("FFF.", ".   ", " .  "), "2 of its 3 failing seeds now hold; seed 2 did not run"),
+        (("FFFF", " ..."), "3 of its 4 failing seeds no longer show this failure; seed 0 did not run"),
+        (("FFF.", ".   ", " .  "), "2 of its 3 failing seeds no longer show this failure; seed 2 did not run"),
         (
             ("FFFF", ".un "),
-            "1 of its 4 failing seeds now holds; seeds 1, 2 ran again, but could not show a fix; seed 3 did not run",
+            "1 of its 4 failing seeds no longer shows this failure; "
+            "seeds 1, 2 ran again, but could not show a fix; seed 3 did not run",
         ),
         (("F.", " ."), "failing seed 0 did not run again"),
         (("F" * 30,), "failing seeds 0, 1, 2, 3, 4 and 25 more did not run again"),
@@ -179,7 +180,8 @@ def test_a_seed_that_held_later_at_the_same_commit_has_run():
         group(0, 1, "F", night=1),
     ]
     (failure,) = history_by_site(groups, Revisions(groups, ())).open
-    assert retest_text(*failure.retests) == "nightly: 1 of its 2 failing seeds now holds; seed 1 did not run"
+    expected = "nightly: 1 of its 2 failing seeds no longer shows this failure; seed 1 did not run"
+    assert retest_text(*failure.retests) == expected
 
 
 @pytest.mark.parametrize("commit", [0, 1], ids=["same commit", "next commit"])

@@ -354,15 +354,15 @@ def test_unfinished_run_is_not_a_failure() -> None:
     assert "1 did not finish" in page_html(content, block)
 
 
-def test_later_violations_are_listed_under_the_first() -> None:
+def test_an_entry_names_the_other_violations_of_its_runs() -> None:
     after = Consequence("all-led-after-healing", "liveness", 2, "orders-0 has no leader", "orders-0", 8_000_000)
     content = summary((replace(RUN, verdict="violated"),), (replace(FAILURE, consequences=(after,)),))
     block = build_overview(content)
-    assert "also violated later: partitions-online-after-healing (in 2 runs)" in block.failures[0].details
+    assert "Also violated: partitions-online-after-healing" in map(str, block.failures[0].fields)
     page = page_html(content, block)
     assert page.count('class="card"') == 1
     assert (
-        re.search("Also violated later in 2 of these runs: <b[^>]*>partitions-online-after-healing</b>", page)
+        re.search("Also violated in 2 of these runs: <b[^>]*>partitions-online-after-healing</b>", page)
         and "It began at 8.000 s." in page
     )
 

@@ -49,6 +49,7 @@ def failure(setup, key="loss", **changed):
         "plugin_bugs": (),
         "site": "",
         "campaigns": (),
+        "consequences": (),
     }
     return Failure(**empty | given | changed)
 
