@@ -151,8 +151,8 @@ require_test_tools() {
     have ip || missing+=(iproute2)
     [[ -e /usr/share/java/zookeeper.jar ]] || missing+=(libzookeeper-java)
     have pgrep || missing+=(procps)
-    if $all; then # the other shapes of tests/tools/engine
-      for package in bindfs rootlesskit catatonit; do have "$package" || missing+=("$package"); done
+    if $all; then # the other shapes of tests/tools/engine, and jq for a plan in parts
+      for package in bindfs rootlesskit catatonit jq; do have "$package" || missing+=("$package"); done
       have newuidmap || missing+=(uidmap)
       have podman || missing+=(podman netavark)
     fi

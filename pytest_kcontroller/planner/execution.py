@@ -28,7 +28,7 @@ class Execution:
         """Kafka's tool sets a throttle on each old and new replica, and times out on a dead one (KAFKA-13392)."""
 
     def notes(self) -> list[str]:
-        return [*self._notes_on_brokers(), *self._notes_on_racks(), *self._notes_on_leaders()]
+        return [*self._notes_on_brokers(), *self._notes_on_isrs(), *self._notes_on_racks(), *self._notes_on_leaders()]
 
     def _notes_on_brokers(self) -> Iterator[str]:
         live = self._live
@@ -41,10 +41,32 @@ class Execution:
             )
         if others := set(live.down(self._layout.brokers)) - {*(self.dead_targets or self._dead_sources)}:
             yield live.describe_down(others)
-        if self._changes and self._layout.out_of_sync and not live.lists:
+
+    def _notes_on_isrs(self) -> Iterator[str]:
+        """Yields where the ISRs contradict the live brokers or leave them in doubt, and the moves that cannot complete."""
+        states = self._layout.states
+        live = self._live
+        in_sync = {broker for state in states.values() if state.leader >= 0 for broker in state.isr}
+        if contradicted := live.down(in_sync):
             yield (
-                "the input does not show which brokers are running, and the commands fail if one of the plan's "
-                "partitions has a replica on a dead one; pass the output of kafka-broker-api-versions to --racks"
+                f"the files disagree, so export them all again: {live.describe_down(contradicted)}, "
+                "but in sync according to the layout"
+            )
+
+        listed = [(change, states[key]) for change in self._changes if (key := change[:2]) in states]
+        replicas = {broker for change, _ in listed for broker in change.old}
+        if never_in_sync := sorted(replicas - in_sync - {*live.down(replicas)}):
+            remedy = (
+                "export all files again" if live.lists else "pass the output of kafka-broker-api-versions to --racks"
+            )
+            yield (
+                f"no partition with a leader has {name_brokers(never_in_sync)} in sync, and the commands fail if a "
+                f"broker is down; to find out, {remedy}"
+            )
+        if stuck := [change for change, state in listed if state.leader < 0 and set(change.new) != set(change.old)]:
+            yield (
+                f"moves that cannot complete without a leader: {len(stuck)}, such as {stuck[0].topic}-{stuck[0].number}; "
+                "they block later plans until you end them with --cancel --preserve-throttles"
             )
 
     def _notes_on_racks(self) -> Iterator[str]:
@@ -63,9 +85,11 @@ class Execution:
 
     def _notes_on_leaders(self) -> Iterator[str]:
         """Describes the partitions that their first replica does not lead, if the plan gives them no new one."""
-        leaders = self._layout.other_leaders or {}
-        planned = {(change.topic, change.number): change for change in self._changes}
-        if returning := [key for key in leaders if key in planned and planned[key].old[0] == planned[key].new[0]]:
+        states = self._layout.states
+        first = {(topic, number): self._layout.topics[topic][number][0] for topic, number in states}
+        leaders = {key: state.leader for key, state in states.items() if 0 <= state.leader != first[key]}
+        planned = {change[:2]: change.new[0] for change in self._changes}
+        if returning := [key for key in leaders if planned.get(key) == first[key] and first[key] in states[key].isr]:
             yield (
                 f"the election also moves the leaders of {pluralize(len(returning), 'partition')} whose first replica "
                 "stays, but does not lead today"
@@ -73,7 +97,7 @@ class Execution:
         if outside := [key for key in leaders if key not in planned]:
             counts = sorted(Counter(leaders[key] for key in outside).items())
             shares = ", ".join(f"{name_brokers([broker])} leads {count}" for broker, count in counts)
-            first_replicas = {self._layout.topics[topic][number][0] for topic, number in outside}
+            first_replicas = {first[key] for key in outside}
             yield (
                 f"partitions outside the plan that their first replica does not lead: {len(outside)} ({shares}); "
                 "to move these leaders too, elect with --all-topic-partitions in place of --path-to-json-file"

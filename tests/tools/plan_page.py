@@ -75,8 +75,9 @@ class Operator:
 
     def check_fit(self, command, plan, *, fits=True):
         """Plans again, compares the two files, and returns the newer summary."""
-        summary = self.plan(command, f"{plan}.new")
-        (compare,) = commands("Check that the plan still fits", plan)
+        set_aside, compare = commands("Check that the plan still fits", plan)
+        self.run(set_aside)
+        summary = self.plan(command, plan)
         self.run(compare, status=0 if fits else 1)
         return summary
 
@@ -84,7 +85,7 @@ class Operator:
         """Takes every step from the export to the election. The summary must print the commands of `section`."""
         self.plan(command, plan)
         summary = self.check_fit(command, plan)
-        expected = [*commands(section, f"{plan}.new")[:2], commands("Elect the leaders", f"{plan}.new")[0]]
+        expected = [*commands(section, plan)[:2], commands("Elect the leaders", plan)[0]]
         assert printed_commands(summary) == expected
         self.execute(plan, section)
         self.finish(plan, section)

@@ -140,7 +140,7 @@ def _read_partition(record: re.Match[str], where: str, listing: Listing) -> int:
     has_leader = record["leader"].isdecimal()
     leader = int(record["leader"]) if has_leader else NO_LEADER
     replicas = _ids(record["replicas"])
-    partition = ListedPartition(where, record["topic"], int(record["number"]), replicas, adding, removing, leader)
+    partition = ListedPartition(where, record["topic"], int(record["number"]), replicas, adding, removing, leader, isr)
     if observers := _ids(fields.get("observers", "")) or _ids(fields.get("liveobservers", "")):
         raise observers_error(partition.name, list(observers), where)
     if unknown := [broker for broker in (*adding, *removing) if broker not in partition.replicas]:

@@ -50,8 +50,10 @@ def parse_kcat_text(text: str, path: Path) -> Listing:
             topic = found[1]
             _add_topic(listing, where, topic, int(found[2]), found[3])
         elif topic is not None and (found := _PARTITION.fullmatch(line)):
-            partition = ListedPartition(where, topic, int(found[1]), _ids(found[3]), leader=int(found[2]))
-            _add_partition(listing, partition, _ids(found[4]), found[5] or "")
+            partition = ListedPartition(
+                where, topic, int(found[1]), _ids(found[3]), leader=int(found[2]), isr=_ids(found[4])
+            )
+            _add_partition(listing, partition, found[5] or "")
         elif line.startswith(("partition ", 'topic "')):
             raise UsageError(f"cannot parse {short_repr(line)}", where=where, hint="was the line wrapped or cut?")
     if len(listing.headers) < announced:
@@ -124,8 +126,9 @@ def _add_json_topic(listing: Listing, where: str, topic: Any) -> None:
     for entry in partitions:
         match entry:
             case {"partition": int(number), "leader": int(leader), "replicas": list(replicas), "isrs": list(isr)}:
-                partition = ListedPartition(where, name, number, _json_ids(replicas, where), leader=leader)
-                _add_partition(listing, partition, _json_ids(isr, where), str(entry.get("error", "")))
+                ids = _json_ids(replicas, where)
+                partition = ListedPartition(where, name, number, ids, leader=leader, isr=_json_ids(isr, where))
+                _add_partition(listing, partition, str(entry.get("error", "")))
             case _:
                 raise UsageError(f"{short_repr(entry)} is not a partition", where=where, hint=_SAVE_AGAIN)
 
@@ -146,7 +149,7 @@ def _add_topic(listing: Listing, where: str, name: str, partitions: int, error: 
     listing.headers.append(TopicHeader(where, name, partitions, None, None))
 
 
-def _add_partition(listing: Listing, partition: ListedPartition, isr: tuple[int, ...], error: str) -> None:
+def _add_partition(listing: Listing, partition: ListedPartition, error: str) -> None:
     if _INCOMPLETE in error:
         what = f"the replicas of {partition.name} may be incomplete: {error}"
         raise UsageError(what, where=partition.where, hint="use the output of `kafka-topics.sh --describe`")
@@ -154,7 +157,7 @@ def _add_partition(listing: Listing, partition: ListedPartition, isr: tuple[int,
         listing.omit(OFFLINE, partition.name)
     elif partition.replicas[:1] != (partition.leader,):
         listing.omit(LEADERS, partition.name)
-    if any(broker not in isr for broker in partition.replicas):
+    if any(broker not in partition.isr for broker in partition.replicas):
         listing.omit(SHRUNK, partition.name)
     listing.partitions.append(partition)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from kcontroller_chaos.campaign import kcat_output
 from kcontroller_chaos.campaign.describe_output import (
@@ -42,6 +43,12 @@ _FOR_PLANS = {
 Topics = dict[str, dict[int, tuple[int, ...]]]
 
 
+class ListedState(NamedTuple):
+    leader: int
+    """Negative if the partition has none."""
+    isr: tuple[int, ...]
+
+
 @dataclass(frozen=True, slots=True)
 class Layout:
     brokers: tuple[int, ...]
@@ -52,10 +59,8 @@ class Layout:
     """The configs of each topic whose header has the field `Configs:`."""
     notes: tuple[str, ...] = field(default=(), compare=False)
     """What the file contains besides, such as shrunk ISRs or unknown fields. Show these to the user."""
-    out_of_sync: bool = field(default=False, compare=False)
-    """Whether some ISR lacks a replica."""
-    other_leaders: Mapping[tuple[str, int], int] | None = field(default=None, compare=False)
-    """Topic and partition number -> leader, if that is not the first replica. None if the file has no leaders."""
+    states: Mapping[tuple[str, int], ListedState] = field(default_factory=dict, compare=False)
+    """Topic and partition number -> leader and ISR. Empty if the format has none."""
     live_brokers: tuple[int, ...] | None = field(default=None, compare=False)
     """The brokers that were running. Like `controller`, it is None unless the file is from kcat."""
     controller: int | None = field(default=None, compare=False)
@@ -110,21 +115,17 @@ def _layout(listing: Listing, path: Path) -> Layout:
         {topic: tuple(numbered[n] for n in sorted(numbered)) for topic, numbered in topics.items()},
         {header.topic: header.configs for header in listing.headers if header.configs is not None},
         listing.notes,
-        SHRUNK in listing.omitted,
-        _other_leaders(listing, topics),
+        _states(listing),
         listing.live_brokers,
         listing.controller,
     )
 
 
-def _other_leaders(listing: Listing, topics: Topics) -> dict[tuple[str, int], int] | None:
-    leaders = {(one.topic, one.number): one.leader for one in listing.partitions if one.leader is not None}
-    if not leaders:
-        return None
+def _states(listing: Listing) -> dict[tuple[str, int], ListedState]:
     return {
-        (topic, number): leader
-        for (topic, number), leader in leaders.items()
-        if leader >= 0 and leader != topics[topic][number][0]
+        (one.topic, one.number): ListedState(one.leader, one.isr)
+        for one in listing.partitions
+        if one.leader is not None
     }
 
 

@@ -32,6 +32,7 @@ class ListedPartition:
     removing: tuple[int, ...] = ()
     leader: int | None = None
     """-1 if the partition has no leader, and None if the format has no leaders."""
+    isr: tuple[int, ...] = ()
 
     def __post_init__(self) -> None:
         if len(self.replicas) > MAX_REPLICAS:

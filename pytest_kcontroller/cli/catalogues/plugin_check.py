@@ -15,6 +15,7 @@ from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
+    from pytest_kcontroller.planner.live_brokers import LiveBrokers
     from pytest_kcontroller.plugin.manager import Plugins
     from pytest_kcontroller.testing.layout_series import ExistingCluster
     from pytest_kcontroller.testing.names import Names
@@ -171,10 +172,12 @@ def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingC
     """Returns the user's names, and the cluster for a strategy's series. Reads each file once, as it can be a pipe."""
     from kcontroller_chaos.campaign.layout import read_layout
     from pytest_kcontroller.cli.placement.brokers import parse_racks
+    from pytest_kcontroller.cli.placement.cluster_input import live_brokers
     from pytest_kcontroller.testing.layout_series import ExistingCluster
     from pytest_kcontroller.testing.names import Names, Pool
 
-    racks = parse_racks(args.broker_racks, "--broker-racks").by_broker
+    parsed = parse_racks(args.broker_racks, "--broker-racks")
+    racks = parsed.by_broker
     names = _listed_names(args) + Names(racks=Pool.of(racks.values()))
     if args.layout is None:
         if racks:
@@ -184,7 +187,8 @@ def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingC
     names += Names(Pool.of(layout.brokers), topics=Pool.of(layout.topics))
     if kind == _SELECTOR:
         return names, None
-    return names, ExistingCluster(_layout_racks(names, racks), layout.topics)
+    live = live_brokers(args.layout, layout, parsed)
+    return names, ExistingCluster(_layout_racks(names, racks, live), layout.topics)
 
 
 def _listed_names(args: argparse.Namespace) -> Names:
@@ -199,7 +203,7 @@ def _listed_names(args: argparse.Namespace) -> Names:
     return Names.given(ids, _split(args.rack_names), None, flags.__getitem__)
 
 
-def _layout_racks(names: Names, racks: dict[int, str]) -> dict[int, str | None]:
+def _layout_racks(names: Names, racks: dict[int, str], live: LiveBrokers) -> dict[int, str | None]:
     """Returns the rack of each broker of --layout and --brokers. Raises UsageError."""
     brokers = names.brokers.all
     if not racks:
@@ -207,7 +211,8 @@ def _layout_racks(names: Names, racks: dict[int, str]) -> dict[int, str | None]:
         assumed = "take those of --rack-names in turn" if racks else "have none"
         print_note(f"a layout file has no racks, so its brokers {assumed}; give the real ones with --broker-racks")
     elif missing := [broker for broker in brokers if broker not in racks]:
-        raise UsageError(f"brokers without a rack: {missing}", where="--broker-racks", hint="give each broker a rack")
+        what = f"brokers without a rack: {missing}{live.remark(missing)}"
+        raise UsageError(what, where="--broker-racks", hint="give each broker a rack")
     elif empty := sorted(racks.keys() - brokers):
         print_note(f"the series omits brokers {empty}, which have no replica in the layout; add them with --brokers")
     return {broker: racks.get(broker) for broker in brokers}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -44,12 +44,13 @@ def read_cluster(args: argparse.Namespace) -> ClusterInput:
     _check_enough(layout.topics, brokers)
     parsed = parse_racks(args.racks)
     racks = parsed.by_broker
-    live = _live_brokers(args.layout, layout, parsed)
+    live = live_brokers(args.layout, layout, parsed)
     if args.selector is not None:  # a broker without a replica is still part of the cluster
         brokers = sorted({*used, *racks})
     # A file lists the whole cluster, which may include brokers that an earlier plan has drained.
     from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
-    rack_notes = _check_racks(racks, brokers, layout.brokers, live, allow_unused=from_files)
+    may_be_empty = racks.keys() if from_files else set[int]().union(*parsed.live_brokers.values())
+    rack_notes = _check_racks(racks, brokers, layout.brokers, live, may_be_empty)
     sizes, fixed_bytes, size_notes = (
         _read_sizes(args.log_dirs, layout.topics, brokers, live) if args.log_dirs else ({}, {}, [])
     )
@@ -58,8 +59,8 @@ def read_cluster(args: argparse.Namespace) -> ClusterInput:
     )
 
 
-def _live_brokers(path: Path, layout: Layout, racks: Racks) -> LiveBrokers:
-    """Several values of `--racks` add up, so they form one list."""
+def live_brokers(path: Path, layout: Layout, racks: Racks) -> LiveBrokers:
+    """Returns the lists of live brokers in both inputs. Several values of `--racks` add up to one list."""
     lists = {}
     if layout.live_brokers is not None:
         lists[str(path)] = set(layout.live_brokers)
@@ -76,21 +77,26 @@ def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:
 
 
 def _check_racks(
-    racks: Mapping[int, str], brokers: Sequence[int], in_layout: Sequence[int], live: LiveBrokers, *, allow_unused: bool
+    racks: Mapping[int, str],
+    brokers: Sequence[int],
+    in_layout: Sequence[int],
+    live: LiveBrokers,
+    may_be_empty: Collection[int],
 ) -> list[str]:
     """Returns a note on brokers that have only a rack. Raises UsageError."""
-    if (unknown := sorted(racks.keys() - {*brokers, *in_layout})) and not allow_unused:
+    unused = sorted(racks.keys() - {*brokers, *in_layout})
+    if unknown := [broker for broker in unused if broker not in may_be_empty]:
         hint = "correct or remove it; to add a broker, list it in --brokers too"
         what = f"unknown broker {unknown[0]}: it has no replica in the layout{live.remark(unknown[:1])}"
         raise UsageError(what, where="--racks", hint=hint)
     if racks and (missing := [broker for broker in brokers if broker not in racks]):
         hint = "give a rack to every broker that has replicas after the plan"
         if live.down(missing):
-            hint = "start or drain it first, because Kafka rejects a plan that names it; to plan anyway, add --racks ID=RACK"
+            hint = "start it, or drain it by leaving it out of --brokers; to plan with it anyway, add --racks ID=RACK"
         raise UsageError(f"brokers without a rack: {missing}{live.remark(missing)}", where="--racks", hint=hint)
-    if not unknown:
+    if not unused:
         return []
-    return [f"these brokers stay empty, because --brokers does not list them: {unknown}{live.remark(unknown)}"]
+    return [f"these brokers stay empty, because --brokers does not list them: {unused}{live.remark(unused)}"]
 
 
 def _read_sizes(

@@ -213,7 +213,7 @@ def _notes_on_options(args: argparse.Namespace, cluster: ClusterInput, *, is_emp
         yield "the plan is empty: there is nothing to execute"
     elif os.path.lexists(log := log_of(args.out or Path("plan.json"))):
         yield f"{log} exists, so it would give the rollback of an earlier plan; choose a new name with -o"
-    if args.selector is not None and cluster.layout.other_leaders is None:
+    if args.selector is not None and not cluster.layout.states:
         yield (
             "the layout has no leaders; if a partition outside the plan is not led by its first replica, "
             "run a preferred election with --all-topic-partitions"

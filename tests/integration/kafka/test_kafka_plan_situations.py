@@ -80,7 +80,7 @@ def start_slow_drain(cluster, operator):
     cluster.produce("orders", ["x" * 10_000] * 200, partition=1)
     operator.plan(DRAIN, "plan.json")
     summary = operator.check_fit(DRAIN, "plan.json")
-    assert printed_commands(summary)[:2] == commands(THROTTLED, "plan.json.new")[:2]
+    assert printed_commands(summary)[:2] == commands(THROTTLED)[:2]
     execute = re.sub(r"--throttle \d+", f"--throttle {SLOW_BYTES_PER_S}", commands(THROTTLED)[0])
     assert "Successfully started" in operator.run(execute)
     assert "orders-1 is still in progress" in operator.run(commands(THROTTLED)[1])

@@ -36,7 +36,7 @@ def test_both_formats_give_the_replicas_and_the_stopped_broker(tmp_path, text):
     assert [note.rpartition(": ")[2] for note in layout.plan_notes] == ["offline-0", "orders-0, orders-1"]
     assert sorted(layout.live_brokers) == [1001, 1002]
     assert layout.controller in layout.live_brokers
-    assert layout.other_leaders == {("orders", 1): 1001}
+    assert layout.states["orders", 1] == (1001, (1001,))
 
 
 def test_a_shortened_list_of_brokers_proves_nothing(tmp_path):

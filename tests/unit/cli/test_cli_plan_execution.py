@@ -116,6 +116,41 @@ def test_a_plan_that_names_a_dead_broker_is_written_without_commands(capsys):
     assert json.loads(Path("plan.json").read_text())["partitions"]
 
 
+@pytest.mark.parametrize(
+    ("in_layout", "in_racks", "note"),
+    [
+        ((1, 3, 4), (1, 2, 3, 4), "no partition with a leader has broker 2 in sync"),
+        ((1, 2, 3, 4), (1, 3, 4), "the files disagree"),
+    ],
+)
+def test_a_list_of_brokers_from_another_time_gets_a_note(capsys, in_layout, in_racks, note):
+    export(live=in_racks)
+    assert note not in summary(capsys, "topics.txt", "--racks", "racks.txt", *DRAIN)
+    Path("racks.txt").rename("older.txt")
+    export(live=in_layout)
+
+    assert note in summary(capsys, "topics.txt", "--racks", "older.txt", *DRAIN)
+
+
+def test_a_move_without_a_leader_gets_a_note(capsys):
+    export(live=(1, 3, 4), leaders={1: -1})
+
+    assert "cannot complete without a leader: 1, such as orders-1" in summary(capsys, "kcat.txt", *DRAIN)
+
+
+def test_kafkas_list_may_have_a_broker_without_replicas(capsys):
+    export(live=(1, 2, 3, 4, 5), racks={**RACKS, 5: "b"})
+
+    assert "stay empty" in summary(capsys, "topics.txt", "--racks", "racks.txt", "--assignment", "fewest-moves")
+
+
+def test_plugins_check_says_why_a_dead_broker_has_no_rack(capsys):
+    export(live=(1, 3, 4))
+
+    assert main(["plugins", "check", "striped", "--layout", "topics.txt", "--racks", "racks.txt"]) == 2
+    assert "broker 2 is down" in capsys.readouterr().err
+
+
 def test_a_mistyped_new_broker_is_down(capsys):
     export()
 
@@ -168,6 +203,9 @@ def test_notes_count_the_leaders_that_the_plan_does_not_announce(capsys):
     text = summary(capsys, "topics.txt", "--selector", "spare-controller")
     assert "the election also moves the leaders of 1 partition" in text
     assert "--all-topic-partitions" not in text
+
+    export(live=(1, 2, 3))
+    assert "the election also moves" not in summary(capsys, "topics.txt", "--selector", "spare-controller")
 
 
 def test_the_log_of_an_earlier_plan_gets_a_note(capsys):

@@ -198,7 +198,7 @@ def test_a_drain_without_racks_has_a_note(capsys: Capture) -> None:
             "Leader: 4 Replicas: 1,2,4 Isr: 2,4 Adding Replicas: 1 Removing Replicas: 4",
             ["in progress", "does not lead"],
         ),
-        ("Leader: none Replicas: 1,2 Isr: 1", ["no leader", "out of sync", "which brokers are running"]),
+        ("Leader: none Replicas: 1,2 Isr: 1", ["no leader", "out of sync"]),
         ("Leader: 1 Replicas: 1,2 Isr: 1,2 MarkedForDeletion: true", ["being deleted"]),
         ("Leader: 1 Replicas: 1,2 Isr: 1,2 Tier: hot", ["unknown fields are ignored: Tier"]),
     ],
