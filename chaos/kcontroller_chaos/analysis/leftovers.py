@@ -8,17 +8,18 @@ again, the broker rejects it with INCONSISTENT_TOPIC_ID, as Kafka's brokers do.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Set
 from functools import lru_cache
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.facts.changes import TopicChange
 from kcontroller_chaos.analysis.facts.partitions import timelines
 from kcontroller_chaos.analysis.facts.replay import facts_of
-from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches
 from kcontroller_chaos.checking import node_of
+from kcontroller_chaos.effects import LinkEffect, ZooKeeperDown, ZooKeeperLag
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, BrokerStopReplica, RunTiming
@@ -47,7 +48,7 @@ class Leftovers:
         self.removals: list[Removal] = []
         self._assigned_us: dict[TopicPartition, int] = {}
         """When each partition's assignment last changed."""
-        self._deleted_topics: set[str] = set()
+        self._recreations = _recreations(self._facts.topics)
         self._undeleted: set[_Replica] = set()
         self._blocks = defaultdict[_Replica, list[Span]](list)
         """For each recreation of its topic, the span in which a replica may block it."""
@@ -72,10 +73,7 @@ class Leftovers:
 
     def _apply(self, change: TopicChange) -> None:
         t_us = change.write.t_us
-        if change.deleted:
-            self._deleted_topics.add(change.name)
-        elif change.name in self._deleted_topics:
-            self._deleted_topics.remove(change.name)
+        if any(change is recreation for recreation in self._recreations[change.name]):
             self._recreate(change.name, t_us)
         by_node = change.write.session in self._facts.nodes
         for node, tp in _removed(change):
@@ -123,22 +121,56 @@ class Leftovers:
     def _may_miss(self, removal: Removal) -> bool:
         """Whether a fault or a failover may have kept the deletion from the node.
 
-        Without timing, or for a broker that is not built in, any fault or failover of the run counts. So does a deletion
-        that the node rejected, because `removed-replicas-are-gone` evaluates that.
+        A deletion that the node rejected counts too, because `removed-replicas-are-gone` evaluates that.
         """
         history = self._history
         requests = self._requests.get((removal.node, removal.tp), ())
         if any(row["t_us"] == removal.notified_us and row.get("refused") for row in requests):
             return True
         if not history.of(RunTiming) or removal.node not in health(history).nodes:
-            registrations = self._facts.brokers.get(removal.node, ())
-            return bool(attempts(history)) or len(self._facts.controllers) > 1 or len(registrations) != 1
+            return self._may_miss_untimed(removal)
         return self.deliverable(removal).overdue(removal.removed_us, FOREVER, health(history).bound_us) is None
+
+    def _may_miss_untimed(self, removal: Removal) -> bool:
+        """Like `_may_miss`, without timing or for a broker that is not built in.
+
+        Any failover or further registration of the run counts, and so does a fault before the name was used again.
+        """
+        controllers = self._facts.controllers
+        if len(controllers) > 1 or len(self._facts.brokers.get(removal.node, ())) != 1:
+            return True
+        nodes = {removal.node, *(tenure.node for tenure in controllers)}
+        times_us = (change.write.t_us for change in self._recreations[removal.tp.topic])
+        reused_us = next((t_us for t_us in times_us if t_us >= removal.removed_us), FOREVER)
+        return any(period.asked_us <= reused_us and _touches(period, nodes) for period in attempts(self._history))
 
 
 @lru_cache(maxsize=1)  # several invariants read the same history
 def leftovers(history: History) -> Leftovers:
     return Leftovers(history)
+
+
+def _touches(period: FaultPeriod, nodes: Set[int | None]) -> bool:
+    """Whether a fault may affect ZooKeeper or one of these nodes. None stands for a node that is not known."""
+    if period.affects_only_clients or not (period.nodes or period.fired):
+        return False
+    if not (period.declared and period.nodes) or period.has(ZooKeeperDown, ZooKeeperLag):
+        return True
+    on_all_links = any(effect.connections == "any" for effect in period.effects_of(LinkEffect))
+    return on_all_links or None in nodes or not nodes.isdisjoint(period.nodes)
+
+
+def _recreations(changes: Iterable[TopicChange]) -> defaultdict[str, list[TopicChange]]:
+    """Returns the changes that use a topic's name again after a deletion, by topic."""
+    recreations = defaultdict[str, list[TopicChange]](list)
+    deleted = set()
+    for change in changes:
+        if change.deleted:
+            deleted.add(change.name)
+        elif change.name in deleted:
+            deleted.remove(change.name)
+            recreations[change.name].append(change)
+    return recreations
 
 
 def _removed(change: TopicChange) -> Iterator[_Replica]:

@@ -195,3 +195,39 @@ def test_metadata_is_unknown_only_while_an_update_has_no_response(node, responde
     )
     assert script.breaks(FOLLOW, "metadata") == violated
     assert ("1 metadata response (node 1), because" in script.unchecked(FOLLOW)) != violated
+
+
+def update_of(epoch, partitions):
+    state = {"controller_epoch": epoch, "leader": 1, "leader_epoch": 0, "zk_version": 0, "isr": (1,), "replicas": (1,)}
+    entries = [
+        m.UpdateMetadataPartitionState(partition_index=number, offline_replicas=(), **state)
+        for number in range(partitions)
+    ]
+    topics = [m.UpdateMetadataTopicState(topic_name="t", topic_id=TOPIC_ID, partition_states=entries)]
+    return m.UpdateMetadataRequest(
+        controller_id=3, controller_epoch=epoch, broker_epoch=-1, live_brokers=[], topic_states=topics[:partitions]
+    )
+
+
+LATER_UPDATES = {
+    "the next controller's partitions": (1, [(2, 0), (2, 1)], True),
+    "only its brokers": (1, [(2, 0)], False),
+    "only the first part of its partitions": (1, [(2, 1000)], False),
+    "all parts": (1, [(2, 1000), (2, 1)], True),
+    "the same controller's partitions": (1, [(1, 1)], False),
+    "brokers after brokers": (0, [(2, 0)], True),
+}
+"""The partitions of the request without a response, each later one's epoch and partitions, and whether it is checked."""
+
+
+@pytest.mark.parametrize(("partitions", "later", "violated"), LATER_UPDATES.values(), ids=LATER_UPDATES)
+def test_metadata_is_checked_again_once_a_later_controller_has_replaced_it(partitions, later, violated):
+    script = Script()
+    script.send(3, 1, update_of(1, partitions))
+    for epoch, count in later:
+        script.send(3, 1, update_of(epoch, count)).respond(m.UpdateMetadataResponse(error_code=0))
+
+    wrong = m.MetadataResponse(brokers=[], controller_id=9, topics=[])
+    script.send(None, 1, m.MetadataRequest(topics=[])).respond(wrong)
+
+    assert script.breaks(FOLLOW, "metadata") == violated

@@ -7,7 +7,8 @@
 - `role`: a broker that accepts a partition has the requested role, unless it does not know the leader's address.
 - `metadata`: Metadata and DescribeCluster return what the latest UpdateMetadata requests said.
 
-A fault can delay a request after it is read, or drop its response. Such a request counts as possibly applied.
+A fault can delay a request after it is read, or drop its response. A controller can also exit before the response. Such
+a request counts as possibly applied, until a later controller has replaced all that it may have changed.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.model.cluster import LEADER_DURING_DELETE, NO_LEADER, UNKNOWN_EPOCH, TopicPartition
 from pytest_kcontroller.model.history import NodeStarted
+from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.api_names import api_name
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey
@@ -33,7 +35,7 @@ _CONTROLLER_APIS = (*_ROLE_APIS, ApiKey.UPDATE_METADATA)
 _BROKER_APIS = (ApiKey.ALTER_PARTITION, ApiKey.CONTROLLED_SHUTDOWN)
 _STATE = "(leader, leader epoch, replicas, ISR, offline replicas)"
 _HELD = Skip("request", "a fault held the request, so the broker's roles before it are not known")
-_UNANSWERED = Skip("metadata response", "a fault had held an UpdateMetadata request or dropped its response")
+_UNANSWERED = Skip("metadata response", "the broker had read an UpdateMetadata request, and had not responded to it")
 
 
 @dataclass(slots=True)
@@ -52,7 +54,7 @@ class _Process:
     epochs: tuple[int, int] = (0, UNKNOWN_EPOCH)
     """The controller epoch and broker epoch of the latest partitions. New epochs start with a full update."""
     unanswered: list[Exchange] = field(default_factory=list)
-    """The UpdateMetadata requests that it has read, but not responded to."""
+    """The UpdateMetadata requests that it has read, but not responded to, and whose effect may still show."""
 
     @property
     def brokers(self) -> list[int]:
@@ -234,6 +236,7 @@ def _entries(request: Any) -> list[tuple[TopicPartition, Any]]:
 
 def _update(process: _Process, request: Any) -> None:
     process.update = request
+    process.unanswered = [pending for pending in process.unanswered if not _replaces(request, pending.request)]
     for topic in request.topic_states:
         process.epochs = request.controller_epoch, max(request.broker_epoch, process.epochs[1])
         epochs, entries = process.topics.get(topic.topic_name, (None, {}))
@@ -245,3 +248,13 @@ def _update(process: _Process, request: Any) -> None:
                 entries.pop(entry.partition_index, None)
             else:
                 entries[entry.partition_index] = entry
+
+
+def _replaces(request: Any, earlier: Any) -> bool:
+    """Whether no effect of `earlier` remains after `request`.
+
+    A new controller first sends only the brokers. All partitions follow, in requests of which only the last is not full.
+    """
+    partitions = sum(len(topic.partition_states) for topic in request.topic_states)
+    ends_full_update = 0 < partitions != MAX_REQUEST_PARTITIONS
+    return earlier.controller_epoch < request.controller_epoch and (ends_full_update or not earlier.topic_states)

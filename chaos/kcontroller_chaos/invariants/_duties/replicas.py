@@ -5,26 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache
 
+from kcontroller_chaos.analysis.faults import attempts
+from kcontroller_chaos.analysis.health.impairments import Part
 from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
 from kcontroller_chaos.checking import node_of
-from kcontroller_chaos.history.read import Event
+from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.history import (
-    AnswerLost,
-    BrokerControlledShutdown,
-    BrokerLogDirOffline,
-    FaultAsked,
-    HoldReached,
-    NodeStarted,
-    TestAction,
-    WorkloadStarted,
-)
-from pytest_kcontroller.model.workload_target import is_workload_target
+from pytest_kcontroller.model.history import BrokerControlledShutdown, BrokerLogDirOffline, NodeStarted, WorkloadStarted
 
-INTERRUPTIONS = (FaultAsked, HoldReached, AnswerLost, TestAction)
+_SHUTDOWN_NEEDS = tuple(part for part in Part if part not in (Part.DATA, Part.TASKS))
+"""A handover needs no replication. A fault without effects acts through a hold point or a failover, or is harmless."""
 
 
 def first_leaders(facts: Facts) -> Iterator[Due]:
@@ -142,13 +135,9 @@ def controlled_shutdowns(facts: Facts) -> Iterator[Due]:
 
 def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bool:
     """Whether a shutdown had no interruption and one controller, which was healthy or was the stopping node itself."""
-    events = [event for event in facts.history.of(*INTERRUPTIONS) if not is_workload_target(event.get("target"))]
-    if any(began_us < event["t_us"] <= ended_us for event in events):
-        return False
-    simultaneous = [event for event in events if event["t_us"] == began_us]
     for term in facts.health.terms:
-        if term.start_us <= began_us and ended_us <= term.end_us:
-            if _count_affecting(simultaneous, {node, term.node}) > 1:  # one of them is the stop itself
+        if term.node is not None and term.start_us <= began_us and ended_us <= term.end_us:
+            if _is_interrupted(facts, node, term.node, began_us, ended_us):
                 return False
             if term.node == node:
                 return not any(wait.reaches(began_us, ended_us) for wait in facts.health.waits(node))
@@ -156,7 +145,17 @@ def _is_undisturbed(facts: Facts, node: int, began_us: int, ended_us: int) -> bo
     return False
 
 
-def _count_affecting(interruptions: list[Event], nodes: set[int | None]) -> int:
-    """Counts the distinct interruptions that name one of these nodes, or name none and so may affect any."""
-    affecting = [event for event in interruptions if nodes.intersection(event.get("nodes") or nodes)]
-    return len({event.get("fault") or event["seq"] for event in affecting})
+def _is_interrupted(facts: Facts, node: int, controller: int, began_us: int, ended_us: int) -> bool:
+    """Whether something but the stop itself began to impair the node, the controller, or the requests between them."""
+    stop = _cause_of_stop(facts, node, began_us)
+    for one, other in ((node, controller), (controller, node)):
+        for impairment in facts.health.impairments(*_SHUTDOWN_NEEDS, node=one, peer=other):
+            if began_us <= impairment.start_us <= ended_us and impairment.cause != stop:
+                return True
+    return False
+
+
+def _cause_of_stop(facts: Facts, node: int, began_us: int) -> str:
+    """Returns the name of the latest fault or test action that asked the node to stop, or an empty string."""
+    stops = (period for period in reversed(attempts(facts.history)) if Exit(graceful=True) in period.effects)
+    return next((stop.name for stop in stops if node in stop.nodes and stop.asked_us <= began_us), "")

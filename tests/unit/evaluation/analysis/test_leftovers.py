@@ -3,6 +3,7 @@
 import pytest
 
 from kcontroller_chaos.analysis.leftovers import leftovers
+from kcontroller_chaos.effects import ZooKeeperDown
 from kcontroller_chaos.history.read import build_history
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.histories.cluster_duties import (
@@ -16,11 +17,14 @@ from tests.tools.histories.cluster_duties import (
     dies,
     failover,
     missed_s,
+    paused,
     request,
+    restarts,
     state,
     topic,
 )
 from tests.tools.histories.cluster_invariants import role, stop_replica
+from tests.tools.histories.events import fault
 
 TP = TopicPartition("t", 0)
 CREATED = [topic(6, [0, 1]), state(6.1, 0, [0, 1])]
@@ -62,8 +66,25 @@ def test_only_a_controllers_deletion_of_the_topic_reaches_its_replicas(by, is_ex
     assert not found.may_block(1, TP, 39_000_000)
 
 
-@pytest.mark.parametrize(("events", "is_excused"), [([], False), (CUT, True), (failover(20, node=0), True)])
-def test_without_timing_any_fault_or_failover_counts(events, is_excused):
+UNTIMED = {
+    "no fault": ([], False),
+    "on the broker": (CUT, True),
+    "on the controller": (paused(0), True),
+    "on a third node": (paused(2), False),
+    "on all links": (cut(2, "control", connections="any"), True),
+    "on the broker's clients": (cut(1, "client"), False),
+    "on ZooKeeper": (fault(8, 9, ZooKeeperDown(), node=2), True),
+    "of unknown effect": (fault(8, 9, node=2, effects=None), True),
+    "without a target": (fault(8, 9, node=None, effects=None)[::2], False),
+    "just before the name is used again": (paused(1, 40.9, 50), True),
+    "just after that": (paused(1, 41.1, 50), False),
+    "a failover": (failover(50, node=0), True),
+    "a second registration": (restarts(50, 1), True),
+}
+
+
+@pytest.mark.parametrize(("events", "is_excused"), UNTIMED.values(), ids=UNTIMED)
+def test_without_timing_an_earlier_fault_near_the_deletion_counts(events, is_excused):
     run = cluster(*MOVED, *events, *RECREATED)
     untimed = build_history(event for event in run.events if event["kind"] != "run.timing")
     assert leftovers(untimed).may_block(1, TP) == is_excused

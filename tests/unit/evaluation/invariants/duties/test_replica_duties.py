@@ -5,7 +5,7 @@ The bound is 1 s.
 
 import pytest
 
-from kcontroller_chaos.effects import Halt
+from kcontroller_chaos.effects import Exit, Halt, ZooKeeperDown
 from tests.tools.histories.cluster_duties import (
     MARKER,
     PLAN,
@@ -120,8 +120,14 @@ def shutdown(node=1, *, done=True, tries=1, remaining=()):
     ]
 
 
+def call(action, *targets, **options):
+    """A call of the test in the microsecond in which the shutdown begins."""
+    names = list(map(str, targets))
+    return at(20, "test.action", action=action, arguments=", ".join(names), targets=names, options=options)
+
+
 FAILS = shutdown(done=False)
-STOPPED_BY_A_FAULT = [*FAILS, *fault(20, 30, name="stop")]
+STOPPED_BY_A_FAULT = [*FAILS, *fault(20, 30, Exit(graceful=True), name="stop")]
 KEEPS_LEADING = [*IN_SYNC, *shutdown()]
 SHUTDOWNS = {
     "succeeds": (shutdown(), []),
@@ -132,14 +138,27 @@ SHUTDOWNS = {
     "only a sole replica remains": ([*led(1, [1]), *shutdown(done=False, remaining=["t-0"])], []),
     "healthy for one bound before": ([*FAILS, *cut(1, "control", to_s=19)], [20]),
     "healthy for less": ([*FAILS, *cut(1, "control", to_s=19.1)], []),
-    "the fault that stops it": ([*FAILS, *fault(20, 30)], [20]),
-    "another fault as it begins": ([*FAILS, *fault(20, 30, name="stop"), *cut(0, "control", from_s=20)], []),
-    "that fault on a third node": ([*FAILS, *fault(20, 30, name="stop"), *cut(2, "control", from_s=20)], [20]),
-    "a fault on the controller as it begins": ([*STOPPED_BY_A_FAULT, *fault(20, 30, node=0)], []),
-    "that fault a microsecond earlier": ([*STOPPED_BY_A_FAULT, *fault(19.999999, 30, node=0)], [20]),
-    "that fault on a workload": ([*STOPPED_BY_A_FAULT, *fault(20, 30, node=None, target="workload:own")], [20]),
-    "a fault before it ends": ([*FAILS, *paused(2, from_s=22)], []),
-    "a later fault": ([*FAILS, *paused(2, from_s=22.1)], [20]),
+    "the fault that stops it": (STOPPED_BY_A_FAULT, [20]),
+    "a fault of unknown effect": ([*STOPPED_BY_A_FAULT, *fault(20, 30, node=2, effects=None)], []),
+    "another fault as it begins": ([*STOPPED_BY_A_FAULT, *cut(0, "control", from_s=20)], []),
+    "that fault on a third node": ([*STOPPED_BY_A_FAULT, *cut(2, "control", from_s=20)], [20]),
+    "that fault towards a third node": ([*STOPPED_BY_A_FAULT, *cut(1, "control", from_s=20, peer=2)], [20]),
+    "that fault on the data links": ([*STOPPED_BY_A_FAULT, *cut(0, "data", from_s=20)], [20]),
+    "that fault on the client links": ([*STOPPED_BY_A_FAULT, *cut(1, "client", from_s=20)], [20]),
+    "its link to ZooKeeper is cut": ([*STOPPED_BY_A_FAULT, *cut(1, "zookeeper", from_s=21)], []),
+    "a third node's link to ZooKeeper": ([*STOPPED_BY_A_FAULT, *cut(2, "zookeeper", from_s=21)], [20]),
+    "ZooKeeper is down": ([*STOPPED_BY_A_FAULT, *fault(21, 30, ZooKeeperDown(), node=None)], []),
+    "a harmless fault on the controller": ([*STOPPED_BY_A_FAULT, *fault(20, 30, node=0)], [20]),
+    "a fault on a workload": ([*STOPPED_BY_A_FAULT, *fault(20, 30, node=None, target="workload:own")], [20]),
+    "a pause before it ends": ([*FAILS, *paused(1, from_s=22)], []),
+    "that pause on a third node": ([*FAILS, *paused(2, from_s=22)], [20]),
+    "a later pause": ([*FAILS, *paused(0, from_s=22.1)], [20]),
+    "the test heals nothing": ([*FAILS, call("net.heal"), call("stop", 1)], [20]),
+    "the test slows other nodes": ([*FAILS, call("net.slow", 0, 2, ms="1"), call("stop", 1)], [20]),
+    "the test holds a node": ([*FAILS, call("hold_replication", 2), call("stop", 1)], [20]),
+    "the test cuts it from the controller": ([*FAILS, call("net.cut", 1, 0), call("stop", 1)], []),
+    "its request is held": ([*FAILS, of_node(0, 21, "hold.reached", point="node.request:ControlledShutdown")], []),
+    "a third node's events are held": ([*FAILS, of_node(2, 21, "hold.reached", point="controller.event")], [20]),
     "controller exits meanwhile": ([*FAILS, at(21, "process.exited", node=0, status=1)], []),
     "failover meanwhile": ([*shutdown(0, done=False), *failover(21)], []),
     "elected meanwhile": ([*FAILS, *failover(21, node=1)], []),
