@@ -156,6 +156,8 @@ class Backend:
 
     def unsupported_setting(self, campaign: Campaign) -> InvalidSetting | None:
         """Returns the first Kafka setting that any seed of the campaign uses and that this backend lacks, or None."""
+        from kcontroller_chaos.campaign.misplaced import with_place
+
         if self.releases:  # loading the campaign has checked them
             return None
         for variant in (campaign, *campaign.alternatives):
@@ -165,7 +167,7 @@ class Backend:
                 if getattr(spec.admin_action, "needs_kafka", False)
             }
             if (invalid := self.find_invalid_config({**variant.cluster.config, **changed})) is not None:
-                return invalid
+                return replace(invalid, hint=with_place(invalid.hint, invalid.name, campaign.catalogue, in_config=True))
         return None
 
     def check_has(self, needed: Iterable[Capability[object]], *, where: str = "", release: str | None = None) -> None:

@@ -12,6 +12,7 @@ from itertools import filterfalse
 
 from kcontroller_chaos.admin.reassign import replicas_hint
 from kcontroller_chaos.campaign import keys
+from kcontroller_chaos.campaign.misplaced import with_place
 from kcontroller_chaos.campaign.roles import check_role
 from kcontroller_chaos.campaign.specs import FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
@@ -71,7 +72,8 @@ def check_cluster(cluster: ClusterSettings, catalogue: Catalogue) -> None:
     except UsageError as error:
         raise InvalidEntryError("cluster", 0, "kafka_release", error.what, error.hint) from None
     if (invalid := find_invalid_config(cluster.config, fork=fork)) is not None:
-        raise InvalidEntryError("cluster", 0, "config", invalid.what, invalid.hint, inner=invalid.name)
+        hint = with_place(invalid.hint, invalid.name, catalogue, in_config=True)
+        raise InvalidEntryError("cluster", 0, "config", invalid.what, hint, inner=invalid.name)
     plugins = catalogue.plugins
     with _plugin_choice("assignment"):
         plugins.assignments.make(cluster.strategy)

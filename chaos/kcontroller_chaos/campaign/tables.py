@@ -10,11 +10,12 @@ from typing import Any
 
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.keys import Section
+from kcontroller_chaos.campaign.misplaced import with_place
 from kcontroller_chaos.campaign.toml_lines import Lines
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import action_of
 from kcontroller_chaos.catalogue.invariants import invariants_of
-from kcontroller_chaos.catalogue.key import REQUIRED, InvalidKeyError, Key
+from kcontroller_chaos.catalogue.key import REQUIRED, InvalidKeyError, Key, UnknownKeyError
 from kcontroller_chaos.catalogue.placement import FAULT_KEYS, default_target
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
@@ -64,12 +65,13 @@ def read_tables(
     for name in document:
         if name not in sections:
             missing = "" if "campaign" in document else ", and [campaign] is missing: is this a campaign file?"
-            raise InvalidEntryError(
-                name, 0, "", f"unknown section `{name}`{missing}", nearest(name, (*sections, keys.VARY))
-            )
+            hint = nearest(name, (*sections, keys.VARY))
+            if not isinstance(document[name], dict | list):  # a key above the first header
+                hint = with_place(hint, name, catalogue)
+            raise InvalidEntryError(name, 0, "", f"unknown section `{name}`{missing}", hint)
     readers: dict[str, Callable[[Section, int, Row], Row]] = {
         "faults": partial(_fault_row, catalogue, kinds),
-        "topics": _topic_row,
+        "topics": partial(_topic_row, catalogue),
         "workload": partial(_workload_row, catalogue),
         "invariants": _invariant_row,
     }
@@ -82,6 +84,9 @@ def read_tables(
         for index, table in enumerate(tables):
             try:
                 rows[name].append(readers.get(name, _row)(section, index, table))
+            except UnknownKeyError as error:
+                hint = with_place(error.hint, error.key, catalogue, value=table[error.key])
+                raise InvalidEntryError(name, index, error.key, error.what, hint) from error
             except InvalidKeyError as error:
                 raise InvalidEntryError(name, index, error.key, error.what, error.hint) from error
     return rows
@@ -99,7 +104,7 @@ def _tables(section: Section, value: Any) -> list[Row]:
 
 
 def _row(section: Section, index: int, table: Row) -> Row:
-    _reject_unknown_keys(section, index, table)
+    _reject_unknown_keys(section, table)
     for key in section.keys:
         if key.name not in table and key.default is REQUIRED:
             raise InvalidEntryError(section.name, index, key.name, f"the key `{key.name}` is missing", key.help)
@@ -108,10 +113,10 @@ def _row(section: Section, index: int, table: Row) -> Row:
     return {key.name: table.get(key.name, key.default) for key in section.keys}
 
 
-def _reject_unknown_keys(section: Section, index: int, table: Row) -> None:
+def _reject_unknown_keys(section: Section, table: Row) -> None:
     for name in table:
         if name not in section.names:
-            raise InvalidEntryError(section.name, index, name, f"unknown key `{name}`", nearest(name, section.names))
+            raise UnknownKeyError(section.name, name, f"unknown key `{name}`", nearest(name, section.names))
 
 
 def _split(section: Section, index: int, table: Row, common: tuple[Key, ...]) -> tuple[Row, Row]:
@@ -121,11 +126,12 @@ def _split(section: Section, index: int, table: Row, common: tuple[Key, ...]) ->
     return row, {name: value for name, value in table.items() if name not in row}
 
 
-def _topic_row(section: Section, index: int, table: Row) -> Row:
+def _topic_row(catalogue: Catalogue, section: Section, index: int, table: Row) -> Row:
     """Reads a `[[topics]]` entry. With `replicas`, the two counts are derived from it."""
     row = _row(section, index, table)
     if (invalid := find_invalid_topic_config(row["config"])) is not None:
-        raise InvalidEntryError(section.name, index, "config", invalid.what, invalid.hint, inner=invalid.name)
+        hint = with_place(invalid.hint, invalid.name, catalogue, in_config=True)
+        raise InvalidEntryError(section.name, index, "config", invalid.what, hint, inner=invalid.name)
     if not (replicas := tuple(map(tuple, row["replicas"] or ()))):
         return row | {"replicas": ()}
     counts = {"partitions": len(replicas), "replication_factor": len(replicas[0])}
@@ -146,7 +152,7 @@ def _workload_row(catalogue: Catalogue, section: Section, index: int, table: Row
         arguments = {name: value for name, value in table.items() if name != "kind"}
         clients = catalogue.workloads[kind].workload(arguments)
         return {"admin_action": None, "clients": clients, "stated_keys": tuple(arguments)}
-    _reject_unknown_keys(section, index, table)
+    _reject_unknown_keys(section, table)
     row, parameters = _split(section, index, table, common)
     if row["kind"] == "none":
         return {"admin_action": None}

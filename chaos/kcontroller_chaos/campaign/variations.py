@@ -15,7 +15,9 @@ from itertools import accumulate
 from typing import Any
 
 from kcontroller_chaos.campaign.keys import CLUSTER, VARIED_SECTIONS, VARY, WEIGHT
+from kcontroller_chaos.campaign.misplaced import with_place
 from kcontroller_chaos.campaign.tables import InvalidEntryError
+from kcontroller_chaos.catalogue import load_catalogue
 from pytest_kcontroller.model.suggestions import nearest
 
 Document = Mapping[str, Any]
@@ -122,7 +124,7 @@ def _check_option(group: str, name: str, option: object) -> None:
             hint = (
                 f"write cluster.{key}"
                 if any(cluster_key.name == key for cluster_key in CLUSTER.keys)
-                else nearest(key, known)
+                else with_place(nearest(key, known), key, load_catalogue())
             )
             raise error(f"an option cannot set `{key}`", hint, key)
         if key in _ARRAYS and isinstance(value, dict):

@@ -271,6 +271,10 @@ class InvalidKeyError(UsageError):
         super().__init__(what, where=f"`{kind}.{key}`", hint=hint)
 
 
+class UnknownKeyError(InvalidKeyError):
+    """A table or a kind of entry has no such key."""
+
+
 def check_values(
     kind: str, keys: Iterable[Key], values: Mapping[str, Any], common: Iterable[str] = ()
 ) -> dict[str, Any]:
@@ -278,7 +282,7 @@ def check_values(
     by_name = {key.name: key for key in keys}
     for name, value in values.items():
         if name not in by_name:
-            raise InvalidKeyError(kind, name, f"{kind} has no key `{name}`", nearest(name, (*by_name, *common)))
+            raise UnknownKeyError(kind, name, f"{kind} has no key `{name}`", nearest(name, (*by_name, *common)))
         if problem := by_name[name].check(value):
             raise InvalidKeyError(kind, name, *problem)
     for name, key in by_name.items():
