@@ -27,6 +27,8 @@ FIRST_RELIABLE_EPOCH_VERSION = 9
 """Older Metadata versions (before Kafka 2.4) can have stale leader epochs, so Kafka's own client ignores them too."""
 FIRST_METADATA_SHARE = 0.2
 """The share of the request timeout that a Metadata request gets. It doubles with each failure in a row."""
+FIRST_METADATA_S = 1.0
+"""Replaces that share with `whole_timeout`, so that a silent broker which the partition does not need costs little."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,8 +51,8 @@ class _Topic:
 class Client:
     """The state of one client process. Raises NotOnThisBackend if the nodes are not brokers.
 
-    With `whole_timeout`, `request_timeout_s` acts as Java's `request.timeout.ms`: every request gets all of it, and so
-    does the leader for its followers.
+    With `whole_timeout`, `request_timeout_s` acts as Java's `request.timeout.ms`: a request to the leader gets all of
+    it, and so does the leader for its followers.
     """
 
     def __init__(
@@ -73,7 +75,8 @@ class Client:
         self._avoid_until: dict[int, float] = {}
         """For each node that did not respond, the loop time until which other nodes are preferred for metadata."""
         self._refreshes = 0
-        self._metadata_share = FIRST_METADATA_SHARE
+        self._first_share = min(1.0, FIRST_METADATA_S / request_timeout_s) if whole_timeout else FIRST_METADATA_SHARE
+        self._metadata_share = self._first_share
 
     def connection(self, node: int) -> Connection:
         if node not in self._connections:
@@ -140,14 +143,13 @@ class Client:
     async def _refresh(self, topic: str) -> None:
         connection = self.connection(self._next_node())
         request = MetadataRequest(topics=[MetadataRequestTopic(name=topic)], allow_auto_topic_creation=False)
-        share = 1 if self.whole_timeout else self._metadata_share
         try:
-            response = await connection.request(request, self.request_timeout_s * share)
+            response = await connection.request(request, self.request_timeout_s * self._metadata_share)
         except ClientError:
             self._avoid(connection.node)
             self._metadata_share = min(1.0, 2 * self._metadata_share)
             raise
-        self._metadata_share = FIRST_METADATA_SHARE
+        self._metadata_share = self._first_share
         found = response.topics[0]
         if found.error_code:
             raise ClientError(found.error_code, f"node {connection.node} has no metadata for the topic {topic!r}")
