@@ -18,6 +18,7 @@ The explanation:
     windows          selecting the events around a failure
     timeline         building timeline.json
     notes            notes on links, clock steps and faults
+    stale_leaders    the note on replaced leaders that clients could still reach
     refusals         the requests that nodes rejected
     respawns         the exits after which a node was restarted automatically
     server_lines     the nodes that a fault on a ZooKeeper server reached

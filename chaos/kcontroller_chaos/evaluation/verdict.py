@@ -26,7 +26,7 @@ from kcontroller_chaos.evaluation.coverage import (
 )
 from kcontroller_chaos.evaluation.documents import Verdicts
 from kcontroller_chaos.evaluation.fallback import excuse_user_invariants
-from kcontroller_chaos.evaluation.fault_lengths import overrun_notes, overruns, restart_notes
+from kcontroller_chaos.evaluation.fault_lengths import OUTAGE_LIMITS, overrun_notes, overruns, restart_notes
 from kcontroller_chaos.evaluation.host_trouble import host_trouble
 from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.evaluation.limits import Measurements, check_limits
@@ -49,6 +49,7 @@ from kcontroller_chaos.evaluation.respawns import respawn_notes
 from kcontroller_chaos.evaluation.run_kinds import MeasuredRun, measure_cluster, measure_program
 from kcontroller_chaos.evaluation.server_lines import server_notes
 from kcontroller_chaos.evaluation.service_figures import write_notes
+from kcontroller_chaos.evaluation.stale_leaders import stale_leader_notes
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.windows import violation_start_us
 from kcontroller_chaos.evaluation.work import completed_work
@@ -299,7 +300,10 @@ def _notes(
     if measured.records is not None:
         yield from analyse(history).notes
     if history.of(RunStarted) and history.log_error is None:
-        yield from outage_notes(measured.outages, run.get("thresholds") or {})
+        thresholds = run.get("thresholds") or {}
+        yield from outage_notes(measured.outages, thresholds)
+        if measured.outages is not None and any(thresholds.get(name) is not None for name in OUTAGE_LIMITS):
+            yield from stale_leader_notes(history, measured.outages.without_producer)
     yield from suspension_notes(history, invariants)
     yield from measured.notes
     yield from unchecked_notes(entries)

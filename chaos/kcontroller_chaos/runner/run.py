@@ -28,6 +28,7 @@ from kcontroller_chaos.evaluation.verdict import evaluate_run, noting_write_erro
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.runner.consumer_limits import overtime_s
+from kcontroller_chaos.runner.default_timeouts import default_timeout_notes
 from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.runner.final_wait import awaited_in
 from kcontroller_chaos.runner.provenance import provenance
@@ -274,7 +275,7 @@ def run_facts(
     if campaign.choices:
         campaign_facts["choices"] = dict(campaign.choices)
     unused = unused_keys(campaign, settings, backends.backend(options.backend))
-    if notes := [*campaign.notes, *options.notes, *unused]:
+    if notes := [*campaign.notes, *options.notes, *unused, *default_timeout_notes(campaign)]:
         campaign_facts["notes"] = notes
     return dict(
         campaign=campaign_facts,

@@ -1,11 +1,13 @@
 """How a producer's timeouts and a fault's real length shape an outage, and what a run says about them."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
 
 from kcontroller_chaos.campaign.toml_writer import with_defaults
+from kcontroller_chaos.runner.default_timeouts import default_timeout_notes
 from kcontroller_chaos.runner.run import cluster_settings
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.errors import UsageError
@@ -191,3 +193,89 @@ def test_a_simulated_restart_says_that_it_takes_no_time(stop, limits, is_noted):
 
     assert summary.verdict == "held"
     assert ["`graceful_stop` with a `duration_s`" in note for note in summary.notes] == [True] * is_noted
+
+
+def run_failover(*tables, **limits):
+    """Runs on four nodes whose sessions expire within a second, and whose partition needs only one replica."""
+    text = spec_of(*tables, **limits).campaign.replace(
+        "duration_s = 4\n[cluster]", "duration_s = 5\n[cluster]\nnodes = 4"
+    )
+    text = text.replace("= 18000", "= 1000").replace('replicas" = 3', 'replicas" = 1')
+    (summary,) = InProcessExecutor().run([RunSpec(campaign=text, backend="sim", keep=False)])
+    return summary
+
+
+@pytest.mark.parametrize(("paused", "outage_s"), [([3], 1), ([2, 3], 3)])
+def test_a_silent_bystander_costs_a_second_and_the_next_one_two(paused, outage_s):
+    pauses = [fault("pause", target=f"node:{node}", at_s=0, duration_s=8) for node in paused]
+    stop = fault("graceful_stop", at_s=3, duration_s=4)
+
+    summary = run_failover(producer(request_timeout_s=30), *pauses, stop)
+
+    assert int(summary.details["figures"]["longest_outage_s"]) == outage_s
+
+
+VARIANT = pytest.mark.exhaustive
+LIMIT = {"max_longest_outage_s": 20}
+CUT = fault("partition", mode="zookeeper", duration_s=6)
+EXPIRY = fault("session_expiry", mode="natural", duration_s=6)
+
+
+@pytest.mark.parametrize(
+    ("faults", "limits", "period"),
+    [
+        pytest.param([CUT], LIMIT, "for 6 s during fault-0 (partition:zookeeper);", id="cut"),
+        pytest.param(
+            [EXPIRY],
+            {"max_client_unavailable_s": 20},
+            "for 6 s during fault-0 (session_",
+            id="long expiry",
+            marks=VARIANT,
+        ),
+        pytest.param(
+            [EXPIRY, fault("partition", mode="client", duration_s=3)], LIMIT, "for 3 s", id="partly", marks=VARIANT
+        ),
+        pytest.param([CUT], {}, None, id="no limit"),
+        pytest.param([fault("partition", mode="zookeeper", target="node:2", duration_s=6)], LIMIT, None, id="follower"),
+        pytest.param([fault("partition", mode="all", duration_s=0.3, probe=True)], LIMIT, None, id="session survives"),
+        pytest.param([fault("session_expiry", mode="natural", duration_s=0)], LIMIT, None, id="expiry"),
+        pytest.param(
+            [fault("session_expiry", mode="server", duration_s=3)], LIMIT, None, id="closed session", marks=VARIANT
+        ),
+        pytest.param([EXPIRY, fault("partition", mode="client", duration_s=7)], LIMIT, None, id="cut from clients"),
+        pytest.param([fault("pause", duration_s=3)], LIMIT, None, id="paused"),
+        pytest.param([fault("kill", duration_s=3)], LIMIT, None, id="killed", marks=VARIANT),
+    ],
+)
+def test_a_replaced_leader_that_clients_can_reach_gets_a_note(faults, limits, period):
+    summary = run_failover(producer(timeout_s=1), *faults, **limits)
+
+    assert summary.verdict == "held"
+    notes = [note for note in summary.notes if "`metadata.max.age.ms`" in note]
+    assert [f"stayed reachable for clients {period}" in note for note in notes] == ([True] if period else [])
+
+
+@pytest.mark.parametrize(
+    ("session", "keys", "limits", "named"),
+    [
+        ("", {}, LIMIT, ["request timeout of 2 s", "session timeout of 3 s"]),
+        ("", {"request_timeout_s": 2}, {"max_client_unavailable_s": 1}, ["session timeout of 3 s"]),
+        ("session_timeout_ms = 3000", {}, LIMIT, ["request timeout of 2 s"]),
+        ("session_timeout_ms = 3000", {"timeout_s": 4}, LIMIT, []),
+        ("[vary.timeout.only]\ncluster.session_timeout_ms = 3000", {}, LIMIT, ["request timeout of 2 s"]),
+        ("", {}, {"max_records_lost": 0}, []),
+    ],
+)
+def test_a_limit_on_outages_names_the_timeouts_that_the_campaign_did_not_choose(session, keys, limits, named):
+    text = spec_of(producer(**keys), **limits).campaign.replace("session_timeout_ms = 18000", session)
+
+    notes = default_timeout_notes(RunSpec(campaign=text).load_campaign().for_seed(1))
+
+    assert re.findall(r"\w+ timeout of \d+ s", "".join(notes)) == named
+
+
+def test_a_run_holds_with_the_note_on_default_timeouts():
+    summary = run(producer(), fault("pause", duration_s=0.2), **LIMIT)
+
+    assert summary.verdict == "held"
+    assert [note.endswith("set `request_timeout_s` to match yours") for note in summary.notes] == [True]

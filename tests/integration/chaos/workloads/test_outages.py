@@ -95,7 +95,8 @@ def test_only_the_outage_limit_notices_a_paused_leader():
     assert summary.violated == ("max_longest_outage_s",)
     assert outage_limit(summary)["witness"]["partition"] == "orders-0"
     assert outage_limit(summary)["witness"]["faults"] == ["fault-0"]
-    assert not summary.notes
+    (note,) = summary.notes
+    assert "the default request timeout" in note
 
 
 @pytest.mark.parametrize(("rate", "verdict"), [(5, "held"), (0.3, "unknown")])
@@ -116,7 +117,7 @@ def test_a_workload_that_waits_while_another_is_served_gets_a_note():
     assert outage_limit(summary)["verdict"] == "unknown"
     assert "acknowledged only writes with acks=1" in outage_limit(summary)["seen"]
     assert summary.details["figures"]["longest_outage_s"] < 1
-    (note,) = summary.notes
+    _timeouts, note = summary.notes
     assert note.startswith("the workload produce-0 waited ")
 
 
