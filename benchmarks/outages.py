@@ -3,7 +3,8 @@
     python benchmarks/outages.py [--rounds 3] [--backends sim kafka] [--out DIR] [--json]
 
 The brokers have Kafka's session timeout of 18 s. Each client sends two records per second to its own partition with
-three replicas. On Kafka, the clients are Kafka's Java producer and librdkafka, with default settings. It needs a JDK.
+three replicas. On Kafka, the clients are Kafka's Java producer and librdkafka, with default settings. `java`
+sends asynchronously, and `java-get` calls `send().get()`. It needs a JDK.
 
 Six faults of 90 s follow each other. First, the other brokers are paused so that node 3 becomes the controller. Before
 each fault, a preferred election restores the leaders. A session's expiry depends on the time since its last ping, so
@@ -39,14 +40,12 @@ ROOT = Path(__file__).resolve().parents[1]
 CLIENT_SOURCES = ROOT / "benchmarks/clients"
 RELEASE = "3.9.1"
 BACKENDS = {"sim": ("--backend", "sim"), "kafka": ("--kafka-release", RELEASE)}
-CLIENTS = {"sim": ("sim",), "kafka": ("java", "librdkafka")}
+CLIENTS = {"sim": ("sim",), "kafka": ("java", "java-get", "librdkafka")}
 CONTROLLER = 3
 REPLICAS = {"plain": [0, 1, 2], "controller": [CONTROLLER, 0, 1]}
 """Each client has a topic for each of these."""
 PING_INTERVAL_MS = 6000
 QUIET_MS = 12_000
-CLOSE_S = 3.0
-"""A median within this distance of Java's counts as agreeing."""
 
 
 class Fault(NamedTuple):
@@ -67,6 +66,7 @@ CAMPAIGN = """\
 [campaign]
 name = "outages"
 duration_s = 120
+overtime_s = 900
 
 [cluster]
 nodes = 4
@@ -136,7 +136,7 @@ def build_campaign(backend: str, after_ms: int) -> str:
 def build_workload(client: str, topic: str) -> str:
     if client == "sim":
         return PRODUCER.format(topic=topic)
-    if client == "java":
+    if client in ("java", "java-get"):
         jars = asyncio.run(release_jars(RELEASE, KafkaJarPaths.of()))
         options = [
             "-Xmx128m",
@@ -148,7 +148,8 @@ def build_workload(client: str, topic: str) -> str:
         program = ["java", *options, str(CLIENT_SOURCES / "DefaultProducer.java")]
     else:
         program = [sys.executable, str(ROOT / "docs/examples/outage/producer.py")]
-    return COMMAND.format(command=json.dumps(f"{shlex.join(program)} {{bootstrap}} {topic}"))
+    mode = " get" if client == "java-get" else ""
+    return COMMAND.format(command=json.dumps(f"{shlex.join(program)} {{bootstrap}} {topic}{mode}"))
 
 
 def run_round(campaign: str, backend: str, seed: int, out: Path) -> Path:
@@ -200,12 +201,6 @@ def print_table(measured: Outages) -> None:
         print(f"{fault:<30}" + "".join(f"{format_cell(outages[fault]):>22}" for outages in measured.values()))
 
 
-def print_agreement(simulated: dict[str, list[float]], java: dict[str, list[float]]) -> None:
-    distances = [abs(statistics.median(simulated[fault]) - statistics.median(java[fault])) for fault in FAULTS]
-    close = sum(distance <= CLOSE_S for distance in distances)
-    print(f"sim: {close} of {len(distances)} medians are within {CLOSE_S:g} s of Java's")
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description="compare the outages on sim with those of default clients on Kafka")
     parser.add_argument("--rounds", type=int, default=3)
@@ -231,8 +226,6 @@ def main() -> None:
         return
     print(f"rounds {args.rounds}, load {load:.1f} in the last 5 minutes\n")
     print_table(measured)
-    if measured.keys() >= {"sim", "java"}:
-        print_agreement(measured["sim"], measured["java"])
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The README's comparison with Kafka has the figures of the tests and of the performance page."""
+"""The README's comparison with Kafka has the figures of the tests."""
 
 import re
 
@@ -33,11 +33,3 @@ def test_the_count_of_reintroduced_bugs() -> None:
     names = " ".join(mutant.name for mutant in kcontroller_mutants())
     bugs = set(re.findall(r"KAFKA-\d+", names))
     assert f"reintroduce {len(bugs)} bugs" in text_of("README.md")
-
-
-def test_the_outages_are_those_of_the_performance_page() -> None:
-    claim = re.compile(
-        r"In ((?:\d+ of the|all) \d+) .{,200}? within ([\d.]+) s of (?:Java's|the one that Kafka's Java)"
-    )
-    (measured,) = claim.findall(text_of("docs/3-reference/performance.md"))
-    assert claim.findall(text_of("README.md")) == [measured]

@@ -13,8 +13,8 @@ DEFAULT_SESSION_TIMEOUT_S = 18
 """Kafka's defaults of `request.timeout.ms` and `zookeeper.session.timeout.ms`."""
 _DEFAULTS = f"{DEFAULT_REQUEST_TIMEOUT_S} s and {DEFAULT_SESSION_TIMEOUT_S} s"
 _WARNING = f"With Kafka's defaults of {_DEFAULTS}, clients can wait longer."
-_SECOND_TIMEOUT = "With the same timeouts, Kafka's own clients can wait about twice as long."
-"""benchmarks/outages.py shows this for Java and librdkafka."""
+_REAL_CLIENTS = "With the same timeouts, Kafka's own clients can wait longer, even until a fault ends."
+"""benchmarks/outages.py measures Java and librdkafka."""
 _NOT_KNOWN = "not known"
 _SHOWN_LINES = 4
 _SHOWN_NAMES = 3
@@ -38,7 +38,7 @@ def timeout_lines(coverage: Sequence[OutageCoverage], names: Mapping[str, str]) 
         if is_short:
             line += f" {_WARNING}"
         elif any(request):
-            line += f" {_SECOND_TIMEOUT}"
+            line += f" {_REAL_CLIENTS}"
         yield line
 
 

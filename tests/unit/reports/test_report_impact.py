@@ -170,4 +170,4 @@ def test_an_outage_has_its_timeouts_even_if_there_was_none(request_s, session_s,
     for text in first_screens(summary(outages=Outages((replace(PAUSE, longest_us=0),), (coverage,)))):
         assert f"Outages were measured with: {shown}" in text
         assert ("With Kafka's defaults of 30 s and 18 s, clients can wait longer." in text) == warns
-        assert ("can wait about twice as long" in text) == (request_s == (30, 60))
+        assert ("even until a fault ends" in text) == (request_s == (30, 60))
