@@ -54,7 +54,7 @@ def import_directory(location: Path, name: str) -> str | None:
 def with_imports(starts: Sequence[Path], installed: Set[Path] = frozenset()) -> tuple[set[Path], dict[Path, str]]:
     """Returns the files and the project's modules that they import, directly or not.
 
-    Also returns the `_locations` of the imported top-level names, and of the members of namespace packages.
+    Also returns the `locations` of the imported top-level names, and of the members of namespace packages.
     """
     directories = list[str]()
     pending: list[Path] = []
@@ -77,7 +77,7 @@ def with_imports(starts: Sequence[Path], installed: Set[Path] = frozenset()) -> 
                     pending += _module_files(start, [top, *rest])
             elif top not in OWN_PACKAGES and top not in sys.stdlib_module_names:
                 for depth, spec in enumerate(contents.locate_through_namespaces([top, *rest], directories)):
-                    for location, name in _locations(spec):
+                    for location, name in locations(spec):
                         pending += filter(os.path.isfile, (location, location / "__init__.py"))
                         pending += _module_files(location, rest[depth:])
                         if depth == 0 or places.keys().isdisjoint(location.parents):
@@ -85,7 +85,7 @@ def with_imports(starts: Sequence[Path], installed: Set[Path] = frozenset()) -> 
     return found, places
 
 
-def _locations(spec: ModuleSpec) -> Iterator[tuple[Path, str]]:
+def locations(spec: ModuleSpec) -> Iterator[tuple[Path, str]]:
     """Yields a package's directories or a module's file, each with the path that an import looks for."""
     name = spec.name.replace(".", "/")
     if spec.submodule_search_locations:

@@ -16,7 +16,7 @@ from pytest_kcontroller.cluster.hosts.docker.layout import plan_layout
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
 from pytest_kcontroller.cluster.hosts.docker.network import PEER_RELAYS, PYTHON, ContainerLinks, ContainerNetwork
-from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, WHERE_NODES_WRITE, NodeView
+from pytest_kcontroller.cluster.hosts.docker.node_view import WHERE_NODES_WRITE, NodeView
 from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
@@ -136,7 +136,7 @@ class DockerHost(Host):
         first = "move a conftest.py's hooks to a module in kc_plugins, " if self._has_conftest else ""
         return (
             f"{self._view.describe_mounts()}\n"
-            f"-> if a plugin lacks a file: {NAME_THE_PROJECT}\n"
+            f"-> if a plugin lacks a file: {self._view.advise_on_file()}\n"
             f"-> if it cannot write: {WHERE_NODES_WRITE}, so {first}create the file there and name it"
         )
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec, started
 from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork, disk_mount
-from pytest_kcontroller.cluster.hosts.docker.node_view import NAME_THE_PROJECT, WHERE_NODES_WRITE, NodeView
+from pytest_kcontroller.cluster.hosts.docker.node_view import WHERE_NODES_WRITE, NodeView
 from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -170,7 +170,7 @@ class ContainerMachine(_InContainer):
         if not spec.builtin or self._view is None:
             return ""
         log = spec.log.read_text(encoding="utf-8", errors="replace")
-        return "\n".join(filter(None, [_remedy(log), self._view.describe_mounts()]))
+        return "\n".join(filter(None, [_remedy(log, self._view), self._view.describe_mounts()]))
 
     @property
     def _filler(self) -> Path:
@@ -201,23 +201,24 @@ class ContainerMachine(_InContainer):
             self._filler.unlink(missing_ok=True)
 
 
-def _remedy(log: str) -> str | None:
+def _remedy(log: str, view: NodeView) -> str | None:
     """Returns advice if a built-in node's log shows that it could not load a plugin."""
     alternative = MOVE_HOOKS if re.search(r"the plugin .*conftest", log) else ""
     if missing := re.findall(r"No module named '(.+?)'", log):
         return (
-            f"the node image lacks the module {missing[-1]}: {NAME_THE_PROJECT}. A library needs the name of its "
-            f"distribution there. If only a fixture needs the module, import it inside that fixture{alternative}"
+            f"the node image lacks the module {missing[-1]}: {view.advise_on_module(missing[-1])}. "
+            f"If only a fixture needs the module, import it inside that fixture{alternative}"
         )
     if re.search(r"the plugin .*(Read-only file system|Permission denied)", log):
         first = "first move the hooks to a module in kc_plugins, then " if alternative else ""
         return (
             f"{WHERE_NODES_WRITE}. If the plugin writes, "
-            f"{first}create its file or directory there, and name that. If it only reads: {NAME_THE_PROJECT}"
+            f"{first}create its file or directory there, and name that. If it only reads: {view.advise_on_file()}"
         )
     if "the plugin " in log:
         return (
-            f"a container has only the files and variables that you name with the node requirements: {NAME_THE_PROJECT}. "
+            "a container has only the files and variables that you name with the node requirements: "
+            f"{view.advise_on_file()}. "
             'You can also name single paths and variables, as in "policy.json env:ZONE" '
             f"(see the source checkout's docs/3-reference/plugins.md, Settings){alternative}"
         )

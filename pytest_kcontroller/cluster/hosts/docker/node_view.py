@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import importlib.metadata
 import os
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.docker import contents
+from pytest_kcontroller.cluster.hosts.docker.conftests import locations
 from pytest_kcontroller.cluster.hosts.docker.layout import MAX_LINK_MOUNTS, Layout
 from pytest_kcontroller.cluster.hosts.docker.missed_changes import MissedChanges
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
 from pytest_kcontroller.model.wording import pluralize
-from pytest_kcontroller.plugin.importing import current_directory
+from pytest_kcontroller.plugin.importing import current_directory, root
 
-NAME_THE_PROJECT = (
+_OPTIONS = f"--node-requirements (pytest: --kc-node-requirements) or ${contents.REQUIREMENTS_VARIABLE}"
+_SETTINGS = f"kc_node_requirements in pytest's configuration, or pass it with {_OPTIONS}"
+_NAME_THE_PROJECT = (
     "to let the nodes read the whole project, set `kc_node_requirements = .` in pytest's configuration, or pass "
-    f"its path with --node-requirements (pytest: --kc-node-requirements) or ${contents.REQUIREMENTS_VARIABLE}"
+    f"its path with {_OPTIONS}"
 )
 WHERE_NODES_WRITE = "a node can write only to named paths in or beside a plugin's module or package"
 MAX_LISTED = 20
@@ -51,6 +55,25 @@ class NodeView:
         has_data = any(path.suffix != ".py" for path in contents.named_paths())
         return current_directory() if has_data else None
 
+    def advise_on_file(self) -> str:
+        """Returns the remedy for a file that the nodes lack."""
+        if self.layout.mounts.shows(root()):
+            return f"the nodes can read the whole project, so add a path outside it to {_SETTINGS}"
+        return _NAME_THE_PROJECT
+
+    def advise_on_module(self, module: str) -> str:
+        """Returns the remedy for a module that the nodes lack: to name the project, a distribution or a path."""
+        top = module.partition(".")[0]
+        path = _module_path(top)
+        if path is None:
+            return f"install it here, and add its distribution to {_SETTINGS}"
+        is_library = any(part in contents.SITE_DIRS for part in path.parts)
+        if is_library or not path.resolve().is_relative_to(root().resolve()):
+            names = importlib.metadata.packages_distributions().get(top, ())
+            wanted = " ".join(sorted({name.lower() for name in names if name}))
+            return f"add `{wanted or path}` to {_SETTINGS}"
+        return f"add `{path}` to {_SETTINGS}" if self.layout.mounts.shows(root()) else _NAME_THE_PROJECT
+
     def describe_mounts(self) -> str:
         """Lists the mounts with their modes."""
         lines = [f"  {path} ({mode})" for path, mode in self.layout.mounts.items()]
@@ -69,3 +92,9 @@ class NodeView:
                 f"{MAX_LINK_MOUNTS} targets are mounted; name {os.path.commonpath(skipped)} in the node requirements"
             )
         return notes
+
+
+def _module_path(name: str) -> Path | None:
+    """Returns the directory or file from which this process imports a top-level module."""
+    spec = contents.locate(name)
+    return None if spec is None else next((path for path, _ in locations(spec)), None)
