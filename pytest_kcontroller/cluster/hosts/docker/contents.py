@@ -239,13 +239,22 @@ def _files_of(distribution: Distribution) -> Files:
 
 
 def recorded_files(distribution: Distribution) -> Files:
-    """Leaves out .pth files, which run start-up code or name directories that the image lacks."""
+    """Returns the files in site-packages, except .pth files, which run code or name directories that the image lacks."""
+    site = Path(str(distribution.locate_file("")))
     found: Files = {}
     for file in distribution.files or ():
-        path = Path(str(distribution.locate_file(file)))
-        if ".." not in file.parts and file.suffix not in (".pyc", ".pth") and path.is_file():
-            found[file.as_posix()] = path
+        name = _relative_name(Path(file), site)
+        if ".." not in name.parts and name.suffix not in (".pyc", ".pth") and (site / name).is_file():
+            found[name.as_posix()] = site / name
     return found
+
+
+def _relative_name(file: Path, site: Path) -> Path:
+    """Returns a path of RECORD relative to site-packages. Poetry writes absolute ones, which may pass through a link."""
+    if not file.is_absolute():
+        return file
+    start = next((parent for parent in file.parents if parent.resolve() == site.resolve()), site)
+    return Path(os.path.relpath(file, start))
 
 
 def _is_editable(distribution: Distribution) -> bool:

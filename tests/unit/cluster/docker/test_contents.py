@@ -104,6 +104,33 @@ def test_rejects_a_requirement_that_cannot_be_copied(
         wanted(monkeypatch, text)
 
 
+@pytest.mark.parametrize("recorded_lib", ["lib", "lib64"])
+def test_absolute_paths_in_a_record(recorded_lib: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`poetry install` writes such a RECORD for the project itself, with its console scripts."""
+    site = tmp_path / "lib/site-packages"
+    script = tmp_path / "bin/kc-ops"
+    module = tmp_path / "src/kc_ops.py"
+    for directory in (site, script.parent, module.parent):
+        directory.mkdir(parents=True)
+    script.touch()
+    module.touch()
+    (tmp_path / "lib64").symlink_to("lib")
+    entry_points = "kc_ops-1.dist-info/entry_points.txt"
+    files = {"kc_ops.pth": str(module.parent), entry_points: "[kcontroller]\nops = kc_ops"}
+    install(site, "kc-ops", files, editable=True)
+    record = site / "kc_ops-1.dist-info/RECORD"
+    rows = [f"{tmp_path}/{recorded_lib}/site-packages/{row}" for row in record.read_text().splitlines()]
+    record.write_text("\n".join([*rows, f"{script},,"]))
+    monkeypatch.syspath_prepend(site)
+    monkeypatch.syspath_prepend(module.parent)
+
+    layout = plan_layout(())
+    assert layout.libraries[entry_points] == site / entry_points
+    assert script not in layout.libraries.values()
+    assert layout.files == {str(module): module}
+    assert layout.mounts == {}
+
+
 def test_entry_point_in_an_editable_namespace_package(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     module = site / "src/kc_acme/rules.py"
     module.parent.mkdir(parents=True)
