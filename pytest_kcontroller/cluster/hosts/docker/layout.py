@@ -15,7 +15,7 @@ from pytest_kcontroller.cluster.hosts.docker.conftests import conftest_files, im
 from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, SITE_DIRS, Files
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode, Mounts, follow, is_in_project, is_within, link_targets
 from pytest_kcontroller.plugin.child_processes import child_environment
-from pytest_kcontroller.plugin.importing import PATH_VARIABLE, current_directory
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE
 
 COMPILED_DIR = "/opt/kcontroller-linked/compiled"
 """Holds the compiled modules of the copied packages."""
@@ -193,7 +193,7 @@ def _mount_file(layout: Layout, file: Path, mode: Mode) -> None:
         layout.mounts.add(file, mode)
         return
     if is_in_project(file.parent):
-        layout.mounts.add(file.parent, Mode.WRITABLE if _can_write_in(layout, file.parent) else mode)
+        layout.mounts.add(file.parent, Mode.WRITABLE if _can_write_beside(layout, file) else mode)
     elif file != real:
         layout.links[str(file)] = str(real)
     target = follow(file) if file.is_symlink() else real
@@ -204,12 +204,12 @@ def _mount_file(layout: Layout, file: Path, mode: Mode) -> None:
         _mount_file(layout, target, mode)
 
 
-def _can_write_in(layout: Layout, directory: Path) -> bool:
-    """Whether the project's code can write in a directory that is not mounted. A mount must not take that away."""
-    if (mode := layout.mounts.mode_at(directory)) is not None:
-        return mode is Mode.COPY
-    used = [current_directory(), *map(Path, layout.files)]
-    return os.getuid() == 0 and any(path.is_relative_to(directory) for path in used)
+def _can_write_beside(layout: Layout, file: Path) -> bool:
+    """Whether the file's directory must be writable: it replaces a copy, or the image's own, in which root can write."""
+    mode = layout.mounts.mode_at(file.parent)
+    if os.getuid() == 0 and (mode is None or file in contents.named_paths()):
+        return True
+    return mode is Mode.COPY
 
 
 def _remove_second_instances(layout: Layout, named: Sequence[Path]) -> None:

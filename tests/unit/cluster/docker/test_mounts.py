@@ -127,10 +127,25 @@ def test_a_plugin_can_import_editable_installs_from_a_named_directory(plan, monk
 
 
 @pytest.mark.parametrize(("uid", "mode"), [(1000, READ_ONLY), (0, WRITABLE)])
-def test_root_can_still_write_beside_a_conftest(plan, monkeypatch, uid, mode):
-    create("tests/conftest.py", "tests/zones", "etc/zones")
+def test_root_can_write_beside_a_named_project_file(plan, monkeypatch, uid, mode):
+    create("tests/conftest.py", "tests/zones", "etc/zones", "../outside/zones")
     monkeypatch.setattr(os, "getuid", lambda: uid)
-    assert mounts(plan("tests/zones etc/zones", "tests/conftest.py")) == {"tests": mode, "etc": READ_ONLY}
+    layout = plan("tests/zones etc/zones ../outside/zones", "tests/conftest.py")
+    assert mounts(layout) == {"tests": mode, "etc": mode, "../outside/zones": READ_ONLY}
+
+
+def test_root_can_write_in_a_named_project_only_beside_a_named_file(plan, monkeypatch):
+    create("etc/zones", "store/weights")
+    Path("weights").symlink_to("store/weights")
+    monkeypatch.setattr(os, "getuid", lambda: 0)
+    assert mounts(plan(". etc/zones")) == {PACKAGE: WRITABLE, ".": READ_ONLY, "etc": WRITABLE}
+
+
+def test_root_can_still_write_where_a_link_adds_a_mount(plan, monkeypatch):
+    create("weights", "etc/sub/zones")
+    Path("etc/sub/weights").symlink_to("../../weights")
+    monkeypatch.setattr(os, "getuid", lambda: 0)
+    assert mounts(plan("etc/sub"))["."] is WRITABLE
 
 
 def test_a_mount_in_place_of_a_copy_is_writable(plan):
