@@ -23,7 +23,7 @@ import pytest
 from kcontroller_chaos.backends import backend
 from pytest_kcontroller import skip_assert_rewriting
 from pytest_kcontroller.errors import InvariantError, KControllerError, UsageError
-from pytest_kcontroller.fixtures import patches
+from pytest_kcontroller.fixtures import patches, reused_addresses, wider_faults
 from pytest_kcontroller.fixtures.campaigns import items as campaign_items
 from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
@@ -126,6 +126,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for line in MARKERS:
         config.addinivalue_line("markers", line)
     config.pluginmanager.register(ScopeHooks())
+    config.pluginmanager.register(wider_faults.Hooks())
     config.pluginmanager.register(NoteSummary(config, shows_notes=read_flag(config, NOTES_KEY)))
     config.pluginmanager.register(PluginSummary(config))
     config.pluginmanager.register(UsageSummary(config))
@@ -193,12 +194,14 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     for name, opened in _clusters(item, also_by="request"):
         _begin_test(item, name, opened)
     findings_of(item.config).begin_test(item, _unused_runs(item))
-    for name, restore in item.session.stash.get(restorers_key, {}).items():
+    for name, steps in item.session.stash.get(restorers_key, {}).items():
         if name in fixtures_of(item):
             try:
-                restore()
+                for step in steps:
+                    step()
             except KControllerError as failed:
                 raise pytest.fail.Exception(f"{name}: {failed}", pytrace=False) from None
+    wider_faults.prepare_notes(item)
 
 
 @pytest.hookimpl(wrapper=True, specname="pytest_runtest_setup")
@@ -459,6 +462,7 @@ def pytest_runtest_makereport(
     report = yield
     if report.failed:
         _mark_failed(item)
+        reused_addresses.note_reuse(item)
         if call.excinfo is not None:
             _shorten_summary(report, call.excinfo.value)
             if patch is not None:
