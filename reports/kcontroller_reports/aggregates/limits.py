@@ -14,6 +14,7 @@ from kcontroller_reports.aggregates.figures import aggregate
 
 Result = Literal["missed", "unknown", "not measured", "known", "met"]
 """Worst first."""
+LOSS_LIMITS = ("max_records_lost", "max_writes_lost")
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.current import current_campaigns
 from kcontroller_reports.aggregates.groups import grouped
-from kcontroller_reports.aggregates.limits import LimitResult
+from kcontroller_reports.aggregates.limits import LOSS_LIMITS, LimitResult
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Writes
 from kcontroller_reports.aggregates.summary import Summary
@@ -26,9 +26,10 @@ from pytest_kcontroller.model.wording import pluralize
 
 OTHER_LIMITS = "other limits"
 _OUTAGE_LIMIT = "max_longest_outage_s"
-_LOSS_LIMITS = ("max_records_lost", "max_writes_lost")
 _NOT_MEASURED = Cell("not measured", "soft")
-_BUILTIN = "Built-in campaigns may stop writes and lose records on purpose, so the table has only their verdicts."
+_BUILTIN = (
+    "Built-in campaigns may stop writes and lose records on purpose, so the table of campaigns has only their verdicts."
+)
 _MAX_DETAILS = 100
 _EMPTY = Cell("")
 
@@ -144,7 +145,7 @@ def _runs(row: CampaignRow) -> Cell:
 def _line(row: CampaignRow, setup: str, view: Summary) -> CampaignLine:
     limits = Tables(view).limits().rows
     on_outage = [limit for limit in limits if limit.limit == _OUTAGE_LIMIT]
-    on_loss = [limit for limit in limits if limit.limit in _LOSS_LIMITS]
+    on_loss = [limit for limit in limits if limit.limit in LOSS_LIMITS]
     others = [limit for limit in limits if limit not in (*on_outage, *on_loss)]
     return CampaignLine(
         title=row.title,
@@ -201,7 +202,7 @@ def _beside_figure(limit: LimitResult) -> Cell:
     """Returns a limit whose figure is in the previous column. That column sums the losses, but a limit is per run."""
     mark, style = LIMIT_MARKS[limit.result]
     text = f"{mark} ≤ {amount_text(limit, limit.bound)}"
-    if limit.limit in _LOSS_LIMITS and limit.bound:
+    if limit.limit in LOSS_LIMITS and limit.bound:
         text += f" per run, worst {worst_text(limit)}"
     return Cell(text + _exceptions(limit), style, subject=("invariant", limit.limit))
 

@@ -101,7 +101,7 @@ def failure_lines(number: int, same: Sequence[Finding], summary: Summary) -> Fai
         number=number,
         failure=failure,
         title=title_of(failure),
-        messages=tuple(messages[:1] if waits else messages),
+        messages=tuple(Field("Was", field.text) for field in messages[:1]) if waits else tuple(messages),
         context=() if waits else tuple(context),
         frequency=waiting_text(retests) if waits and len(retests) > 1 else _frequency(finding, others),
         retested=finding.retested,

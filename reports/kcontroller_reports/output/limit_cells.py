@@ -49,7 +49,7 @@ def missed_text(rows: Sequence[LimitResult]) -> str:
     """Returns `488 in total over 4 runs of gate (limit: 0 per run)` for one campaign's bound. A time gives its worst."""
     worst = max(rows, key=lambda row: row.worst or 0)
     runs = sum(row.missed + row.known for row in rows)
-    campaign = shorten(worst.campaign, 40)
+    campaign = shorten(worst.campaign, 40) + ("" if any(row.missed for row in rows) else ", as expected")
     bound = amount_text(worst, worst.bound)
     if runs == 1:
         return f"{worst_text(worst)} in 1 run of {campaign} (limit: {bound})"

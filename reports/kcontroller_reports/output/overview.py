@@ -21,7 +21,7 @@ from kcontroller_reports.output.failure_entries import FailureLines, failure_lin
 from kcontroller_reports.output.failure_fields import Field
 from kcontroller_reports.output.impact import Impact, build_impact
 from kcontroller_reports.output.plugin_lines import plugin_lines
-from kcontroller_reports.output.screen import Block, fit, table, wrap
+from kcontroller_reports.output.screen import FAILURES, Block, fit, table, wrap
 from kcontroller_reports.output.setup_labels import shared_settings, with_chosen_labels
 from kcontroller_reports.output.status import (
     OUTCOME_WORDS,
@@ -142,7 +142,7 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
     omitted = ["setups"] if len(overview.setups.rows) > SHOWN_SETUPS else []
     if overview.impact.others.rows:
         omitted.append("faults")
-    totals = {"failures": overview.open_count, _PAST: overview.failure_count - overview.open_count}
+    totals = {FAILURES: overview.open_count, _PAST: overview.failure_count - overview.open_count}
     if overview.campaigns:
         omitted.append("figures by campaign")
         lines = overview.campaigns.table.rows
@@ -200,12 +200,13 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
 
 
 def _campaign_blocks(campaigns: Campaigns, width: int) -> Iterator[Block]:
-    """Yields a block for each row, the first with the titles. A row's other limits do not fit beside it."""
+    """Yields a block for each row, the first with the titles. A passing row needs the row above it."""
     titles, *texts = table(campaigns.table, without=OTHER_LIMITS)
     for number, (line, text) in enumerate(zip(campaigns.table.rows, texts, strict=True)):
-        lines = [text, *_indented((limit.text for limit in line.other_limits), width, most=1)]
+        others = (limit.text for limit in line.other_limits if not line.warns or limit.style != "held")
+        lines = [text, *_indented(others, width, most=1)]  # they would not fit beside the row
         rank, topic = (2, _WARNINGS["campaigns"]) if line.warns else (3, _OTHER_CAMPAIGNS)
-        yield Block(rank, topic, lines) if number else Block(0, topic, [titles, *lines])
+        yield Block(rank, topic, lines, continues=not line.warns) if number else Block(0, topic, [titles, *lines])
 
 
 def _impact_blocks(impact: Impact, width: int) -> Iterator[Block]:
@@ -244,11 +245,12 @@ def _failure_blocks(failure: FailureLines, width: int) -> Iterator[Block]:
     state = f" ({failure.state})" if failure.state else ""
     title = wrap(f"  {failure.number}. {failure.title}{known}{state}", width, indent=5, most=1 + first)
     commands = [f"     -> {command}" for command in failure.commands if len(command) < 5 * width]
-    messages = _indented(failure.messages, width, most=2)
-    others = (field for field in failure.fields if not field.minor and field not in failure.messages)
-    yield Block(1 if rank <= 2 else rank, _PAST if failure.past else "failures", [*title, *messages])
+    news = [*failure.messages, failure.seen] if failure.waits else failure.messages
+    messages = _indented(news, width, most=2)
+    others = (field for field in failure.fields if not field.minor and field not in news)
+    yield Block(1 if rank <= 2 else rank, _PAST if failure.past else FAILURES, [*title, *messages])
     yield Block(
-        max(rank, 4) if failure.waits else rank,
+        max(rank, 3) if failure.waits else rank,
         "commands",
         [*_indented(others, width, most=2), *commands],
         continues=True,

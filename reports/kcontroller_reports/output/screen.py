@@ -11,6 +11,9 @@ from kcontroller_reports.formatting import shorten, shorten_words
 from kcontroller_reports.output.table import Table
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
+FAILURES = "failures"
+"""The topic that the last line names first."""
+
 
 @dataclass(frozen=True, slots=True)
 class Block:
@@ -46,6 +49,7 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
     cut: list[str] = []
     for index, block in sorted(enumerate(blocks), key=lambda entry: entry[1].rank):
         if block.continues and index - 1 not in kept:
+            cut += [block.topic] if block.topic in totals else []
             continue
         if block.topic not in cut and rows(block) <= room:
             room -= rows(block)
@@ -54,7 +58,8 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
             cut.append(block.topic)
     lines = [_safe(line) for index, block in enumerate(blocks) if index in kept for line in block.lines]
     if not complete:
-        lines += wrap(f"More in report.html: {', '.join(map(name, dict.fromkeys((*cut, *omitted))))}", width, most=1)
+        topics = sorted(dict.fromkeys((*cut, *omitted)), key=lambda topic: topic != FAILURES)  # the line may be cut
+        lines += wrap(f"More in report.html: {', '.join(map(name, topics))}", width, most=1)
     return "\n".join(lines)
 
 

@@ -16,7 +16,7 @@ from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.flags import passed_flags
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.history_types import Night, Occurrence, OpenFailure, Origin, Retest
-from kcontroller_reports.aggregates.limits import LimitResult
+from kcontroller_reports.aggregates.limits import LOSS_LIMITS, LimitResult
 from kcontroller_reports.aggregates.lineage import MAX_SEEDS
 from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Setup, Summary
@@ -103,9 +103,9 @@ def findings(summary: Summary) -> list[Finding]:
 
 
 def _urgency(finding: Finding) -> tuple[bool, bool, int, bool]:
-    """Puts the unexpected failures of the latest runs first. Among equally bad ones, a missed limit leads."""
+    """Puts the unexpected failures of the latest runs first. Among equally bad ones, lost data leads."""
     failure = finding.failure
-    return failure.outcome == "known", finding.earlier, _severity(failure.outcome), not failure.is_limit
+    return failure.outcome == "known", finding.earlier, _severity(failure.outcome), failure.cause not in LOSS_LIMITS
 
 
 def _with_retests(finding: Finding, entry: OpenFailure | None) -> Finding:
@@ -190,7 +190,8 @@ def _merged(
     if commit and any(setup.commit != commit for setup in setups.values()):
         frequency += f" at commit {commit[:10]}"
     has_others = bool(set(map(setup_key, setups.values())) - set(map(setup_key, alike)))
-    of_limit = (row for row in limits if row.limit == newest.failure.cause and row.setup in failed)
+    ran_in = {(part.failure.setup, campaign) for part in parts for campaign, _, _ in part.failure.campaigns}
+    of_limit = (row for row in limits if row.limit == newest.failure.cause and (row.setup, row.campaign) in ran_in)
     return replace(
         newest,
         failure=replace(newest.failure, runs=runs, known=known, plugin_bugs=bugs),
@@ -364,7 +365,7 @@ def _unfixed(found: Sequence[Finding]) -> str:
     earlier = sum(finding.earlier for finding in current)
     if not earlier:
         return ""
-    share = "" if earlier == len(current) else f", {earlier} of them only"
+    share = "" if earlier == len(current) else f", {earlier} of them"
     return f"{pluralize(len(current), 'open failure')}{share} from earlier runs"
 
 
@@ -394,7 +395,8 @@ def _failures(found: Sequence[Finding]) -> str:
     past = sum(finding.past for finding in found)
     new = sum(finding.state == "new" for finding in found)
     current = len(found) - past
-    if not past and not new:
+    is_counted = any(finding.earlier and not finding.past for finding in found)  # by `_unfixed`
+    if not past and not new and (current < 2 or is_counted):
         return ""
     known = all(finding.past or finding.failure.outcome == "known" for finding in found)
     now = pluralize(current, "open known failure" if known else "open failure") if current else "No open failure"

@@ -107,9 +107,9 @@ def test_a_failure_that_waits_for_a_seed_comes_last_with_the_command_for_that_se
     limit, rule = overview.failures
 
     assert (limit.state, rule.state) == ("still failing", "waits for missing seeds")
-    assert overview.status.unfixed == "2 open failures, 1 of them only from earlier runs"
+    assert overview.status.unfixed == "2 open failures, 1 of them from earlier runs"
     assert rule.frequency == "gate: 1 of its 2 failing seeds no longer shows this failure; seed 2 did not run"
-    assert list(fields_of(rule)) == ["Error", "Status", "Run next"]
+    assert list(fields_of(rule)) == ["Was", "Status", "Run next"]
     repeated = run_kcontroller(*shlex.split(rule.command)[1:], cwd=project)
     assert repeated.stdout.startswith("gate seed 2: violated")
     assert "selector-results-valid" not in repeated.stdout

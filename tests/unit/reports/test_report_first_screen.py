@@ -24,11 +24,10 @@ def failing(*causes, runs=1, campaigns=1, **given):
 @pytest.mark.parametrize("count", [2, 3, 8, 30])
 def test_the_terminal_counts_the_failures_that_it_omits(count):
     summary = failing(*(f"cause-{number}" for number in range(count)), campaigns=10)
-    overview = build_overview(summary)
-    overview = replace(overview, status=replace(overview.status, failures=f"{count} open failures."))
 
-    text = overview_text(overview)
+    text = overview_text(build_overview(summary))
 
+    assert f"FAILURES  {count} open failures." in text
     omitted = count - len(re.findall(r"(?m)^  \d+\. cause-", text))
     assert re.findall(r" failures \((\d+) of (\d+) not shown", text) == [(str(omitted), str(count))] * bool(omitted)
     assert (omitted == 0) == (count <= 3)
@@ -50,13 +49,26 @@ def test_the_campaigns_come_before_the_failures():
         ("max_longest_outage_s", "longest_outage_s is 25 s at worst over 3 runs of smoke (limit: 20 s)"),
     ],
 )
-def test_a_missed_limit_leads_with_its_total_or_its_worst_value(limit, found):
+def test_a_missed_limit_gives_its_total_or_its_worst_value(limit, found):
     result = LimitResult(RUN.setup, "smoke", limit, 20, 3, 0, 3, 0, 0, 0, worst=25, total=70)
 
-    first, _ = build_overview(failing("stuck", limit, runs=3, limits=(result,))).failures
+    elsewhere = replace(result, campaign="expects-it", missed=0, known=3)
 
-    assert [field.text for field in first.messages] == [found]
-    assert [field.label for field in first.context] == ["Seed 1"]
+    entries = build_overview(failing("stuck", limit, runs=3, limits=(result, elsewhere))).failures
+
+    entry = entries[0 if limit == "max_records_lost" else 1]
+    assert [field.text for field in entry.messages] == [found]
+    assert [field.label for field in entry.context] == ["Seed 1"]
+
+
+def test_the_terminal_shows_no_passing_campaign_in_place_of_a_failing_one():
+    failed = [replace(VIOLATED, campaign=f"failing-{number}") for number in range(30)]
+    passed = [replace(RUN, campaign=f"a-passing-{number}") for number in range(3)]
+
+    text = overview_text(build_overview(summary_of([*failed, *passed])))
+
+    assert "failing-0" in text and "a-passing" not in text
+    assert "passing campaigns (3 of 3 not shown)" in text
 
 
 @pytest.mark.parametrize(
