@@ -250,7 +250,7 @@ class BaseCluster(Cluster):
         self.settings = settings
         self.directory = directory
         self._controller_ids = settings.controller_ids
-        self.replication_holds = ReplicationHolds(self, self._notify_held)
+        self.replication_holds = ReplicationHolds(self, self._notify_held, self._discard_held_data)
         self.toxic_listeners: list[Callable[[Link, Toxic, bool], None]] = []
         self._randrange = NamedRng(settings.seed).stream("cluster/topics").randrange
         self._plugins = plugins or load_plugins(settings.plugins)
@@ -287,6 +287,9 @@ class BaseCluster(Cluster):
     @abstractmethod
     async def _notify_held(self, held: tuple[int, ...]) -> None:
         """Gives the ids of the held nodes to the current and future processes of the built-in nodes."""
+
+    async def _discard_held_data(self, link: Link) -> None:
+        """Drops the data that a hold has stopped on the link. A proxy has already dropped it."""
 
     def has(self, wanted: Capability[object], node: int | None = None) -> bool:
         return wanted in (support.CONTROLLERS if node in self.controllers else self.capabilities)

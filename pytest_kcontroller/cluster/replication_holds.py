@@ -17,11 +17,20 @@ Link = tuple[str, str, str]
 
 
 class ReplicationHolds:
-    """The holds of one cluster. `notify` sends the ids of all held nodes to its built-in nodes."""
+    """The holds of one cluster.
 
-    def __init__(self, cluster: Cluster, notify: Callable[[tuple[int, ...]], Awaitable[None]]) -> None:
+    `notify` sends the ids of all held nodes to its built-in nodes. `discard` drops the data that a link's cut has stopped.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        notify: Callable[[tuple[int, ...]], Awaitable[None]],
+        discard: Callable[[Link], Awaitable[None]],
+    ) -> None:
         self._cluster = cluster
         self._notify = notify
+        self._discard = discard
         self.nodes: tuple[int, ...] = ()
         self._deferred: dict[Link, dict[str, Toxic]] = {}
         """For each held link, the `timeout` toxics that it has apart from the hold, by name."""
@@ -49,6 +58,7 @@ class ReplicationHolds:
         links = [link for link in self._deferred if link[0] == str(node)]
         for link in links:
             deferred = self._deferred.pop(link)
+            await self._discard(link)
             for toxic in cut_toxics():
                 if toxic.name in deferred:
                     await self._cluster.impair(*link, deferred[toxic.name])

@@ -165,6 +165,10 @@ class SimCluster(BaseCluster):
         for node in self._nodes.values():
             node.set_held(held)
 
+    async def _discard_held_data(self, link: tuple[str, str, str]) -> None:
+        """A simulated cut only delays data. Like a proxy at the end of a cut, this closes the link's connections."""
+        await self.reset(*link)
+
     # --- links and sessions
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
