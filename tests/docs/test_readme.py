@@ -1,17 +1,38 @@
-"""The README's comparison with Kafka has the figures of the tests."""
+"""The README's bug is caught as shown, and its comparison with Kafka has the figures of the tests."""
 
+import os
 import re
+
+import pytest
 
 from kcontroller_chaos.conformance.recordings import builtin_recordings
 from kcontroller_chaos.mutants import kcontroller_mutants
-from tests.docs.pages import ROOT
+from tests.docs.pages import ROOT, blocks
 from tests.fidelity.evaluation import why_not_run
 from tests.fidelity.vectors import shared
+from tests.tools.programs import run_kcontroller
 
 
 def text_of(page: str) -> str:
     """Returns a page as one line."""
     return " ".join((ROOT / page).read_text("utf-8").split())
+
+
+@pytest.mark.slow
+@pytest.mark.simulated
+def test_the_hunt_prints_what_the_readme_shows_without_java(tmp_path):
+    def without_time(text):
+        return re.sub(r"\d{8}T\d{6}", "WHEN", text)
+
+    command, *shown = blocks(ROOT / "README.md")[0].text.splitlines()
+    _prompt, _program, *arguments = command.split()
+    arguments += ["--max-seconds", "600", "--shrink-seconds", "600"]  # for a slow machine
+
+    ran = run_kcontroller(*arguments, cwd=tmp_path, env=os.environ | {"KCONTROLLER_JAVA": "/no-java"})
+
+    assert ran.returncode == 1, ran.stdout + ran.stderr
+    expected = [without_time(line.removesuffix("...")) for line in shown]
+    assert [line for line in expected if line not in without_time(ran.stdout)] == []
 
 
 def test_the_counts_of_recordings_and_vectors() -> None:
