@@ -4,6 +4,7 @@ import os
 import re
 import site
 import subprocess
+import sys
 import venv
 from pathlib import Path
 
@@ -69,6 +70,14 @@ def test_leader(kcluster):
     pathlib.Path("next").replace(CORDONED)
     elect("replaced")
     CORDONED.write_text("")
+"""
+POETRY_PYPROJECT = """
+[project]
+name = "kct-shop"
+version = "1"
+requires-python = ">=3.11"
+scripts.kct-shop = "kct_shop:main"
+entry-points.kcontroller.shop = "kct_shop.hooks"
 """
 CELLS = [
     *(f"{layout}-editable-{way}" for layout in LAYOUTS for way in ("conftest", "option", "entry")),
@@ -151,3 +160,19 @@ def test_docker_agrees_with_process_before_and_after_an_edit(cell, python, in_co
     assert leaders("docker") == leaders("process") == ["2", "1", "2"]
     (package / "order.py").write_text("SIGN = 1")
     assert leaders("docker") == leaders("process") == ["2" if "installed" in cell else "1", "1", "2"]
+
+
+@pytest.mark.exhaustive
+def test_docker_runs_a_project_that_poetry_installed(python, in_containers, tmp_path):
+    project = tmp_path / "shop"
+    create_project("src-absent-entry", project, python)
+    (project / "pyproject.toml").write_text(POETRY_PYPROJECT)
+    venv.create(tmp_path / "poetry", symlinks=True)
+    pip = [sys.executable, "-m", "pip", "--python", tmp_path / "poetry/bin/python"]
+    subprocess.run([*pip, "install", "--quiet", "--no-compile", "poetry>=2,<3"], check=True)
+    variables = os.environ | {"VIRTUAL_ENV": str(project / ".venv"), "POETRY_CACHE_DIR": str(tmp_path / "cache")}
+    subprocess.run([tmp_path / "poetry/bin/poetry", "install"], cwd=project, env=variables, check=True)
+    assert (project / ".venv/bin/kct-shop").is_file()
+
+    output = python("pytest", "-s", "-opythonpath=", "--kc-backend=docker", f"--kc-zookeeper-image={in_containers}")
+    assert re.findall(r"the leader is (\d)", output) == ["2", "1", "2"]
