@@ -42,7 +42,7 @@ def project(tmp_path):
     """A directory with the README's files."""
     project = tmp_path / "my project"
     project.mkdir()
-    *files, _console = blocks(ROOT / "README.md")
+    files = [block for block in blocks(ROOT / "README.md") if block.title]
     for file in files:
         (project / file.title).write_text(file.text)
     return project
