@@ -16,7 +16,7 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools import hunted_plugins
 from tests.tools.programs import run_kcontroller, run_pytest
 from tests.tools.schemas import validate
-from tests.tools.tiers import exhaustive, exhaustive_except
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -288,22 +288,34 @@ _MUTANT_CAMPAIGNS = {name: f"builtin:mutants/{name}" for name in (mutant.name fo
 _MUTANT_CAMPAIGNS = {name: file for name, file in _MUTANT_CAMPAIGNS.items() if file in builtin_campaigns()}
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("mutant", exhaustive_except(_MUTANT_CAMPAIGNS, "PREFERRED-ELECTION-LOOP"))
-@pytest.mark.parametrize(
-    "choice",
-    [
-        {"selectors": {"all": "correct"}},
-        exhaustive({"selectors": {"all": "least-loaded"}}),
-        exhaustive({"assignment": "cordon"}),
-    ],
-    ids=["demote", "by load", "cordon"],
+# The other mutants' campaigns need replicas on broker 0, so with `cordon` they fail in setup or violate nothing.
+_MUTANTS_BESIDE_CORDON = (
+    *("DOUBLE-APPEND", "EMPTIED-LOGS", "IGNORED-UNCLEAN-SETTING", "KEPT-REPLICAS", "STUCK-FOLLOWERS"),
+    *("KAFKA-5083", "KAFKA-5310", "KAFKA-6361", "KAFKA-6880", "KAFKA-7128", "KAFKA-9212", "KAFKA-9478", "KAFKA-13972"),
 )
-def test_no_mutant_is_blamed_on_a_correct_plugin(tmp_path, mutant, choice):
+_CORRECT_PLUGINS = {
+    "demote": {"selectors": {"all": "correct"}},
+    "by load": {"selectors": {"all": "least-loaded"}},
+    "cordon": {"assignment": "cordon"},
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("mutant", "plugin"),
+    [
+        ("PREFERRED-ELECTION-LOOP", "demote"),
+        *(exhaustive(mutant, "demote") for mutant in _MUTANT_CAMPAIGNS if mutant != "PREFERRED-ELECTION-LOOP"),
+        *(exhaustive(mutant, "by load") for mutant in _MUTANT_CAMPAIGNS),
+        *(exhaustive(mutant, "cordon") for mutant in _MUTANTS_BESIDE_CORDON),
+    ],
+)
+def test_no_mutant_is_blamed_on_a_correct_plugin(tmp_path, mutant, plugin):
     plugins = ("tests.tools.hunted_plugins", "tests.tools.cordon")
+    choice = _CORRECT_PLUGINS[plugin]
     spec = search.RunSpec.from_file(_MUTANT_CAMPAIGNS[mutant], out=tmp_path, mutant=mutant, plugins=plugins, **choice)
 
     result = search.hunt(spec, max_seconds=None, max_runs=1, executor=search.InProcessExecutor(), only_plugins=True)
 
-    assert result.runs == 1
     assert [run.violated for run in result.failures] == []
+    assert [run.verdict for run in result.set_aside] == ["violated"]
