@@ -51,15 +51,15 @@ def site_packages(client: Any, image: str) -> Path:
     return Path(output.read().splitlines()[-1])
 
 
-def with_layer(client: Any, parent: str, lines: Sequence[str], mapped: Sequence[str] = ()) -> str:
+def with_layer(client: Any, parent: str, lines: Sequence[str], private: Sequence[str] = ()) -> str:
     """Returns the id of `parent` with these requirements. Raises EnvironmentFailure.
 
-    A name in `mapped` is omitted if only the public index could supply it.
+    A package in `private` is omitted if only the public index could supply it.
     """
     if not lines:
         return parent
-    naming = {name: [line for line in lines if name_in_index(line) == name] for name in mapped}
-    settings = {"lines": lines, "mapped": list(naming.items())}
+    requirements = {name: [line for line in lines if name_in_index(line) == name] for name in private}
+    settings = {"lines": lines, "private": list(requirements.items())}
     tag = hashlib.sha256(f"{parent} {settings}".encode()).hexdigest()[:16]
     image = f"{REPOSITORY}:{tag}"
     if not mark_used(client, image):

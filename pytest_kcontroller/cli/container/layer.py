@@ -1,4 +1,13 @@
-"""The program that installs one layer of the runner image: `python3 layer.py SETTINGS`. It leaves no credential."""
+"""The program that installs one layer of the runner image: `python3 layer.py SETTINGS`. It leaves no credential.
+
+SETTINGS is a JSON file with these keys:
+
+    lines    the lines of a requirements file, and constraints that begin with `PIN`
+    private  pairs of a package's name and the lines that require it by that name. The project takes such a package from
+             a source of its own, as in `[tool.uv.sources]`. The public index may have a stranger's package of that name,
+             so it is installed from another source or not at all.
+    proxies  the environment variables for HTTP proxies
+"""
 
 from __future__ import annotations
 
@@ -17,6 +26,7 @@ _PUBLIC_INDEX = re.compile(r"(?i)//(www\.)?pypi(\.python)?\.org[:/]")
 
 
 def main(file: Path) -> int:
+    """Installs the private packages and then the others, and returns pip's status."""
     settings = json.loads(file.read_bytes())
     file.unlink()
     os.environ.update(settings["proxies"])
@@ -25,21 +35,27 @@ def main(file: Path) -> int:
     lines += filter(_is_installed, constraints)  # an earlier layer may have chosen another version
     options = [line for line in lines if line.startswith("-")]
     urls = [line for line in lines if "/" in line and line not in options]
-    if settings["mapped"] and urls:  # one of them may supply a mapped name
+    if settings["private"] and urls:  # one of them may supply a private package
         _install(options + urls, constraints, "--no-deps", "-qqq")
-    for name, naming in settings["mapped"]:
-        if _install([*_private_sources(lines), *(naming or [name])], constraints, "--no-deps", "-qqq"):
-            lines = [line for line in lines if line not in naming]
-        supplied = next(iter(importlib.metadata.distributions(name=name)), None)
-        # No other package may fetch a mapped name.
-        constraints.append(f"{name}=={supplied.version}" if supplied else f"{name}<0")
+    for name, requirements in settings["private"]:
+        failed = _install([*_private_sources(lines), *(requirements or [name])], constraints, "--no-deps", "-qqq")
+        if failed:
+            lines = [line for line in lines if line not in requirements]
+        installed = next(iter(importlib.metadata.distributions(name=name)), None)
+        # No other package may fetch it from the public index. No version is below 0.
+        constraints.append(f"{name}=={installed.version}" if installed else f"{name}<0")
     status = _install(lines, constraints)
+    _remove_recorded_urls()
+    return status
+
+
+def _remove_recorded_urls() -> None:
+    """Deletes pip's records of where packages came from. pip omits a password, but not a token elsewhere in the URL."""
     for distribution in importlib.metadata.distributions():
-        if distribution.read_text("direct_url.json"):  # pip omits a password, but not a token elsewhere in the URL
+        if distribution.read_text("direct_url.json"):
             for path in distribution.files or ():
                 if path.match("*.dist-info/direct_url.json"):
                     Path(path.locate()).unlink()
-    return status
 
 
 def _is_installed(line: str) -> bool:

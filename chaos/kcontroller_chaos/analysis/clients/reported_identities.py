@@ -8,11 +8,13 @@ example, a consumer reports only the value b"7", and the test expects a message 
     record.key or record.value     b"7"    a null key is common, and gives an expected identity
     (record.key, record.value)     None    a null key gives an unexpected identity, and another key changes it
 
-`find` takes up to three steps:
+`find` answers up to three questions:
 
-1. Call the function with only the reported fields. If it raises, the log's records that fit the report decide.
-2. Call it on a whole record whose missing fields are null.
-3. Put samples from the log into each missing field. If the result changes, step 2 guessed that field.
+1. Are the reported fields enough? It calls the function with only those. If the function reads another field, the log's
+   records that fit the report decide, provided that they all have the same identity.
+2. What is the identity if the missing fields are null? It calls the function on such a record.
+3. Does that identity depend on the nulls? It puts samples from the log into each missing field. If no sample changes the
+   result, the identity counts. If only the key does, it counts when the test expects it, because null keys are common.
 """
 
 from __future__ import annotations
@@ -70,14 +72,14 @@ class ReportedIdentities:
             return identity
 
         # The function may need a real record, or read a field that does not change its result.
-        record = self._as_record(report)
-        assumed, record_error = self._apply(record)
-        if assumed is not None:
-            guessed = self._guessed_fields(report, record, assumed)
-            if assumed in known and guessed <= {"key"}:  # many records have no key, but few have no value
-                return assumed
-            if identity is None and not guessed:
-                return assumed
+        record = self._record_with_nulls(report)
+        with_nulls, record_error = self._apply(record)
+        if with_nulls is not None:
+            depends_on = self._missing_fields_that_matter(report, record, with_nulls)
+            if with_nulls in known and depends_on <= {"key"}:  # many records have no key, but few have no value
+                return with_nulls
+            if identity is None and not depends_on:
+                return with_nulls
 
         if identity is None and record_error:
             self.errors[report] = record_error
@@ -88,46 +90,46 @@ class ReportedIdentities:
 
     def assumed(self, report: Mention) -> Hashable:
         """Returns the identity that the report has if the fields that it lacks are null."""
-        return self._of(self._as_record(report))
+        return self._identity_of(self._record_with_nulls(report))
 
     def contradicts(self, report: Mention, record: ConsumedRecord) -> bool:
         """Whether a report without an offset is of another message, which differs only in its headers."""
         if report.offset is not None or not report.headers:
             return False
-        same = (None, self._of(record))
+        same = (None, self._identity_of(record))
         as_reported = replace(record, **_reported_fields(report))
         identity, _ = self._from_reported_fields(report)
-        return identity not in same and self._of(as_reported) not in same
+        return identity not in same and self._identity_of(as_reported) not in same
 
     def _from_reported_fields(self, report: Mention) -> tuple[Hashable, str]:
         """Returns the report's identity or None, and the exception if there was one.
 
         If the identity reads a field that the report lacks, the records that fit it decide. They must agree.
         """
-        partial = SimpleNamespace(**self._unplaced, **_reported_fields(report))
+        partial = SimpleNamespace(**self._placeholder_position, **_reported_fields(report))
         identity, error = self._apply(cast("ConsumedRecord", partial))
         if not error:
             return identity, ""
         place = report.partition, report.offset
         candidates = self._candidates.get(place) or self._candidates.get(report.value, [])
         fitting = [record for record in candidates if report.key in (UNKNOWN, record.key)]
-        identities = list(dict.fromkeys(map(self._of, fitting)))
+        identities = list(dict.fromkeys(map(self._identity_of, fitting)))
         return identities[0] if len(identities) == 1 else None, error
 
-    def _guessed_fields(self, report: Mention, record: ConsumedRecord, identity: Hashable) -> set[str]:
+    def _missing_fields_that_matter(self, report: Mention, record: ConsumedRecord, identity: Hashable) -> set[str]:
         """Returns the fields that the report lacks, and that change the identity."""
         reported = _reported_fields(report)
-        guessed = set[str]()
+        names = set[str]()
         for name, samples in self._samples.items():
             if name in reported:
                 continue
-            if any(self._of(replace(record, **{name: sample})) != identity for sample in samples):
-                guessed.add(name)
-        return guessed
+            if any(self._identity_of(replace(record, **{name: sample})) != identity for sample in samples):
+                names.add(name)
+        return names
 
-    def _as_record(self, report: Mention) -> ConsumedRecord:
+    def _record_with_nulls(self, report: Mention) -> ConsumedRecord:
         fields = {"key": None, "value": None} | _reported_fields(report)
-        return ConsumedRecord(**self._unplaced, **fields)
+        return ConsumedRecord(**self._placeholder_position, **fields)
 
     def _apply(self, record: ConsumedRecord) -> tuple[Hashable, str]:
         """Returns the record's identity, or None and the exception."""
@@ -137,12 +139,12 @@ class ReportedIdentities:
         except Exception as error:  # noqa: BLE001  # the test's own function
             return None, safe_repr(error)
 
-    def _of(self, record: ConsumedRecord) -> Hashable:
+    def _identity_of(self, record: ConsumedRecord) -> Hashable:
         identity, _ = self._apply(record)
         return identity
 
     @cached_property
-    def _unplaced(self) -> dict[str, Any]:
+    def _placeholder_position(self) -> dict[str, Any]:
         return {"topic": self._topic.name, "partition": -1, "offset": -1, "leader_epoch": -1, "timestamp_ms": -1}
 
     @cached_property

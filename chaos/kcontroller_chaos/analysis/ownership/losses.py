@@ -1,4 +1,12 @@
-"""The periods in which a leader was without ZooKeeper or without its znode, and what the node did in them."""
+"""The periods in which a leader was without ZooKeeper or without its znode, and what the node did in them.
+
+Such a period is a `Loss`, and the node must step down within a limit after it begins. Two kinds of evidence show whether
+it did: its claims, which are its own statements that it leads, and its answers to the clients' writes.
+
+Example: node 1 owns /lock, and is cut off from ZooKeeper from 10 s to 40 s. It acknowledges a write at 12 s, and rejects
+one at 13 s and all later ones. So the loss lasts from 10 s to 40 s, it has one `acknowledged` write, and the node has
+`stepped_down`. With no claim and no write, the loss would be `unobserved`.
+"""
 
 from __future__ import annotations
 
@@ -31,16 +39,20 @@ class Leader:
         self.exits_us = [event["t_us"] for event in history.of(ProcessExited) if event["node"] == node]
         self.ownerships: list[Ownership] = []
 
-    def entitled_without(self, lock: str) -> Stretches:
-        """Returns when another lock may entitle the node to acknowledge a write, which does not name its lock."""
-        entitled = []
+    def leads_by_other_lock(self, lock: str) -> Stretches:
+        """Returns when the node may act as the owner of a lock other than `lock`.
+
+        A write does not name its lock, so one that the node acknowledges at such a time may be for the other lock.
+        """
+        leading = []
         for owned in self.ownerships:
             if owned.lock != lock:
-                entitled.append((owned.from_us, FOREVER if owned.to_us is None else self._deadline_us(owned.to_us)))
+                leading.append((owned.from_us, FOREVER if owned.to_us is None else self._deadline_us(owned.to_us)))
         overdue = [(self._deadline_us(start), end) for start, end in merged(self.cut_off)]
-        return ALWAYS.within(merged(entitled)).without((start, end) for start, end in overdue if start < end)
+        return ALWAYS.within(merged(leading)).without((start, end) for start, end in overdue if start < end)
 
     def _deadline_us(self, from_us: int) -> int:
+        """Returns when the time to step down ends, if it begins at `from_us`. Time in a pause does not count."""
         left_us = self.limit_us
         for start, end in self.serving.within([(from_us, FOREVER)]).spans:
             if end - start > left_us:
@@ -51,6 +63,8 @@ class Leader:
 
 @dataclass(frozen=True)
 class Loss:
+    """One period in which the owner of a lock was cut off from ZooKeeper, or no longer had the lock's znode."""
+
     leader: Leader
     timeline: Timeline
     owned: Ownership
@@ -59,6 +73,7 @@ class Loss:
 
     @property
     def began_with_znode(self) -> bool:
+        """Whether the loss began with the end of the ownership, and not with a cut."""
         return self.from_us == self.owned.to_us
 
     @property
@@ -74,25 +89,26 @@ class Loss:
 
     @cached_property
     def acknowledged(self) -> list[Call]:
-        """The writes that the node acknowledged during the loss, and that no other lock entitled it to."""
-        entitled = self.leader.entitled_without(self.owned.lock).spans
+        """The writes that the node acknowledged during the loss, except while it led by another lock."""
+        other_lock = self.leader.leads_by_other_lock(self.owned.lock).spans
         result = []
         for write in self._writes:
-            excused = any(start <= write.end_us and write.start_us <= end for start, end in entitled)
+            excused = any(start <= write.end_us and write.start_us <= end for start, end in other_lock)
             if write.outcome == OK and not excused:
                 result.append(write)
         return result
 
     @property
     def stepped_down(self) -> bool:
+        """Whether there is evidence, and all of it says so. A node that lost its znode by exiting shows nothing."""
         if self._exited and self.began_with_znode:
             return False
-        return bool(self._signs) and all(self._signs)
+        return bool(self._evidence) and all(self._evidence)
 
     @property
     def unobserved(self) -> bool:
         """Whether the node ran past the limit, and neither a claim nor a write shows what it did."""
-        if self._signs or self._exited:
+        if self._evidence or self._exited:
             return False
         return self.leader.running.free_us(self.from_us, self.to_us) > self.leader.limit_us
 
@@ -111,18 +127,18 @@ class Loss:
         return any(_during(self.owned, t_us) for t_us in self.leader.exits_us)
 
     @cached_property
-    def _signs(self) -> list[bool]:
-        """Whether the node stepped down, according to its claims and to its writes, as far as they show it."""
-        signs = []
+    def _evidence(self) -> list[bool]:
+        """Whether the node stepped down: one answer from its claims and one from its writes, if they give one."""
+        evidence = []
         if self._claims:
-            signs.append(all(claim.to_us is not None and claim.to_us <= self.to_us for claim in self._claims))
+            evidence.append(all(claim.to_us is not None and claim.to_us <= self.to_us for claim in self._claims))
         served = any(write.outcome == OK and _during(self.owned, write.end_us) for write in self.leader.writes)
         if served and self._writes:
             if self._writes[-1].outcome == OK:
-                signs.append(False)
+                evidence.append(False)
             elif self._rejected_promptly():
-                signs.append(True)
-        return signs
+                evidence.append(True)
+        return evidence
 
     def _rejected_promptly(self) -> bool:
         """Whether the node rejected a write within the limit after it last served one.
@@ -152,6 +168,7 @@ def losses(history: History, pattern: Pattern, limit_us: int) -> list[Loss]:
 
 
 def _periods(timeline: Timeline, owned: Ownership, cut_off: Sequence[Span]) -> Iterator[Span]:
+    """Yields each cut that began during the ownership, and the time from its end until the node owns the lock again."""
     for start, end in cut_off:
         if _during(owned, start):
             yield start, end

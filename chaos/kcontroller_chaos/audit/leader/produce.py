@@ -6,6 +6,16 @@ A batch passes three steps in the model (see the package's docstring):
 2. The broker writes to its log (`appended`). The write must match a noted batch that the topic's config allows.
 3. The broker responds (`answered`). An error needs a cause. A success needs the batch in the log, and with acks=all below
    `Led.ceiling`. With acks=all, the response is due once `Led.floor` has passed the batch.
+
+The steps share three pieces of state:
+
+    state                        step 1            step 2                             step 3
+    `_requests`, with each       adds the request  sets `_Batch.stored`, if only one  removes the request
+    request's `_Batch` objects                     batch can have been written
+    `_unappended`, the same      adds each batch   removes the written batch          removes a batch that was not
+    batches by content                                                                written
+    `Led`, which the other       adds a retry's    moves the log end, and adds the    raises the high watermark after
+    rules read too               wait              request's wait                     a success with acks=all
 """
 
 from __future__ import annotations
@@ -103,7 +113,8 @@ class ProduceRules(Rules):
                 except InvalidBatchError:
                     header = None
                 led = broker.led.get(tp)
-                batches.append(batch := _Batch(tp, records, header, request.acks, led, 0 if led is None else led.end))
+                batch = _Batch(tp, records, header, request.acks, led, 0 if led is None else led.end)
+                batches.append(batch)
                 if header is not None:
                     self._unappended.setdefault((broker, tp, fingerprint(header)), []).append(batch)
                 if led is not None:
@@ -118,10 +129,10 @@ class ProduceRules(Rules):
             batch.wait = state.wait
             # A retry of an idempotent producer is not appended again. It waits for the original batch.
             if configured and batch.led and batch.header and (original := original_of(batch.led, batch.header)):
-                self._await(batch.led, state.wait, original)
+                self._make_due_when_committed(batch.led, state.wait, original)
                 batch.led.raise_floor(self.now_us())
 
-    def _await(self, led: Led, wait: Wait, stored: BatchHeader) -> None:
+    def _make_due_when_committed(self, led: Led, wait: Wait, stored: BatchHeader) -> None:
         """Makes the response due when the batch is certainly committed."""
         wait.led.append(led)
         led.waits[wait] = Awaited(stored.next_offset, committed=True, produced=True)
@@ -163,19 +174,13 @@ class ProduceRules(Rules):
                 if batch.led is led:
                     batch.stored = stored
                     if batch.wait is not None and was_configured:
-                        self._await(led, batch.wait, stored)
+                        self._make_due_when_committed(led, batch.wait, stored)
             if problem := _misplaced(led, stored):
                 self.report.add(RESPONSES, "append", f"{seen}, but {problem} ({led.describe()})", broker, tp)
             elif problem := self._against_config(led, batch, stored):
                 excuses = stale_config(broker, tp.topic, now_us)
                 self.report.add(RESPONSES, "append", f"{seen}, but {problem} ({led.describe()})", broker, tp, **excuses)
-        led.raise_ceiling(now_us)
-        note_producer(led, stored)
-        for position in led.followers.values():
-            if position.end == led.end:  # it had the whole log until this append
-                position.behind_us = now_us
-        led.end = stored.next_offset
-        led.step(now_us)
+        _extend_log(led, stored, now_us)
 
     def _against_config(self, led: Led, batch: _Batch, stored: BatchHeader) -> str:
         """Describes what is wrong with an append, unless one of the configs that the broker may be using allows it."""
@@ -208,12 +213,8 @@ class ProduceRules(Rules):
         # An error can be checked only if the model knows the state in which the broker decided on the batch.
         is_exact = is_single or (state.configured and len({batch.tp for batch in state.batches}) == len(results))
         for batch, result in zip(state.batches, results, strict=True):
-            if batch.header is not None and state.configured:
-                waiting = self._unappended.get(key := (broker, batch.tp, fingerprint(batch.header)), [])
-                if batch in waiting:
-                    waiting.remove(batch)
-                    if not waiting:
-                        del self._unappended[key]
+            if state.configured:
+                self._stop_expecting_append(broker, batch)
             if not self.brokers.is_known(broker, batch.tp):
                 continue
             if batch.acks == 0 or (batch.stored is not None and result.error_code not in _AFTER_APPEND):
@@ -226,6 +227,17 @@ class ProduceRules(Rules):
                 self._check_success(exchange, broker, batch, result, is_single=is_single)
             elif is_exact:
                 self._check_failure(exchange, broker, batch, result.error_code, configured=state.configured)
+
+    def _stop_expecting_append(self, broker: Broker, batch: _Batch) -> None:
+        """Removes the batch from `_unappended`, so that a later write of it counts as unrequested."""
+        if batch.header is None:
+            return
+        key = (broker, batch.tp, fingerprint(batch.header))
+        waiting = self._unappended.get(key, [])
+        if batch in waiting:
+            waiting.remove(batch)
+            if not waiting:
+                del self._unappended[key]
 
     def _check_failure(self, exchange: Exchange, broker: Broker, batch: _Batch, code: int, *, configured: bool) -> None:
         """Checks that the error had a cause when the request arrived, while it waited, or now."""
@@ -288,10 +300,25 @@ class ProduceRules(Rules):
         if problem:
             excuses = {} if has_resigned else stale_config(broker, tp.topic, since_us)
             self.report.add(RESPONSES, "acks-all", f"{seen}, but {problem} ({led.describe()})", broker, tp, **excuses)
-        # The acknowledgement shows that the high watermark has passed the batch.
-        led.reported = max(led.reported, stored.next_offset)
-        led.floor = max(led.floor, led.reported)
-        led.ceiling = max(led.ceiling, led.reported)
+        _note_committed(led, stored)
+
+
+def _extend_log(led: Led, stored: BatchHeader, now_us: int) -> None:
+    """Adds an appended batch to the partition's model."""
+    led.raise_ceiling(now_us)
+    note_producer(led, stored)
+    for position in led.followers.values():
+        if position.end == led.end:  # it had the whole log until this append
+            position.behind_us = now_us
+    led.end = stored.next_offset
+    led.step(now_us)
+
+
+def _note_committed(led: Led, stored: BatchHeader) -> None:
+    """Raises the model's high watermark past a batch that was acknowledged with acks=all."""
+    led.reported = max(led.reported, stored.next_offset)
+    led.floor = max(led.floor, led.reported)
+    led.ceiling = max(led.ceiling, led.reported)
 
 
 def _source_of(stored: BatchHeader, waiting: list[_Batch]) -> _Batch:
