@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from kcontroller_plugins import RankingStrategy
-from kcontroller_plugins._ranking_strategy import KEEPING_STRATEGY
+from kcontroller_plugins._ranking_strategy import keep_replicas
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.wording import pluralize
@@ -29,9 +29,11 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
     racks = given.racks
     create = partial(given.plugins.assignments.make, given.choice, where="--assignment")
     strategy = create()
-    if keeps and not isinstance(strategy, RankingStrategy):
-        hint = "remove the option; another strategy finds the current replicas in `request.existing`"
-        raise UsageError(f"the strategy {strategy.name!r} is no RankingStrategy", where=KEEP_FLAG, hint=hint)
+    if keeps:
+        if not isinstance(strategy, RankingStrategy):
+            hint = "remove the option; another strategy finds the current replicas in `request.existing`"
+            raise UsageError(f"the strategy {strategy.name!r} is no RankingStrategy", where=KEEP_FLAG, hint=hint)
+        keep_replicas(strategy)
 
     allowed: set[int] = set()
     place = partial(
@@ -44,8 +46,7 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         configs=layout.configs,
     )
     track = partial(given.progress.track, "placing the topics")
-    with KEEPING_STRATEGY.holding(strategy if keeps else None):
-        placed = place(strategy, limit_s=given.limit_s, on_allowed=allowed.update, track=track)
+    placed = place(strategy, limit_s=given.limit_s, on_allowed=allowed.update, track=track)
 
     verdict = None
     hint = ""

@@ -1,5 +1,7 @@
 """`kcontroller rebalance` compares a plan with the fewest moves, and `--keep-replicas` moves only what must move."""
 
+import copy
+from concurrent.futures import ThreadPoolExecutor
 from random import Random  # noqa: TID251 - seeded, and outside any run
 
 import pytest
@@ -23,9 +25,17 @@ class Cordon(RankingStrategy):
         return broker.id not in self.cordoned
 
 
+class PlacesByACopyInAThread(RankingStrategy):
+    name = "indirect"
+
+    def assign(self, *arguments):
+        with ThreadPoolExecutor(1) as pool:
+            return pool.submit(RankingStrategy.assign, copy.copy(self), *arguments).result()
+
+
 @hookimpl
 def kcontroller_assignment_strategies():
-    return [Cordon]
+    return [Cordon, PlacesByACopyInAThread]
 
 
 @pytest.fixture
@@ -69,6 +79,12 @@ def test_a_mistyped_id_moves_nothing(capsys, layout):
     document = cordon(capsys, layout, 10006, "--keep-replicas")
 
     assert document["plan"]["partitions"] == []
+
+
+def test_a_copy_of_the_strategy_keeps_replicas_in_another_thread(capsys, layout):
+    document = rebalance(capsys, layout, "--plugin", __name__, "--assignment", "indirect", "--keep-replicas")
+
+    assert document["replicas_moved"] == 0
 
 
 def test_replicas_of_a_drained_broker_move(capsys, layout):
