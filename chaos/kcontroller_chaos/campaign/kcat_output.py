@@ -71,6 +71,7 @@ def _add_brokers(listing: Listing, text: str) -> None:
         if found := _BROKER_COUNT.fullmatch(line):
             announced = int(found[1])
             brokers = []
+            listing.controller = None
         elif found := _BROKER.fullmatch(line):
             brokers.append(int(found[1]))
             if found[2]:

@@ -30,8 +30,11 @@ class ClusterInput:
 
     @property
     def controller(self) -> int:
-        """The controller that the layout names, or else the lowest id that is not known to be down."""
-        if self.layout.controller is not None:
+        """The controller that the layout names, or else the lowest id that is not known to be down.
+
+        A selector may look up the controller's rack, so a controller that is not among `brokers` does not count.
+        """
+        if self.layout.controller is not None and self.layout.controller in self.brokers:
             return self.layout.controller
         return min({*self.brokers}.difference(self.live.down(self.brokers)) or self.brokers)
 

@@ -68,7 +68,10 @@ def proposal_lines(proposal: Proposal, cluster: ClusterInput) -> list[str]:
     for row in rows:
         counts = (row["elections"], row["same"], row["elections"] - row["same"])
         table.append([SITUATIONS[row["situation"]], *map(str, counts)])
-    label = "assumed controller" if cluster.layout.controller is None else "controller"
+    named = cluster.layout.controller
+    label = "controller" if named == cluster.controller else "assumed controller"
+    if named not in (None, cluster.controller):
+        label += f" (kcat names broker {named}, which has no replica; to use it, list it in --racks)"
     return [
         f"Kafka's elections with this order, compared with {proposal.name}'s, where two or more replicas could lead:",
         *columns(table, indent="  "),

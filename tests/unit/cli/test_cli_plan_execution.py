@@ -254,3 +254,11 @@ def test_a_terminal_shows_the_progress_of_a_long_plan(monkeypatch):
     )
 
     assert status == 0 and PROGRESS_SHOWN.is_set()
+
+
+def test_a_selector_gets_only_a_controller_that_is_among_its_brokers(capsys):
+    export(live=(1, 2, 3, 4, 5), controller=5)
+    options = ["kcat.txt", "--selector", "spare-controller"]
+
+    assert "assumed controller (kcat names broker 5, which has no replica;" in summary(capsys, *options)
+    assert "\ncontroller: broker 5," in summary(capsys, *options, "--racks", "1=a,2=b,3=c,4=a,5=b")
