@@ -128,7 +128,7 @@ class Batch:
         screen.print(describe.summary_line(run, screen.coloured(describe.verdict_text(run), run.unexpected)), details)
 
     def _without_repeated_notes(self, run: RunSummary, details: list[str]) -> list[str]:
-        """Only the first run with a note shows it. Every run stores all its notes."""
+        """Only a campaign's first run with a note shows it. Every run stores all its notes."""
         notes = {printable_lines(plain_text(note)) for note in run.notes}
         new = [line for line in details if _note_key(line, run) not in self._shown_notes]
         self._shown_notes.update(_note_key(line, run) for line in new if line in notes)
@@ -164,12 +164,13 @@ class Batch:
 
 
 def _note_key(line: str, run: RunSummary) -> str:
-    """The note on the toxiproxy server holds for the whole batch, whichever faults it names."""
-    if run.spec.simulated:
-        return line
-    from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT
+    """Returns a key that is equal for repeated notes. The note on the toxiproxy server holds for the whole batch."""
+    if not run.spec.simulated:
+        from pytest_kcontroller.infra.proxy.operations import IMITATED_CUT
 
-    return IMITATED_CUT if line.endswith(IMITATED_CUT) else line
+        if line.endswith(IMITATED_CUT):
+            return IMITATED_CUT
+    return f"{run.spec.file}: {line}"
 
 
 def append_step_summary(runs: Sequence[RunSummary], planned: int) -> None:

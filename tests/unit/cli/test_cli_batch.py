@@ -262,12 +262,13 @@ def test_a_failed_step_of_a_fault_is_named_once():
     assert detail_lines(run)[0] == "not observed: a (kill), b (pause): no exit; not-lasting: resumed; no stop"
 
 
-def test_equal_notes_are_shown_once_per_batch():
+def test_equal_notes_are_shown_once_per_campaign_and_that_on_toxiproxy_once_per_batch():
     held = result("held", notes=[f"faults a, b: {IMITATED_CUT}", "another note"])
     run = replace(held, spec=replace(SPEC, backend="process"))
+    runs = [run, run, replace(run, spec=replace(run.spec, file="other.toml"))]
     output = io.StringIO()
-    batch = Batch([run.spec] * 3)
-    for _ in batch.specs:
+    batch = Batch([run.spec for run in runs])
+    for run in runs:
         batch._print_run(Screen(output), run)
     assert output.getvalue().count(IMITATED_CUT) == 1
-    assert output.getvalue().count("another note") == 1
+    assert output.getvalue().count("another note") == 2
