@@ -8,18 +8,22 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.evaluation.fault_lengths import OUTAGE_LIMITS
 from kcontroller_chaos.workloads.produce import Produce
 
+KAFKA_REQUEST_TIMEOUT_S = 30
+
 
 def default_timeout_notes(campaign: Campaign) -> Iterator[str]:
-    """Yields one note for the timeouts that the campaign did not choose. `timeout_s` chooses a request timeout too."""
+    """Yields one note for the timeouts that the campaign did not choose."""
     has_limit = any(limit.name in OUTAGE_LIMITS for limit in campaign.limits)
     if not has_limit or campaign.program is not None:
         return
     defaults = {}
     for spec in campaign.client_workloads:
         workload = spec.workload
-        if isinstance(workload, Produce) and not workload.request_timeout_s and "timeout_s" not in spec.stated_keys:
-            timeout_s = workload.effective_request_timeout_s()
-            defaults["`request_timeout_s`"] = f"request timeout of {timeout_s:g} s (Kafka: 30 s)"
+        if isinstance(workload, Produce) and not workload.request_timeout_s:
+            timeout_s = workload.effective_request_timeout_s()  # it follows from `timeout_s`
+            if timeout_s < KAFKA_REQUEST_TIMEOUT_S:
+                text = f"request timeout of {timeout_s:g} s (Kafka: {KAFKA_REQUEST_TIMEOUT_S} s)"
+                defaults["`request_timeout_s`"] = text
     if "session_timeout_ms" not in campaign.variations.document(campaign.choices).get("cluster", {}):
         timeout_s = campaign.cluster.session_timeout_ms / 1000
         defaults["`session_timeout_ms`"] = f"session timeout of {timeout_s:g} s (Kafka: 18 s)"

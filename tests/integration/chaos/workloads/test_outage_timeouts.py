@@ -51,6 +51,10 @@ def run(*tables, **limits):
     return summary
 
 
+def notes_on_faults(summary):
+    return [note for note in summary.notes if "`request_timeout_s`" not in note]
+
+
 def seen(summary, limit="max_longest_outage_s"):
     (entry,) = [entry for entry in summary.invariants if entry["name"] == limit]
     assert entry["verdict"] == "violated"
@@ -138,7 +142,7 @@ def test_a_cut_that_outlasts_its_duration_says_so():
     (cut,) = summary.details["faults"]
     length = f"fault-0 (partition:all) lasted {(cut['healed_us'] - cut['applied_us']) / 1e6:.1f} s"
     assert f"{length}, although its `duration_s` is 1 s" in seen(summary)
-    (note,) = summary.notes
+    (note,) = notes_on_faults(summary)
     assert note.startswith(length)
     assert "`probe = true`" in note
 
@@ -154,7 +158,7 @@ def test_a_violation_omits_the_overrun_of_another_fault():
     summary = run(producer(timeout_s=1), cut, pause, max_longest_outage_s=2)
 
     assert "duration_s" not in seen(summary)
-    assert [note.split()[0] for note in summary.notes] == ["cut"]
+    assert [note.split()[0] for note in notes_on_faults(summary)] == ["cut"]
 
 
 @pytest.mark.parametrize("mode", ["all", exhaustive("zookeeper")])
@@ -165,7 +169,7 @@ def test_a_cut_with_a_probe_ends_on_time(mode):
 
     (cut,) = summary.details["faults"]
     assert cut["healed_us"] - cut["applied_us"] < 1.1e6
-    assert (summary.verdict, summary.notes) == ("held", [])
+    assert (summary.verdict, notes_on_faults(summary)) == ("held", [])
 
 
 def test_a_probe_notices_a_cut_that_was_not_made():
@@ -192,7 +196,7 @@ def test_a_simulated_restart_says_that_it_takes_no_time(stop, limits, is_noted):
     summary = run(producer(timeout_s=1), stop, **limits)
 
     assert summary.verdict == "held"
-    assert ["`graceful_stop` with a `duration_s`" in note for note in summary.notes] == [True] * is_noted
+    assert ["`graceful_stop` with a `duration_s`" in note for note in notes_on_faults(summary)] == [True] * is_noted
 
 
 def run_failover(*tables, **limits):
@@ -261,7 +265,8 @@ def test_a_replaced_leader_that_clients_can_reach_gets_a_note(faults, limits, pe
         ("", {}, LIMIT, ["request timeout of 2 s", "session timeout of 3 s"]),
         ("", {"request_timeout_s": 2}, {"max_client_unavailable_s": 1}, ["session timeout of 3 s"]),
         ("session_timeout_ms = 3000", {}, LIMIT, ["request timeout of 2 s"]),
-        ("session_timeout_ms = 3000", {"timeout_s": 4}, LIMIT, []),
+        ("session_timeout_ms = 3000", {"timeout_s": 10}, LIMIT, ["request timeout of 5 s"]),
+        ("session_timeout_ms = 3000", {"timeout_s": 60}, LIMIT, []),
         ("[vary.timeout.only]\ncluster.session_timeout_ms = 3000", {}, LIMIT, ["request timeout of 2 s"]),
         ("", {}, {"max_records_lost": 0}, []),
     ],
