@@ -197,8 +197,13 @@ def test_overview_has_verdicts_causes_and_replay_commands(
         "kcontroller  campaigns smoke, zombie  ·  2026-01-02 03:01 to 03:05 UTC  ·  commit 4f2a91c0ff  ·  seeds 1..5  ·",
         "  backend process  ·  ZooKeeper 3.9.3  ·  mutant KAFKA-6082 in 1 run  ·  5 runs, 62.5 s",
         "VERDICT  1 of 5 runs violated · 1 environment · 2 held · 1 did not finish",
+        "FAILURES  2 open failures.",
+        "  campaign  runs                                               longest outage  lost records",
+        "  smoke     1 of 4 runs environment, 2 held, 1 did not finish    not measured  not measured",
+        "  zombie    1 of 1 run violated                                  not measured  not measured",
         "  1. no-older-epoch-write",
         "     Found: epoch 1 at zxid 0x2f",
+        "     Also violated: converges",
         "     First seen: at commit 4f2a91c0ff (2026-01-02); no earlier commit was checked for it",
         "     Seen: in 1 of 1 run of zombie with process · mutant KAFKA-6082",
         "     Repeat: at commit 4f2a91c0ff",
@@ -208,9 +213,6 @@ def test_overview_has_verdicts_causes_and_replay_commands(
         "     Seen: in 1 of 4 runs of smoke with process",
         "     Repeat: at commit 4f2a91c0ff",
         f"     -> kcontroller campaign run campaigns/smoke.toml --seeds 4 {choices}",
-        "  campaign  runs                                               longest outage  lost records",
-        "  smoke     1 of 4 runs environment, 2 held, 1 did not finish    not measured  not measured",
-        "  zombie    1 of 1 run violated                                  not measured  not measured",
         "Outages were not measured in 4 of 4 runs of campaigns smoke, zombie. To measure them, add a produce workload that",
         "  waits for acknowledgements.",
         "More in report.html: details, figures by campaign",
@@ -582,10 +584,10 @@ def test_counts_the_runs_that_met_each_limit(mixed_report: Report) -> None:
     limits = mixed_report.summary.limits
 
     assert [dataclasses.astuple(one)[2:] for one in limits] == [
-        ("faults_applied", 2, 6, 4, 1, 0, 1, 0, 1),
-        ("invariants_exercised", 2, 6, 0, 0, 0, 1, 5, None),
-        ("max_records_lost", 0, 6, 0, 0, 0, 1, 5, None),
-        ("max_recovery_ms", 500, 6, 1, 1, 1, 2, 1, 900),
+        ("faults_applied", 2, 6, 4, 1, 0, 1, 0, 1, 1),
+        ("invariants_exercised", 2, 6, 0, 0, 0, 1, 5, None, None),
+        ("max_records_lost", 0, 6, 0, 0, 0, 1, 5, None, None),
+        ("max_recovery_ms", 500, 6, 1, 1, 1, 2, 1, 900, 1800),
     ]
 
 

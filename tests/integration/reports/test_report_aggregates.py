@@ -401,23 +401,23 @@ LIMIT_RUNS = [
 def test_limits_are_counted_by_campaign_and_bound(summary):
     limits = [(*astuple(row)[1:], row.result) for row in summary.limits if row.limit == "max_wait_ms"]
     assert limits == [
-        ("limits", "max_wait_ms", 50, 5, 1, 1, 1, 1, 1, 70, "missed"),
-        ("limits", "max_wait_ms", 100, 2, 1, 0, 0, 1, 0, 80, "unknown"),
-        ("limits-2", "max_wait_ms", 50, 1, 0, 0, 1, 0, 0, 55, "known"),
-        ("limits-3", "max_wait_ms", 50, 1, 0, 0, 0, 0, 1, None, "not measured"),
+        ("limits", "max_wait_ms", 50, 5, 1, 1, 1, 1, 1, 70, 130, "missed"),
+        ("limits", "max_wait_ms", 100, 2, 1, 0, 0, 1, 0, 80, None, "unknown"),
+        ("limits-2", "max_wait_ms", 50, 1, 0, 0, 1, 0, 0, 55, 55, "known"),
+        ("limits-3", "max_wait_ms", 50, 1, 0, 0, 0, 0, 1, None, None, "not measured"),
     ]
 
 
 def test_minimum_is_met_at_its_bound_and_its_worst_value_is_the_lowest(summary):
     assert rows(summary.limits, campaign="limits", is_minimum=True) == [
-        ("limited", "limits", "faults_applied", 2, 7, 5, 1, 0, 0, 1, 1)
+        ("limited", "limits", "faults_applied", 2, 7, 5, 1, 0, 0, 1, 1, 1)
     ]
 
 
 def test_every_minimum_has_a_row(summary):
     assert rows(summary.limits, campaign="minimums") == [
-        ("limited", "minimums", "choices_differed", 5, 4, 1, 1, 0, 1, 1, 4),
-        ("limited", "minimums", "invariants_exercised", 2, 4, 1, 1, 0, 1, 1, 0),
+        ("limited", "minimums", "choices_differed", 5, 4, 1, 1, 0, 1, 1, 4, 4),
+        ("limited", "minimums", "invariants_exercised", 2, 4, 1, 1, 0, 1, 1, 0, 0),
     ]
 
 
@@ -508,10 +508,10 @@ def test_respawns_are_counted_by_node_and_status(summary):
 
 def test_plugin_calls_are_summed_by_reason_and_options(summary):
     assert rows(summary.plugin_calls, name="sticky") == [
-        ("sim", "sticky", "offline", 0, 1, 1, "", None, None, None),
-        ("process", "sticky", "offline", 20, 1, 0, '{"weight":2}', 0, {"clean": 20}, None),
-        ("process", "sticky", "preferred", 2, 2, 1, "", None, None, None),
-        ("process", "sticky", "offline", 10, 3, 1, "", 3, {"clean": 9, "unclean": 1}, None),
+        ("sim", "sticky", "offline", 0, 1, 1, "", None, None, None, 0),
+        ("process", "sticky", "offline", 20, 1, 0, '{"weight":2}', 0, {"clean": 20}, None, 0),
+        ("process", "sticky", "preferred", 2, 2, 1, "", None, None, None, 0),
+        ("process", "sticky", "offline", 10, 3, 1, "", 3, {"clean": 9, "unclean": 1}, None, 0),
     ]
 
 

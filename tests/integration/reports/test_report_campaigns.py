@@ -77,25 +77,25 @@ def report(spark, tmp_path_factory):
 @pytest.fixture(scope="module")
 def screens(report):
     """The words of each format, from the table of campaigns to the first fold."""
-    markdown = report.page.with_suffix(".md").read_text().partition("## Runs")[2].partition("<details")[0]
+    markdown = report.page.with_suffix(".md").read_text().partition("## Details")[0]
     page = report.page.read_text().partition('<div class="campaigns">')[2].partition("<details")[0]
     texts = re.sub(r"(?<!\\)\|", "", markdown).replace("\\", ""), html.unescape(re.sub("<[^>]*>", " ", page))
     return [" ".join(text.split()) for text in (*texts, overview_text(report.overview, width=300))]
 
 
-def test_each_campaign_and_chosen_setup_has_a_row(report):
+def test_each_campaign_and_chosen_setup_has_a_row_and_those_that_warn_come_first(report):
     grid = report.overview.campaigns.table.grid(100)
     assert [" | ".join(cell.text for cell in row).rstrip(" |") for row in grid.rows] == [
         f"{HOSTILE} |  | 1 of 1 run held | 1.0 s |  | 1 of 100",
-        "explore |  | 1 of 1 run held | 3.0 s |  | 0 of 100",
-        "gate |  | 2 of 2 runs held | 5.3 s | ✓ ≤ 10 s | 0 of 200 | ✓ ≤ 0",
-        "partly |  | 2 of 2 runs held | none (1 of 2 runs measured) |  | 0 (1 of 2 runs measured)",
         "quiet |  | 1 of 1 run held | not measured | ? ≤ 10 s: never exercised in 1 of 1 run | not measured",
         "scratch |  | 2 of 2 runs held | 12.9 s |  | 7 of 200 | ✓ ≤ 5 per run, worst 4"
         " | ✓ max_recovery_ms ≤ 500 ms, worst 12 ms",
+        "twin (a/twin.toml) |  | 1 of 1 run violated | 10.04 s | ✗ ≤ 10 s: missed in 1 of 1 run | 0 of 100 | ✓ ≤ 0",
+        "explore |  | 1 of 1 run held | 3.0 s |  | 0 of 100",
+        "gate |  | 2 of 2 runs held | 5.3 s | ✓ ≤ 10 s | 0 of 200 | ✓ ≤ 0",
+        "partly |  | 2 of 2 runs held | none (1 of 2 runs measured) |  | 0 (1 of 2 runs measured)",
         "tuned | sim · selectors offline=first | 1 of 1 run held | 1.0 s |  | 0 of 100",
         "tuned | sim · selectors offline=second | 1 of 1 run held | 2.0 s |  | 0 of 100",
-        "twin (a/twin.toml) |  | 1 of 1 run violated | 10.04 s | ✗ ≤ 10 s: missed in 1 of 1 run | 0 of 100 | ✓ ≤ 0",
         "twin (b/twin.toml) |  | 1 of 1 run held | 2.0 s | ✓ ≤ 10 s | 0 of 100 | ✓ ≤ 0",
         "builtin:explore |  | 2 of 2 runs held",
     ]
@@ -104,10 +104,11 @@ def test_each_campaign_and_chosen_setup_has_a_row(report):
 def test_every_format_has_the_table_and_no_figure_of_a_builtin_campaign(screens):
     for text in screens:
         assert "gate 2 of 2 runs held 5.3 s ✓ ≤ 10 s 0 of 200 ✓ ≤ 0" in text
-        assert "✓ max_recovery_ms ≤ 500 ms, worst 12 ms" in text
         assert "builtin:explore 2 of 2 runs held" in text
         assert "77.7" not in text
-        assert "57" not in text
+        assert " 57 " not in text
+    for text in screens[:2]:  # the terminal omits the met limits of a row that warns
+        assert "✓ max_recovery_ms ≤ 500 ms, worst 12 ms" in text
 
 
 def test_a_note_names_only_the_campaigns_that_it_is_about(screens):
