@@ -29,6 +29,8 @@ def with_place(hint: str, name: str, catalogue: Catalogue, *, value: object = No
         dotted += f".{inner}"
     if dotted in _PRODUCER_KEYS:
         place = f"a producer's {dotted} is `{_PRODUCER_KEYS[dotted]}` in a [[workload]] of kind produce"
+        if hint == f"did you mean `{_PRODUCER_KEYS[dotted]}`?":
+            return place
     elif owners := [owner for owner, declared in _owners(catalogue) if any(key.name == name for key in declared)]:
         place = f"`{name}` belongs to {abridge(owners, ' or ')}"
     elif in_config or dotted not in (*TOPIC_KEYS, *KAFKA_NAMES):

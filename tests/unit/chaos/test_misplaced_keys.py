@@ -14,7 +14,7 @@ TOPIC = '[[topics]]\nname = "orders"\n'
 PRODUCE = TOPIC + '[[workload]]\nkind = "produce"\n'
 CUT = '[[faults]]\nkind = "partition"\nmode = "zookeeper"\nat_s = 1\n'
 IN_PRODUCE = "`request_timeout_s` belongs to a [[workload]] of kind produce; otherwise, "
-FROM_JAVA = "a producer's request.timeout.ms is `request_timeout_s` in a [[workload]] of kind produce; otherwise, "
+FROM_JAVA = "a producer's request.timeout.ms is `request_timeout_s` in a [[workload]] of kind produce"
 
 
 @pytest.fixture(scope="module")
@@ -60,8 +60,16 @@ def test_the_hint_starts_with_the_place(load, text, hint):
     assert caught.value.hint.startswith(hint)
 
 
+def test_the_hint_names_a_key_once(load):
+    with pytest.raises(UsageError) as caught:
+        load(HEAD + PRODUCE + '"request.timeout.ms" = 30000')
+
+    assert caught.value.hint == FROM_JAVA
+
+
 def test_a_brokers_request_timeout_stays_valid_on_kafka(load):
     campaign = load(HEAD + '[cluster.config]\n"request.timeout.ms" = 30000')
 
     assert backends.backend("kafka").unsupported_setting(campaign) is None
-    assert backends.backend("sim").unsupported_setting(campaign).hint.startswith(FROM_JAVA + "use backend kafka")
+    on_sim = backends.backend("sim").unsupported_setting(campaign)
+    assert on_sim.hint.startswith(FROM_JAVA + "; otherwise, use backend kafka")
