@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.evaluation.fault_lengths import OUTAGE_LIMITS
 from kcontroller_chaos.workloads.produce import Produce
+from pytest_kcontroller.infra.timing import unscaled
 
 KAFKA_REQUEST_TIMEOUT_S = 30
 
 
-def default_timeout_notes(campaign: Campaign) -> Iterator[str]:
+def default_timeout_notes(campaign: Campaign, *, simulated: bool) -> Iterator[str]:
     """Yields one note for the timeouts that the campaign did not choose."""
     has_limit = any(limit.name in OUTAGE_LIMITS for limit in campaign.limits)
     if not has_limit or campaign.program is not None:
@@ -20,7 +22,8 @@ def default_timeout_notes(campaign: Campaign) -> Iterator[str]:
     for spec in campaign.client_workloads:
         workload = spec.workload
         if isinstance(workload, Produce) and not workload.request_timeout_s:
-            timeout_s = workload.effective_request_timeout_s()  # it follows from `timeout_s`
+            with unscaled() if simulated else nullcontext():
+                timeout_s = workload.effective_request_timeout_s()  # it follows from `timeout_s`
             if timeout_s < KAFKA_REQUEST_TIMEOUT_S:
                 text = f"request timeout of {timeout_s:g} s (Kafka: {KAFKA_REQUEST_TIMEOUT_S} s)"
                 defaults["`request_timeout_s`"] = text

@@ -270,12 +270,14 @@ def run_facts(
     campaign: Campaign, schedule: Schedule, settings: ClusterSettings, options: Options, start: RunStart
 ) -> dict[str, Any]:
     """Returns what run.json records at the start, as the arguments of `new_run_document`."""
-    backend = backends.backend(options.backend).load()
+    declared = backends.backend(options.backend)
+    backend = declared.load()
     campaign_facts: dict[str, Any] = {"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256}
     if campaign.choices:
         campaign_facts["choices"] = dict(campaign.choices)
-    unused = unused_keys(campaign, settings, backends.backend(options.backend))
-    if notes := [*campaign.notes, *options.notes, *unused, *default_timeout_notes(campaign)]:
+    unused = unused_keys(campaign, settings, declared)
+    timeouts = default_timeout_notes(campaign, simulated=declared.simulated)
+    if notes := [*campaign.notes, *options.notes, *unused, *timeouts]:
         campaign_facts["notes"] = notes
     return dict(
         campaign=campaign_facts,

@@ -274,13 +274,16 @@ def test_a_replaced_leader_that_clients_can_reach_gets_a_note(faults, limits, pe
 def test_a_limit_on_outages_names_the_timeouts_that_the_campaign_did_not_choose(session, keys, limits, named):
     text = spec_of(producer(**keys), **limits).campaign.replace("session_timeout_ms = 18000", session)
 
-    notes = default_timeout_notes(RunSpec(campaign=text).load_campaign().for_seed(1))
+    notes = default_timeout_notes(RunSpec(campaign=text).load_campaign().for_seed(1), simulated=True)
 
     assert re.findall(r"\w+ timeout of \d+ s", "".join(notes)) == named
 
 
-def test_a_run_holds_with_the_note_on_default_timeouts():
+def test_a_run_holds_with_the_note_on_default_timeouts(monkeypatch):
+    monkeypatch.setenv("KC_TIMEOUT_SCALE", "3")  # a simulation ignores it, so the note must too
+
     summary = run(producer(), fault("pause", duration_s=0.2), **LIMIT)
 
     assert summary.verdict == "held"
     assert [note.endswith("set `request_timeout_s` to match yours") for note in summary.notes] == [True]
+    assert "request timeout of 2 s" in summary.notes[0]
