@@ -91,7 +91,12 @@ def expect_the_removal_of_a_new_replica(patch: pytest.MonkeyPatch) -> None:
 
 
 def ignore_a_simultaneous_fault(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(replica_duties, "_count_affecting", lambda *_: 1)
+    is_interrupted = replica_duties._is_interrupted
+
+    def only_afterwards(facts, node, controller, began_us, ended_us):
+        return is_interrupted(facts, node, controller, began_us + 1, ended_us)
+
+    patch.setattr(replica_duties, "_is_interrupted", only_afterwards)
 
 
 def ignore_pending_connections(patch: pytest.MonkeyPatch) -> None:
