@@ -71,7 +71,7 @@ def test_no_table_and_no_page_is_wider_than_the_screen(site: Path, browser: Any)
     assert wide == {}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_table_cells_are_labelled_and_braces_are_kept(site: Path) -> None:
     campaigns = (site / "3-reference/campaigns.html").read_text(encoding="utf-8")
     assert '<td data-label="Default"><code>{}</code></td>' in campaigns

@@ -11,6 +11,7 @@ import pytest
 from tests.tools import toxiproxy_servers
 from tests.tools.programs import run_kcontroller, run_pytest
 from tests.tools.required import skip_or_fail
+from tests.tools.tiers import exhaustive
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
@@ -100,12 +101,13 @@ def real_toxiproxy():
         yield f"http://{server.host}:{server.port}"
 
 
-def test_each_step_passes_and_then_shows_the_line_of_a_planted_bug(tmp_path, in_containers, real_toxiproxy):
+@pytest.mark.parametrize("also_on_docker", [False, exhaustive(True)])
+def test_each_step_passes_and_then_shows_the_line_of_a_planted_bug(request, tmp_path, real_toxiproxy, also_on_docker):
     project = Project(tmp_path)
-    backends = (
-        ["--kc-backend=sim"],
-        ["--kc-backend=docker", "--kc-require=docker", f"--kc-zookeeper-image={in_containers}"],
-    )
+    backends = [["--kc-backend=sim"]]
+    if also_on_docker:
+        image = request.getfixturevalue("in_containers")
+        backends.append(["--kc-backend=docker", "--kc-require=docker", f"--kc-zookeeper-image={image}"])
     campaign = ("campaign", "run", "journey.toml", "--backend", "process", "--toxiproxy", real_toxiproxy)
 
     project.install(CORRECT_RULE)

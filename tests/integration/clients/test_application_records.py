@@ -97,6 +97,7 @@ def consume(servers: str, topic: str, report: Any, count: int) -> None:
             count -= message.error() is None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.jvm
 @pytest.mark.kcontroller(backend="kafka", nodes=1, session_timeout_ms=15_000)
 def test_reports_of_three_clients_transactions_and_removed_records(

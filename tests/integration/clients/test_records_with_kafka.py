@@ -21,6 +21,7 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.waiting import wait_until
 
 
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(nodes=1, session_timeout_ms=30_000, backends=["process"])
 def test_kafka_follower_replicates_or_its_version_is_named(kcluster: KCluster, kafka_release: Any) -> None:
     release = kafka_release("3.9.1")

@@ -23,6 +23,14 @@ pytestmark = pytest.mark.simulated
 
 FAST = {"chaos/campaigns/smoke.toml", "chaos/campaigns/mutants/KAFKA-3143.toml", "docs/ci.md"}
 FAST_RELEASES = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"}
+MOVED_PAGES = {
+    "docs/plugins.md",
+    "docs/1-manual/5-plugins.md",
+    "docs/2-other-uses/comparing.md",
+    "docs/2-other-uses/hunting.md",
+    "docs/3-reference/plugin-checks.md",
+}
+"""Costly examples that an earlier release had on a page with another name."""
 EXPECTING = "campaign run expected.toml --mutant"
 
 
@@ -61,7 +69,7 @@ def examples() -> Iterator[Any]:
     test file does not run if earlier ones had all of its statements.
     """
     seen = set()
-    names = set()
+    names = set(MOVED_PAGES)
     for version in recording.versions():
         for name, steps in recording.load(version).examples.items():
             files, unwritten, new = {}, {}, []

@@ -135,6 +135,7 @@ def campaign(tmp_path: Path, in_containers: str) -> list[str]:
     return [*PROGRAM, "campaign", "run", str(file), *given]
 
 
+@pytest.mark.exhaustive
 def test_campaign_passes_and_writes_the_usual_files(campaign: list[str], tmp_path: Path) -> None:
     with subprocess.Popen(campaign, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as running:
         output, _ = running.communicate(timeout=scaled(180))

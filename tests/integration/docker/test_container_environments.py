@@ -15,6 +15,7 @@ import pytest
 from pytest_kcontroller.infra.docker.containers import engine, engine_url
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change user or create namespaces")
@@ -153,7 +154,7 @@ def test_docker_backend_rejects_another_pid_namespace(in_containers, tmp_path):
 @pytest.mark.parametrize(
     ("namespace", "prepare", "cause"),
     [
-        ("--net", "ip link set lo up", "the Docker engine has its own network"),
+        exhaustive("--net", "ip link set lo up", "the Docker engine has its own network"),
         ("--mount", 'mount -t tmpfs tmpfs "$PWD"', "the Docker engine cannot see"),
     ],
     ids=["network", "files"],

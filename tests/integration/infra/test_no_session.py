@@ -13,6 +13,7 @@ import pytest
 
 from pytest_kcontroller.infra.zookeeper.diagnosis import diagnose_no_session
 from pytest_kcontroller.model.cluster import Address
+from tests.tools.tiers import exhaustive
 
 Serve = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
@@ -61,7 +62,7 @@ async def not_serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) 
             close,
             "the server closes connections immediately: it is a ZooKeeper at its limit (maxClientCnxns; this process has",
         ),
-        (stay_silent, "the server accepts connections but does not respond"),
+        exhaustive(stay_silent, "the server accepts connections but does not respond"),
         (speak_http, "the server's response to srvr is: HTTP/1.1 400 Bad Request"),
         (not_serve, "the server's response to srvr is: This ZooKeeper instance is not currently serving requests"),
     ],

@@ -11,7 +11,6 @@ from kcontroller_chaos.conformance import checking
 from pytest_kcontroller.cli import main
 from tests.tools.kafka_sources import BUILTIN_COMMAND
 from tests.tools.programs import run_kcontroller
-from tests.tools.tiers import exhaustive
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
@@ -27,7 +26,8 @@ def check_conformance(source, directory, scenarios=("short-failover",)):
     return json.loads(ran.stdout)["digests"]
 
 
-@pytest.mark.parametrize("scenario", ["short-failover", exhaustive("short-moves")])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("scenario", ["short-failover", "short-moves"])
 def test_a_release(kafka_release, tmp_path, scenario):
     kafka_release("3.9.1")  # skips the test if the release is unavailable
     check_conformance("kafka:3.9.1", tmp_path, (scenario,))

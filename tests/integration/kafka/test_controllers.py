@@ -59,6 +59,7 @@ def assert_equal_inputs(project):
     assert unclean["log_ends"] == {"0": [-1, 0], "2": [clean["leader_epoch"], 5]}
 
 
+@pytest.mark.exhaustive
 def test_clients_faults_and_all_election_reasons(project):
     project.makepyfile(test_scenario=Path(ROOT, "tests/tools/controlled_brokers.py").read_text())
     project.makepyfile(selector_inputs=Path(ROOT, "tests/tools/selector_inputs.py").read_text(), test_on_sim=ON_SIM)

@@ -64,6 +64,7 @@ def test_kafka_2_0_1_accepts_the_write(kafka_release: KafkaReleases, tmp_path: P
     assert_write_was_accepted(run_on_kafka(tmp_path, "2.0.1", status=1))
 
 
+@pytest.mark.exhaustive
 def test_kafka_3_9_1_rejects_the_write(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("3.9.1")
     assert_write_was_rejected(run_on_kafka(tmp_path, "3.9.1", status=0))

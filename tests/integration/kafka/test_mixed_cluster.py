@@ -140,6 +140,7 @@ class Mixed:
         wait_until(said, lambda: f"nobody leads {topic}")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(session_timeout_ms=SESSION_MS, backends=["process"])
 def test_controller_moves_between_builtin_nodes_and_kafka(
     kcluster: KCluster, kafka_release: KafkaReleases, tmp_path: Path

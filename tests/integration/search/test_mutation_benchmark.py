@@ -84,7 +84,7 @@ def measure_fates(project, output, *options):
     return {result["mutation"].removeprefix("chaos/rule.py:"): result["fate"] for result in results}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_sweep_finds_each_fate_and_survivors_rerun_after_an_edit(tmp_path):
     for folder in ("pytest_kcontroller", "plugins", "chaos", "reports"):
         (tmp_path / folder).mkdir()

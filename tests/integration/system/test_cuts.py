@@ -59,6 +59,7 @@ def notes(details: dict[str, Any]) -> list[str]:
     return [note for note in details["notes"] if "because it was observed late" not in note]
 
 
+@pytest.mark.exhaustive
 def test_a_leader_does_not_see_zookeeper_close_its_connection(tmp_path: Path) -> None:
     details = run_cut(tmp_path, session_ms=3000, cut_s=10, system="respawn = true", more=STEPS_DOWN)
     assert violated(details) == ["steps-down-within(/leader)"], details

@@ -17,6 +17,7 @@ from pytest_kcontroller import KSystem, KSystems
 from pytest_kcontroller.errors import EnvironmentFailure, InvariantError, UsageError
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
 FAMILY = Path(__file__).parents[2] / "data" / "programs" / "family.py"
@@ -99,7 +100,7 @@ def test_processes_that_outlive_the_main_process_stay_part_of_the_node(kc_system
         system.kill(0)
 
 
-@slow
+@pytest.mark.exhaustive
 def test_faults_on_the_main_process_spare_the_others_and_a_crash_does_not(kc_system: KSystems) -> None:
     system = start(kc_system, "foreground")
     (worker,) = pids(system, "worker", 1)
@@ -127,7 +128,7 @@ def test_kill_mode_mixed_signals_the_main_process_and_kills_the_rest(kc_system: 
 
 
 @slow
-@pytest.mark.parametrize("mode", ["daemon", "launcher"])
+@pytest.mark.parametrize("mode", ["daemon", exhaustive("launcher")])
 def test_a_command_that_daemonizes_runs_until_its_last_process_exits(kc_system: KSystems, mode: str) -> None:
     system = start(kc_system, mode)
     if mode == "launcher":

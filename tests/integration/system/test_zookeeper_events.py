@@ -22,6 +22,7 @@ LEADER = "/my/leader"
 pytestmark = [pytest.mark.kcontroller(backends=["process"]), pytest.mark.slow]
 
 
+@pytest.mark.exhaustive
 def test_triggers_server_target_and_wipe_on_an_ensemble(kc_system: KSystems, monkeypatch: pytest.MonkeyPatch) -> None:
     system = kc_system(COMMAND, nodes=1, zookeeper=3, session_timeout_ms=15_000)
     system.wait_for_owner(LEADER)

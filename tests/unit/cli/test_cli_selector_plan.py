@@ -9,6 +9,7 @@ from kcontroller_plugins import RankingSelector
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.hookspecs import hookimpl
 from tests.tools.planned_layouts import planned, random_layout, rebalance
+from tests.tools.tiers import exhaustive
 
 LAYOUT = {("orders", 0): [1, 2, 3], ("orders", 1): [1, 2, 3], ("orders", 2): [2, 1, 3], ("logs", 0): [1]}
 
@@ -121,9 +122,10 @@ def count_elections(layout, racks, rank):
     ],
     ids=["demote", "fewest-leaders"],
 )
-def test_the_counts_are_right_in_200_random_layouts(capsys, selector, rank, always_agrees):
+@pytest.mark.parametrize("layouts", [30, exhaustive(200)])
+def test_the_counts_are_right_in_random_layouts(capsys, selector, rank, always_agrees, layouts):
     elections, differing = Counter(), Counter()
-    for seed in range(200):
+    for seed in range(layouts):
         layout, racks = random_layout(seed)
 
         document = plan(capsys, selector, layout=layout, racks=racks)
@@ -136,12 +138,12 @@ def test_the_counts_are_right_in_200_random_layouts(capsys, selector, rank, alwa
             assert (row["example"] is None) == (row["same"] == row["elections"])
             elections[row["situation"]] += row["elections"]
             differing[row["situation"]] += row["elections"] - row["same"]
-    assert min(elections.values()) > 200
+    assert min(elections.values()) > layouts
     assert (differing.total() == 0) == always_agrees
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("selector", ["demote-even", "same-rack", "highest"])
+@pytest.mark.parametrize("selector", [exhaustive("demote-even"), "same-rack", exhaustive("highest")])
 def test_planning_a_result_again_changes_nothing(capsys, selector):
     changed = 0
     for seed in range(20):

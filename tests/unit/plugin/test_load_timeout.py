@@ -11,6 +11,7 @@ import pytest
 
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.runtime import loading
+from tests.tools.tiers import exhaustive
 
 PLUGIN = """\
 import signal, threading
@@ -62,6 +63,7 @@ faults = [{ kind = "flood", at_s = 1 }]
 generator = { faults = ["flood"] }
 """
 STEPS = ("import", "hook", "selector", "invariant", "fault", "check_placement", "drawn")
+BLOCKS = "threading.Event().wait()"
 BLOCKS_TWICE = "try: threading.Event().wait()\n        finally: threading.Event().wait()"
 Plan = Callable[[str, str], int]
 
@@ -83,7 +85,12 @@ def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Plan]:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "does"),
-    [*((step, "threading.Event().wait()") for step in STEPS), ("selector", "while True: pass"), ("hook", BLOCKS_TWICE)],
+    [
+        ("import", BLOCKS),
+        ("selector", "while True: pass"),
+        ("hook", BLOCKS_TWICE),
+        *(exhaustive(step, BLOCKS) for step in STEPS if step != "import"),
+    ],
 )
 def test_hanging_step_times_out(
     plan: Plan, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], step: str, does: str

@@ -127,7 +127,7 @@ PER_RACK = """per-rack --option 'counts={"east":3,"west":2}' --waive rejections"
         exhaustive(PER_RACK, set()),
         exhaustive(f"{PER_RACK} --option faulty=true", {"placement", "added-partitions"}),
         exhaustive("cordon:faulty=true --waive spread", {"placement", "added-partitions"}),
-        ("keeps-replicas --racks any", {"placement"}),
+        exhaustive("keeps-replicas --racks any", {"placement"}),
         ("one-site --may-reject --rack-names fra-1", set()),
     ],
 )

@@ -19,6 +19,7 @@ from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 from pytest_kcontroller.testing.worker import _Checker
+from tests.tools.tiers import exhaustive_except
 
 RULES = SelectorRules((ElectionReason.OFFLINE,), own_rule=True)
 LIMIT_S = 0.05
@@ -69,7 +70,7 @@ def violations(limit_s=60, **options):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("stall", [spin, nap, lock, keep_the_gil])
+@pytest.mark.parametrize("stall", exhaustive_except([spin, nap, lock, keep_the_gil], keep_the_gil))
 def test_a_stalled_call_fails_the_time_rule_without_the_status_of_a_process(stall, monkeypatch):
     monkeypatch.setattr(watching, "METER", watching.ReferenceMeter)
     assert list(violations(LIMIT_S, in_select=stall)) == ["time"]

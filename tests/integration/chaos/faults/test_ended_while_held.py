@@ -47,7 +47,7 @@ duration_s = 4
     ("fault", "backend", "held_s"),
     [
         ('kind = "hold"', "sim", 4),
-        ('kind = "hold"', "process", 4),
+        exhaustive('kind = "hold"', "process", 4),
         ('kind = "stall"\nmode = "controller-events"', "sim", 4),
         ('kind = "stall"\nmode = "controller-events"', "sim", 7),
         ('kind = "clock_jump"', "sim", 4),

@@ -207,7 +207,7 @@ def test_ensemble_campaign_passes(tmp_path: Path, capsys: pytest.CaptureFixture[
     assert evaluate_run(run)["transactions"] == value["transactions"] > 0
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_noop_fault_is_reported_as_not_observed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "one.toml"
     fault = '[[faults]]\nkind = "zookeeper_restart"\nat_s = 0\n'

@@ -7,6 +7,7 @@ from kcontroller_chaos.faults.zookeeper_isolate_server import IsolateServer
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPER_LINKS, ZOOKEEPERS
 from pytest_kcontroller.errors import EnvironmentFailure
 from tests.tools.ensemble_states import is_healthy, leader, modes
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until, wait_until_async
 
 pytestmark = [
@@ -63,7 +64,8 @@ def test_isolating_a_nodes_server_reports_that_it_led(kcluster_module, chaos):
 
 
 @pytest.mark.parametrize(
-    ("fault", "method", "parameters"), [(IsolateServer, "isolate", {}), (LaggingFollower, "lag", {"lag_ms": 1500})]
+    ("fault", "method", "parameters"),
+    [(IsolateServer, "isolate", {}), exhaustive(LaggingFollower, "lag", {"lag_ms": 1500})],
 )
 def test_a_fault_without_effect_is_not_observed(kcluster_module, chaos, monkeypatch, fault, method, parameters):
     async def leave_the_links_alone(*_):

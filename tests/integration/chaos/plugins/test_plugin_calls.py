@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cli import main
+from tests.tools.tiers import exhaustive
 
 PLUGIN = """
 from pytest_kcontroller.hookspecs import hookimpl
@@ -83,7 +84,7 @@ def real_calls():
     return len(Path("calls").read_text())
 
 
-@pytest.mark.parametrize("backend", ["sim", pytest.param("process", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("backend", ["sim", exhaustive("process")])
 def test_counts_include_the_calls_of_a_killed_controller(backend, capsys):
     again = (
         '[[faults]]\nkind = "kill"\ntarget = "controller"\nwhen = "healed:first"\nafter_ms = 500\nduration_s = 0.5\n'

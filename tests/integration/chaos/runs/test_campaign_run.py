@@ -73,7 +73,7 @@ def test_witness_names_the_unfenced_write(unfenced: tuple[Path, str]) -> None:
     assert witness["zxid"] in output
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_violated_run_is_replayed_from_its_directory_alone(unfenced: tuple[Path, str]) -> None:
     run, output = unfenced
     folder = run.parents[2]

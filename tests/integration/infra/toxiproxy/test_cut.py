@@ -20,6 +20,7 @@ from pytest_kcontroller.infra.toxiproxy.connection import NO_LINGER
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Direction, cut_toxics, streams_of
 from tests.tools.namespaces import joined_namespaces
+from tests.tools.tiers import exhaustive_except
 from tests.tools.toxiproxy_servers import QUIET_S, REAL, Server, Upstream, embedded, exactly, passes, read_all, real
 
 LIMIT_S = 30.0
@@ -192,7 +193,7 @@ def test_nothing_crosses_a_cut_and_healing_delivers_in_order(direction: Directio
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("direction", DIRECTIONS)
+@pytest.mark.parametrize("direction", exhaustive_except(DIRECTIONS, "both"))
 def test_a_real_packet_drop_looks_the_same(direction: Direction) -> None:
     with through_nftables() as network:
         assert run_script(network, direction) == expected(direction)
@@ -200,7 +201,7 @@ def test_a_real_packet_drop_looks_the_same(direction: Direction) -> None:
 
 @pytest.mark.slow
 @pytest.mark.skipif(not REAL, reason="no real toxiproxy server")
-@pytest.mark.parametrize("direction", DIRECTIONS)
+@pytest.mark.parametrize("direction", exhaustive_except(DIRECTIONS, "both"))
 def test_the_real_server_differs_only_for_new_connections(direction: Direction) -> None:
     with real() as server, through_proxy(server) as network:
         seen = run_script(network, direction)
