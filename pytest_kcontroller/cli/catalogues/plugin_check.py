@@ -231,7 +231,8 @@ def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
         if args.name in other.names:
             raise UsageError(wrong_kind_error(args.name, other.kind).what, where="--kind", hint="omit the option")
         hint = nearest(args.name, [name for kind in names for name in names[kind]])
-        raise UsageError(f"unknown {' or '.join(names)} {args.name!r}", hint=f"{hint}; --plugin MODULE loads a plugin")
+        hint += "\n  -> load a plugin with --plugin MODULE, or install one that has an entry point: pip install -e ."
+        raise UsageError(f"unknown {' or '.join(names)} {args.name!r}", hint=hint)
     if len(kinds) > 1:
         raise UsageError(f"{args.name!r} is both a selector and a strategy", hint="choose one with --kind")
     strategy_options = {

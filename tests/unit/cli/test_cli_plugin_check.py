@@ -67,6 +67,7 @@ def test_a_strategy_can_be_required_to_use_racks(capsys: pytest.CaptureFixture[s
     ("arguments", "message"),
     [
         (["mien"], "unknown selector or strategy 'mien'\n  -> did you mean `mine`?"),
+        (["uninstalled"], "pip install -e ."),
         (["striped"], "choose one with --kind"),
         (["mine", "--reason", "ofline"], "--reason: unknown election reason 'ofline'"),
         (["mine", "--reason", "reassigned"], "does not serve the reason reassigned"),
