@@ -42,12 +42,12 @@ def test_the_benchmark_of_outages_measures_every_row() -> None:
     done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(120), check=False)
     assert done.returncode == 0, done.stderr
     rows = json.loads(done.stdout)["outages_s"]["sim"]
-    assert len(rows) == 10
+    assert len(rows) == 6
     for fault, (simulated_s,) in rows.items():
-        if fault.startswith(("kill", "pause", "isolation")):
-            assert 3.5 < simulated_s < 8, f"{fault} lasts until the session of 6 s expires"
+        if fault in ("killed-leader", "paused-follower"):
+            assert 12 < simulated_s < 19, f"{fault} lasts until the session of 18 s expires"
         else:
-            assert simulated_s < 2, fault
+            assert 30 <= simulated_s < 31, f"{fault} lasts until the request times out after 30 s"
 
 
 def test_make_bench_continues_after_a_failure(tmp_path: Path) -> None:
