@@ -271,7 +271,6 @@ def states(node: int) -> set[str]:
     return found
 
 
-@pytest.mark.exhaustive
 def test_pause_stops_forked_processes_in_a_container(kc_system: KSystems, image: str) -> None:
     command = ["-c", FORKING, "{zk}", "{id}", "{session_timeout_ms}"]
     system = kc_system(command, image=image, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=4000)

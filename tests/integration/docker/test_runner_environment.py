@@ -110,7 +110,6 @@ def test_the_runner_agrees_with_the_host_twice(tmp_path, kind):
     assert {path: path.read_text() for path in root.rglob("*.py")} == sources
 
 
-@pytest.mark.exhaustive
 def test_an_edit_changes_the_verdict_in_the_image_of_the_guide(tmp_path):
     root = create_project("uv", tmp_path)
     files = {"copied.pth": "/opt/copied", "pytest_kcontroller/__init__.py": "raise SystemExit('an older release')"}
