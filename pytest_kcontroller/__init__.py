@@ -64,7 +64,7 @@ def skip_assert_rewriting() -> None:
 skip_assert_rewriting()
 add_moved_modules()
 
-__version__ = "1.2.1.dev0"
+__version__ = "1.2.1"
 __all__ = [
     "Chaos",
     "ConsumedRecord",
