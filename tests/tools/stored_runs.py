@@ -41,6 +41,7 @@ RELEASED_SCHEMAS = {
     "1.1.0": 16,
     "1.1.1": 16,
     "1.2.0": 18,
+    "1.2.1": 18,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
@@ -65,6 +66,8 @@ RELEASED_VERDICTS = {
     "1.1.1": {"rejoining": "unknown", "served": "held"} | dict.fromkeys(("item", "priced", "stalled"), "violated"),
     "1.2.0": {"fallback": "held", "flushing": "unknown", "patient": "held"}
     | dict.fromkeys(("KEPT-REPLICAS", "finds", "item", "overrun", "priced"), "violated"),
+    "1.2.1": dict.fromkeys(("bystander", "defaults", "handover", "single", "unplaced"), "held")
+    | dict.fromkeys(("explore", "retiring", "twice"), "violated"),
 }
 """The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
@@ -78,6 +81,7 @@ That of 1.0.0 has `team_rules.py`, the plugin of `priced`, and `relay.py`, the `
 ran on processes, `rejoining` on Kafka's brokers, and `item` as a pytest item. The same holds for that of 1.1.1.
 In that of 1.2.0, `flushing` takes the place of `rejoining`. `finds` and `KEPT-REPLICAS` come from `hunt --only-plugins`,
 and `finds` has a shrunk campaign and a regression test.
+In that of 1.2.1, `retiring` ran on processes with the plugin `team_rules.py`, and `single` on Kafka's brokers.
 """
 
 _FREE_FORM = (

@@ -308,7 +308,8 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
         exhaustive("0.9.0", 1, 8),
         exhaustive("1.0.0", 1, 9),
         exhaustive("1.1.1", 1, 9),
-        ("1.2.0", 1, 12),
+        exhaustive("1.2.0", 1, 12),
+        ("1.2.1", 1, 13),
     ],
 )
 @pytest.mark.fixed_times("it only reads stored runs")

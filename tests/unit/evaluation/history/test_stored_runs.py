@@ -47,9 +47,8 @@ RELEASED = [
     for version, names in RELEASED_VERDICTS.items()
     for name in names
 ]
-ON_SIM = [
-    one for one in RELEASED if not re.search("kazoo|controlled|restarted|priced|rejoining|flushing", one.values[0])
-]
+NOT_FOR_SIM = "kazoo|controlled|restarted|priced|rejoining|flushing|1.2.1/single"
+ON_SIM = [one for one in RELEASED if not re.search(NOT_FOR_SIM, one.values[0])]
 ARCHIVES = sorted(DATA.parent.glob("stored_*/*.tar.xz"))
 VIOLATED = "dead-leave-isr-at-failover"
 TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}"
