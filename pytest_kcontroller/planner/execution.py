@@ -43,7 +43,7 @@ class Execution:
             yield live.describe_down(others)
 
     def _notes_on_isrs(self) -> Iterator[str]:
-        """Yields where the ISRs contradict the live brokers or leave them in doubt, and the moves that cannot complete."""
+        """Yields where the ISRs contradict the live brokers or leave them in doubt."""
         states = self._layout.states
         live = self._live
         in_sync = {broker for state in states.values() if state.leader >= 0 for broker in state.isr}
@@ -53,8 +53,7 @@ class Execution:
                 "but in sync according to the layout"
             )
 
-        listed = [(change, states[key]) for change in self._changes if (key := change[:2]) in states]
-        replicas = {broker for change, _ in listed for broker in change.old}
+        replicas = {broker for change in self._changes if change[:2] in states for broker in change.old}
         if never_in_sync := sorted(replicas - in_sync - {*live.down(replicas)}):
             remedy = (
                 "export all files again" if live.lists else "pass the output of kafka-broker-api-versions to --racks"
@@ -62,11 +61,6 @@ class Execution:
             yield (
                 f"no partition with a leader has {name_brokers(never_in_sync)} in sync, and the commands fail if a "
                 f"broker is down; to find out, {remedy}"
-            )
-        if stuck := [change for change, state in listed if state.leader < 0 and set(change.new) != set(change.old)]:
-            yield (
-                f"moves that cannot complete without a leader: {len(stuck)}, such as {stuck[0].topic}-{stuck[0].number}; "
-                "they block later plans until you end them with --cancel --preserve-throttles"
             )
 
     def _notes_on_racks(self) -> Iterator[str]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.campaign.layout import Layout
+from pytest_kcontroller.planner.live_brokers import LiveBrokers
 from pytest_kcontroller.planner.own_rule import PlanVerdict
 from pytest_kcontroller.planner.progress import Progress
 from pytest_kcontroller.plugin.manager import Choice, Plugins
@@ -20,6 +21,7 @@ class PlanInput:
     layout: Layout
     racks: Mapping[int, str | None]
     """Has an entry for each broker that the plan may use."""
+    live: LiveBrokers
     plugins: Plugins
     choice: Choice
     limit_s: float

@@ -10,7 +10,7 @@ from kcontroller_plugins._ranking_strategy import keep_replicas
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.wording import pluralize
-from pytest_kcontroller.planner import finished_layout
+from pytest_kcontroller.planner import finished_layout, leaderless
 from pytest_kcontroller.planner.figures import fewest_moves, moves
 from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_notes
 from pytest_kcontroller.planner.strategy_rule import StrategyRule
@@ -61,6 +61,11 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         notes.append(f"--strict checked nothing, because the strategy has no method {METHOD}")
     if needs_config(strategy):
         notes += config_notes("strategy", layout)
+    brokers = [broker for broker in racks if broker in allowed] or list(racks)  # `assign_all` excludes none
+    if left_out := leaderless.find_moves(layout, placed, given.live):
+        placed = leaderless.revert(placed, left_out)
+        brokers = sorted({*brokers, *leaderless.brokers_of(left_out)})
+        notes.append(leaderless.describe(left_out, checked=given.strict and verdict is not None))
     moved = moves(layout.topics, placed)
     fewest = fewest_moves(layout.topics, placed)
     if moved > MAX_EXCESS * fewest:
@@ -69,7 +74,7 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         kind="assignment",
         name=strategy.name,
         placed=placed,
-        brokers=[broker for broker in racks if broker in allowed] or list(racks),  # `assign_all` excludes none
+        brokers=brokers,
         verdict=verdict,
         hint=hint,
         notes=notes,

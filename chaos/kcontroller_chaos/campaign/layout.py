@@ -32,7 +32,7 @@ MIXED = (
 )
 _FOR_PLANS = {
     MOVING: "the plan assumes that these reassignments in progress have completed, so wait for them",
-    OFFLINE: "these partitions have offline replicas or no leader, so their moves may not complete",
+    OFFLINE: "these partitions have offline replicas or no leader",
     SHRUNK: "these partitions have replicas out of sync, which Kafka does not elect",
     DELETIONS: "these topics are being deleted, so Kafka does not move them",
     LEADERS: None,

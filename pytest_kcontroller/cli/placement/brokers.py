@@ -19,7 +19,7 @@ RACKS_HINT = "write 1001=eu-west-1a,1002=eu-west-1b, or name a file with such pa
 
 _RANGE = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
 _PAIR = re.compile(r"""["']?([0-9]{1,10})["']?[ \t]*[=: \t][ \t]*(?:"([^"]+)"|'([^']+)'|([^\s,="']+))(?:[\s,]+|\Z)""")
-_API_VERSIONS = re.compile(r"\(id: ([0-9]{1,10}) rack: (.*?)(?: isFenced: \w+)?\) ->")
+_API_VERSIONS = re.compile(r"\(id: ([0-9]{1,10}) rack: (.*?)(?: isFenced: \w+)?\) ->( ERROR)?")
 
 
 def parse_brokers(text: str) -> list[int]:
@@ -52,6 +52,8 @@ class Racks(NamedTuple):
     by_broker: dict[int, str]
     live_brokers: dict[str, set[int]]
     """The name of each output of `kafka-broker-api-versions` -> the brokers that it lists."""
+    silent_brokers: set[int]
+    """Those of them that are registered, but for which the tool printed an error."""
 
 
 def parse_racks(options: Iterable[str], flag: str = "--racks") -> Racks:
@@ -62,10 +64,13 @@ def parse_racks(options: Iterable[str], flag: str = "--racks") -> Racks:
     """
     racks: dict[int, str] = {}
     live_brokers: dict[str, set[int]] = {}
+    silent_brokers: set[int] = set()
     for option in options:
         is_file = os.path.exists(option)  # noqa: PTH110 - Path.exists raises if the text is too long for a file name
         text, where = (read_text(Path(option), max_bytes=16 * MIB), option) if is_file else (option, flag)
-        listed = _API_VERSIONS.findall(text)
+        entries = _API_VERSIONS.findall(text)
+        silent_brokers.update(int(broker) for broker, _, error in entries if error)
+        listed = [(broker, rack) for broker, rack, _ in entries]
         pairs = [pair for pair in listed or _pairs(text, where) if pair[1] != "null"]
         if listed:
             live_brokers.setdefault(where, set()).update(int(broker) for broker, _ in listed)
@@ -75,7 +80,7 @@ def parse_racks(options: Iterable[str], flag: str = "--racks") -> Racks:
             if racks.setdefault(int(broker), rack) != rack:
                 what = f"broker {broker} has two racks, {racks[int(broker)]!r} and {rack!r}"
                 raise UsageError(what, where=where, hint="give each broker one rack")
-    return Racks(racks, live_brokers)
+    return Racks(racks, live_brokers, silent_brokers)
 
 
 def _pairs(text: str, where: str) -> Iterator[tuple[str, str]]:

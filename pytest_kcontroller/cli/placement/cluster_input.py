@@ -12,7 +12,7 @@ from kcontroller_chaos.campaign.layout import Layout, read_layout
 from pytest_kcontroller.cli.placement.brokers import Racks, combine_brokers, parse_racks
 from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.planner.live_brokers import LiveBrokers
+from pytest_kcontroller.planner.live_brokers import LiveBrokers, name_brokers
 from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 
 
@@ -54,6 +54,11 @@ def read_cluster(args: argparse.Namespace) -> ClusterInput:
     from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
     may_be_empty = racks.keys() if from_files else set[int]().union(*parsed.live_brokers.values())
     rack_notes = _check_racks(racks, brokers, layout.brokers, live, may_be_empty)
+    if silent := sorted(parsed.silent_brokers):
+        rack_notes.append(
+            f"kafka-broker-api-versions printed an error for {name_brokers(silent)}; "
+            "the plan counts every listed broker as live, so export again before you execute it"
+        )
     sizes, fixed_bytes, size_notes = (
         _read_sizes(args.log_dirs, layout.topics, brokers, live) if args.log_dirs else ({}, {}, [])
     )

@@ -27,6 +27,7 @@ def next_commands(plan: Path | None, execution: Execution, drained: Sequence[int
         ]
     plan = plan or Path("plan.json")
     file = shell.quote(str(plan))
+    log = shell.quote(str(log_of(plan)))
     reassign = f"kafka-reassign-partitions.sh {_SERVERS} --reassignment-json-file {file}"
     throttle = f" --throttle {THROTTLE_BYTES_PER_S}" if execution.has_throttle else ""
     other_throttles = "" if execution.has_throttle else " --preserve-throttles"
@@ -34,7 +35,7 @@ def next_commands(plan: Path | None, execution: Execution, drained: Sequence[int
         "this plan fits only the layout that it was made from, so make each further plan from a new export",
         "just before you execute it, export and plan again, and compare the two plans",
         "if they are equal, execute, verify until all is complete, and elect the leaders; the log has the rollback:",
-        f"  {reassign} --execute{throttle} | tee -a {shell.quote(str(log_of(plan)))}",
+        f"  {reassign} --execute{throttle} >> {log} || {{ tail {log}; false; }}",  # a pipe would hide the status
         f"  {reassign} --verify{other_throttles}",
         f"  kafka-leader-election.sh {_SERVERS} --election-type preferred --path-to-json-file {file}",
     ]

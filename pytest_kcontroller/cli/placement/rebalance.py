@@ -129,6 +129,7 @@ def _propose(args: argparse.Namespace, cluster: ClusterInput) -> Proposal:
     given = PlanInput(
         layout=cluster.layout,
         racks={broker: cluster.racks.get(broker) for broker in cluster.brokers},
+        live=cluster.live,
         choice=_choice(args),
         plugins=load_plugins(args.plugin),
         limit_s=scale_timeout(args.limit_s),

@@ -2,6 +2,7 @@
 
 import io
 import json
+import subprocess
 import threading
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import pytest
 from kcontroller_plugins import RankingSelector, RankingStrategy
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.hookspecs import hookimpl
+from tests.tools.plan_page import printed_commands
 from tests.tools.planned_layouts import planned, random_layout, rebalance
 
 REPLICAS = [(1, 3, 2), (3, 2, 4), (2, 4, 1), (4, 1, 3)]
@@ -89,7 +91,7 @@ def test_only_the_drain_of_a_dead_broker_has_no_throttle(capsys, files, racks):
     dead = summary(capsys, *files, *DRAIN)
 
     assert "--execute --throttle" in running and "--verify\n" in running and "down" not in running
-    assert "--execute | tee -a plan.json.log" in dead and "--verify --preserve-throttles" in dead
+    assert "--execute >> plan.json.log" in dead and "--verify --preserve-throttles" in dead
     assert "broker 2 is down" in dead and "copying is unlimited" in dead
     assert dead.endswith("must show no replica on broker 2\n")
     assert ("racks were not considered" in dead) == ("--racks" not in files)
@@ -132,10 +134,34 @@ def test_a_list_of_brokers_from_another_time_gets_a_note(capsys, in_layout, in_r
     assert note in summary(capsys, "topics.txt", "--racks", "older.txt", *DRAIN)
 
 
-def test_a_move_without_a_leader_gets_a_note(capsys):
-    export(live=(1, 3, 4), leaders={1: -1})
+def test_a_broker_that_did_not_answer_is_named_and_changes_no_plan(capsys):
+    export()
+    options = ["rebalance", "topics.txt", "--racks", "racks.txt", *DRAIN]
+    assert main(options) == 0
+    healthy = capsys.readouterr()
+    racks = Path("racks.txt").read_text()
+    error = "ERROR: org.apache.kafka.common.errors.DisconnectException"
+    Path("racks.txt").write_text(racks.replace("(id: 3 rack: b) -> (\n)", f"(id: 3 rack: b) -> {error}"))
 
-    assert "cannot complete without a leader: 1, such as orders-1" in summary(capsys, "kcat.txt", *DRAIN)
+    assert main(options) == 0
+
+    silent = capsys.readouterr()
+    assert silent.out == healthy.out
+    assert "printed an error for broker 3;" in silent.err and "export again" in silent.err
+    assert "error" not in healthy.err
+
+
+@pytest.mark.parametrize("status", [0, 1])
+def test_the_execute_command_keeps_kafkas_status_and_shows_its_error(capsys, status):
+    export()
+    execute = printed_commands(summary(capsys, "topics.txt", *DRAIN))[0]
+    stand_in = execute.replace("kafka-reassign-partitions.sh", f"sh -c 'echo the response; exit {status}' --")
+
+    done = subprocess.run(["sh", "-c", stand_in], capture_output=True, text=True)
+
+    assert done.returncode == status
+    assert done.stdout == "the response\n" * status
+    assert Path("plan.json.log").read_text() == "the response\n"
 
 
 def test_kafkas_list_may_have_a_broker_without_replicas(capsys):

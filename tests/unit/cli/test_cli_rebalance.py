@@ -105,7 +105,7 @@ def test_stdout_is_the_plan_alone(capsys: Capture) -> None:
         "partitions in fewer racks than possible: 0 -> 0",
         "fewest moves that give each broker this number of replicas: 1",
     ]
-    assert "--reassignment-json-file plan.json --execute --throttle 50000000 | tee -a plan.json.log\n" in err
+    assert "--reassignment-json-file plan.json --execute --throttle 50000000 >> plan.json.log || {" in err
 
 
 @pytest.mark.slow

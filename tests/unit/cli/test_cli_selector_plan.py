@@ -191,7 +191,9 @@ def test_the_summary_shows_a_difference_the_controller_and_the_next_commands(cap
     text = capsys.readouterr().out
     assert "highest moves 0 replicas and changes 3 of 4 partitions (3 with a new preferred leader)" in text
     assert "assumed controller: broker 1" in text
-    assert "--reassignment-json-file 'my plan.json' --execute | tee -a 'my plan.json.log'\n" in text
+    assert (
+        "--reassignment-json-file 'my plan.json' --execute >> 'my plan.json.log' || { tail 'my plan.json.log';" in text
+    )
     assert "--verify --preserve-throttles\n" in text
     assert "--election-type preferred --path-to-json-file 'my plan.json'" in text
 
