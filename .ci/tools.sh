@@ -101,7 +101,10 @@ fetch_kafka_with_jgo() { PATH=$work/nothing fetch_kafka 2.8.2; }
 # The smoke test writes the class archive, which nearly halves the CPU time of each later broker's start.
 install_kafka() {
   fetch_kafka 3.9.1
-  if $all; then fetch_kafka 2.0.1; fi
+  if $all; then
+    fetch_kafka 2.0.1
+    .venv/bin/python -c 'from tests.tools.kraft import fetch_jars; fetch_jars()'
+  fi
   KC_TIMEOUT_SCALE=4 .venv/bin/python -c 'import asyncio
 from pytest_kcontroller.infra.kafka.smoke_test import try_release
 asyncio.run(try_release("3.9.1"))'

@@ -33,7 +33,7 @@ def printed_commands(summary):
 
 
 def partitions(kcluster, topic, key):
-    """Maps the number of each partition of the topic to one of its fields in ZooKeeper."""
+    """Maps the number of each partition of the topic to one of its fields."""
     return {one["partition"]: one[key] for one in kcluster.describe()["partitions"] if one["topic"] == topic}
 
 
@@ -92,37 +92,44 @@ class Operator:
         return summary
 
     def execute(self, plan, section):
-        assert "Successfully started" in self.run(commands(section, plan)[0])
+        self.run(commands(section, plan)[0])
+
+    def verify(self, command):
+        """Repeats a `--verify` command until every partition is complete."""
+
+        def is_complete():
+            states = re.findall(r"(?m)^.*eassignment of partition.*", self.run(command))
+            return states and all(state.endswith("is completed.") for state in states)
+
+        wait_until(is_complete, command)
 
     def finish(self, plan, section):
         """Verifies until every partition is complete, and elects the leaders."""
-        verify = commands(section, plan)[1]
-
-        def is_complete():
-            states = re.findall(r"(?m)^.*eassignment of partition.*", self.run(verify))
-            return states and all(state.endswith("is completed.") for state in states)
-
-        wait_until(is_complete, verify)
+        self.verify(commands(section, plan)[1])
         self.kcluster.wait_until_converged()
         self.run(commands("Elect the leaders", plan)[0])
         self.kcluster.wait_until_converged()
 
     def count_drained_replicas(self, *, expected):
-        (count,) = commands("Check the result")
+        count = commands("Check the result")[0]
         assert self.run(count, status=0 if expected else 1).splitlines()[-1] == str(expected)
 
     def extract_rollback(self, plan):
-        """Writes rollback.json."""
-        self.run(commands("Roll back", plan)[1])
+        """Writes the plan's rollback, and returns its name."""
+        command = commands("Roll back", plan)[1]
+        self.run(command)
+        return command.split()[-1]
 
 
 def install_scripts(release, scripts):
     """Writes Kafka's scripts, which its jars lack, into the new directory `scripts`, and returns it."""
     scripts.mkdir()
     jars = Path(release.classpath).parent
-    for tool in TOOLS:
+    known = getattr(release, "main_classes", {})  # the product's table covers only releases with ZooKeeper
+    for tool in {*TOOLS, *known}:
         if f"{tool}.sh" in PAGE or tool == "kafka-configs":
-            command = ["java", *JVM, "-cp", release.classpath, main_class(tool, jars)]
+            main = known.get(tool) or main_class(tool, jars)
+            command = ["java", *JVM, "-cp", release.classpath, main]
             script = scripts / f"{tool}.sh"
             script.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
             script.chmod(0o755)

@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+from tests.tools import kraft
 from tests.tools.plan_page import (
     DEMOTED,
     DRAINED,
@@ -26,6 +27,7 @@ CONFIG = {
     "auto.leader.rebalance.enable": "false",  # only the page's elections move leaders
     "replica.fetch.max.bytes": "16384",  # a throttle lets a whole fetch pass, about every 11 s
 }
+KRAFT_CONFIG = {"unclean.leader.election.interval.ms": "1000"}
 pytestmark = [
     pytest.mark.exhaustive,
     pytest.mark.kcontroller(
@@ -39,20 +41,32 @@ ORDERS = {0: [1001, DRAINED], 1: [DRAINED, 1003], 2: [1003, 1002], 3: [1001, 100
 SLOW_BYTES_PER_S = 1000
 
 
-@pytest.fixture
-def cluster(shared_kafka_release, kcluster_module):
-    """The shared cluster, with `orders` as its only topic."""
-    kcluster_module.wait_until_converged()
-    for topic in sorted({one["topic"] for one in kcluster_module.describe()["partitions"]}):
-        kcluster_module.delete_topic(topic)
-    kcluster_module.create_topic("orders", assignment=ORDERS)
-    kcluster_module.wait_until_converged()
-    return kcluster_module
+@pytest.fixture(scope="module", params=["zookeeper", "kraft"])
+def mode(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def kraft_cluster(tmp_path_factory):
+    with kraft.running_cluster(tmp_path_factory.mktemp("kraft"), RACKS, CONFIG | KRAFT_CONFIG) as running:
+        yield running
 
 
 @pytest.fixture
-def operator(cluster, shared_kafka_release, tmp_path):
-    return Operator(cluster, shared_kafka_release("3.9.1"), tmp_path)
+def cluster(mode, shared_kafka_release, request):
+    """The shared cluster of this mode, with `orders` as its only topic."""
+    shared = request.getfixturevalue("kraft_cluster" if mode == "kraft" else "kcluster_module")
+    shared.wait_until_converged()
+    for topic in sorted({one["topic"] for one in shared.describe()["partitions"]}):
+        shared.delete_topic(topic)
+    shared.create_topic("orders", assignment=ORDERS)
+    shared.wait_until_converged()
+    return shared
+
+
+@pytest.fixture
+def operator(mode, cluster, shared_kafka_release, tmp_path):
+    return Operator(cluster, cluster.release if mode == "kraft" else shared_kafka_release("3.9.1"), tmp_path)
 
 
 def replicas(cluster, topic="orders"):
@@ -82,14 +96,14 @@ def start_slow_drain(cluster, operator):
     summary = operator.check_fit(DRAIN, "plan.json")
     assert printed_commands(summary)[:2] == commands(THROTTLED)[:2]
     execute = re.sub(r"--throttle \d+", f"--throttle {SLOW_BYTES_PER_S}", commands(THROTTLED)[0])
-    assert "Successfully started" in operator.run(execute)
+    operator.run(execute)
     assert "orders-1 is still in progress" in operator.run(commands(THROTTLED)[1])
     return execute
 
 
 def test_a_demotion_after_a_drain_leaves_the_drained_broker_empty(cluster, operator):
     start_slow_drain(cluster, operator)
-    assert "Successfully started" in operator.run(commands(THROTTLED)[2])  # raises the throttle
+    operator.run(commands(THROTTLED)[2])  # raises the throttle
     operator.finish("plan.json", THROTTLED)
     operator.count_drained_replicas(expected=0)
     drained = replicas(cluster)
@@ -134,7 +148,7 @@ def test_a_dead_broker_is_drained_without_a_throttle(cluster, operator):
 
     summary = operator.plan(f"{DEMOTE} --racks {DRAINED}=b", "order.json")  # the export lacks a dead broker's rack
     assert "down" in summary and "--execute" not in summary and printed_commands(summary) == []
-    assert reject in operator.run(commands(UNTHROTTLED, "order.json")[0])
+    assert reject in operator.run(commands(UNTHROTTLED, "order.json")[0], status=1)
     assert replicas(cluster) == ORDERS
 
     summary = operator.carry_out(DRAIN, "plan.json", UNTHROTTLED)
@@ -146,16 +160,16 @@ def test_a_dead_broker_is_drained_without_a_throttle(cluster, operator):
     assert partitions(cluster, "orders", "leader") == first_replicas(cluster)
     assert len(cluster.consume("orders", partition=1)) == 10
 
-    operator.extract_rollback("plan.json")
-    assert reject in operator.run(commands(THROTTLED, "rollback.json")[0])
+    rollback = operator.extract_rollback("plan.json")
+    assert reject in operator.run(commands(THROTTLED, rollback)[0], status=1)
     assert replicas(cluster) == drained
     assert throttles(operator) == []
 
     # This also serves the next test: the broker still has its old logs, which would block a new topic of the same name.
     cluster.restart(DRAINED)
     cluster.wait_until_converged()
-    operator.execute("rollback.json", THROTTLED)
-    operator.finish("rollback.json", THROTTLED)
+    operator.execute(rollback, THROTTLED)
+    operator.finish(rollback, THROTTLED)
     assert replicas(cluster) == ORDERS
     assert partitions(cluster, "orders", "leader") == first_replicas(cluster)
 
@@ -163,9 +177,9 @@ def test_a_dead_broker_is_drained_without_a_throttle(cluster, operator):
 def test_a_rollback_during_a_throttled_move_restores_replicas_and_leaders(cluster, operator):
     execute = start_slow_drain(cluster, operator)
     wait_until(lambda: DRAINED not in replicas(cluster)[0], "the move of the empty partition")
-    assert "Cannot execute because there is an existing partition assignment" in operator.run(execute)
+    assert "Cannot execute because there is an existing partition assignment" in operator.run(execute, status=1)
     faster = re.sub(r"--throttle \d+", f"--throttle {2 * SLOW_BYTES_PER_S}", commands(THROTTLED)[2])
-    assert "Successfully started" in operator.run(faster)
+    operator.run(faster)
     log = (operator.directory / "plan.json.log").read_text()
     first, second = [json.loads(line) for line in log.splitlines() if line.startswith("{")]
     assert first != second
@@ -173,9 +187,9 @@ def test_a_rollback_during_a_throttled_move_restores_replicas_and_leaders(cluste
     assert "Successfully cancelled partition reassignment for: orders-1" in operator.run(commands("Roll back")[0])
     cluster.wait_until_converged()
     assert DRAINED not in replicas(cluster)[0] and set(replicas(cluster)[1]) == set(ORDERS[1])
-    operator.extract_rollback("plan.json")
-    operator.execute("rollback.json", THROTTLED)
-    operator.finish("rollback.json", THROTTLED)
+    rollback = operator.extract_rollback("plan.json")
+    operator.execute(rollback, THROTTLED)
+    operator.finish(rollback, THROTTLED)
 
     assert replicas(cluster) == ORDERS
     assert partitions(cluster, "orders", "leader") == first_replicas(cluster)
@@ -206,12 +220,80 @@ def test_a_plan_is_executed_in_parts(cluster, operator):
     if shutil.which("jq") is None:
         skip_or_fail("jq", "jq is not installed (Debian: jq)")
     for number, left in ((1, 1), (2, 0)):
-        plan, part = f"plan-{number}.json", f"part-{number}.json"
+        plan = f"plan-{number}.json"
         operator.plan(DRAIN, plan)
         (cut,) = commands("Execute a large plan in parts", plan)
-        operator.run(cut.replace(":50", ":1").replace("part-1.json", part))
+        part = cut.split()[-1]
+        operator.run(cut.replace(":50", ":1"))
         operator.execute(part, THROTTLED)
         operator.finish(part, THROTTLED)
         operator.count_drained_replicas(expected=left)
     assert "the plan is empty" in operator.plan(DRAIN, "plan-3.json")
     assert_drained(cluster)
+
+    rollback = operator.extract_rollback(part)
+    operator.execute(rollback, THROTTLED)
+    operator.finish(rollback, THROTTLED)
+    assert replicas(cluster)[1] == ORDERS[1] and DRAINED not in replicas(cluster)[0], "only the last part is undone"
+
+
+def test_an_offline_partition_keeps_its_records_until_its_broker_returns(cluster, operator):
+    # On ZooKeeper, the broker's leftovers of `orders` would block the next test's topic.
+    cluster.delete_topic("orders")
+    cluster.create_topic("replicated", assignment=ORDERS)
+    cluster.create_topic("loose", assignment={0: [DRAINED]}, config={"unclean.leader.election.enable": "true"})
+    cluster.wait_until_converged()
+    cluster.produce("loose", ["x"] * 100)
+    cluster.kill(DRAINED, end_session=True)
+    cluster.wait_until_converged()
+
+    summary = operator.carry_out(DRAIN, "plan.json", UNTHROTTLED)
+
+    assert "1 (loose-0)" in summary and "drained" not in summary
+    operator.count_drained_replicas(expected=1)
+    cluster.kill(1003, end_session=True)  # on ZooKeeper, a broker's start triggers unclean elections
+    cluster.restart(1003)
+    cluster.wait_until_converged()
+    assert replicas(cluster, "loose") == {0: [DRAINED]}
+
+    cluster.restart(DRAINED)
+    cluster.wait_until_converged()
+    operator.carry_out(DRAIN, "rest.json", THROTTLED)
+    operator.count_drained_replicas(expected=0)
+    assert len(cluster.consume("loose")) == 100
+
+
+def test_a_rollback_after_the_death_of_a_target_restores_the_layout(cluster, operator):
+    start_slow_drain(cluster, operator)
+    wait_until(lambda: DRAINED not in replicas(cluster)[0], "the move of the empty partition")
+    (target,) = set(replicas(cluster)[1]) - set(ORDERS[1])
+    cluster.kill(target, end_session=True)
+    cancel, extract, execute, verify = commands("If a broker dies during the move")
+
+    for command in (cancel, extract, execute):
+        operator.run(command)
+    operator.verify(verify)
+
+    cluster.wait_until_converged()
+    assert replicas(cluster) == ORDERS
+    assert len(cluster.consume("orders", partition=1)) == 200
+    cluster.restart(target)
+    cluster.wait_until_converged()
+    assert throttles(operator), "the page says that the dead broker keeps its throttle"
+    operator.verify(verify)
+    assert throttles(operator) == []
+
+
+def test_on_kraft_a_stopped_broker_gets_new_topics_until_it_is_unregistered(kraft_cluster, kafka_release, tmp_path):
+    operator = Operator(kraft_cluster, kraft_cluster.release, tmp_path)
+    create = "kafka-topics.sh --bootstrap-server $BOOTSTRAP --create --partitions 12 --replication-factor 3 --topic"
+    kraft_cluster.kill(DRAINED, end_session=True)
+
+    operator.run(f"{create} before")
+    operator.run(commands("Check the result")[1])
+    operator.run(f"{create} after")
+
+    kraft_cluster.restart(DRAINED)
+    kraft_cluster.wait_until_converged()
+    assert any(DRAINED in brokers for brokers in replicas(kraft_cluster, "before").values())
+    assert_drained(kraft_cluster, "after", factor=3)
