@@ -43,6 +43,13 @@ class Mine(Invariant):
         return Verdict.violated(1, seen="it broke", where="here", witness={})
 
 
+class Holds(Mine):
+    name = "holds"
+
+    def check(self, history):
+        return Verdict.of(1)
+
+
 @hookimpl
 def kcontroller_assignment_strategies():
     return [Retire, BreaksOwnRule]
@@ -50,7 +57,7 @@ def kcontroller_assignment_strategies():
 
 @hookimpl
 def kcontroller_invariants():
-    return [Mine]
+    return [Mine, Holds]
 """
 CAMPAIGN = """
 [campaign]
@@ -100,7 +107,10 @@ def test_the_run_its_replay_and_its_regression_test_hold(tmp_path):
     for summary in (first, run(replay), run(replace(test, keep=False))):
         assert summary.verdict == Outcome.HELD
         assert "mine" in summary.never_exercised
-        assert any(note.endswith("count as never exercised: mine") for note in summary.notes)
+        assert "holds" not in summary.never_exercised
+        (note,) = [note for note in summary.notes if "default strategy placed an initial topic" in note]
+        assert "may be why mine was violated" in note
+        assert note.endswith("it saw: it broke")
         assert not describe.never_exercised_notes(summary), "pytest would warn, which `-W error` makes a failure"
 
 
