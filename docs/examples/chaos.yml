@@ -12,7 +12,9 @@ env:
   SIM_CAMPAIGNS: builtin:plugins builtin:explore
   # A built-in campaign calls your plugin only if you choose it. For a strategy, write --assignment NAME.
   SIM_PLUGINS: --selector all=demote:brokers=[0]
-  PLUGIN: demote:brokers=[0]
+  # One plugin per line, with its flags for `kcontroller plugins check`.
+  PLUGIN: |
+    demote:brokers=[0]
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies real-time limits, but no sleep or session timeout
@@ -90,9 +92,16 @@ jobs:
           pytest --junitxml=tests.xml
           --kc-require=java,toxiproxy --kc-keep=on-failure -o kc_strict_policies=true
           --basetemp=kept -o tmp_path_retention_policy=failed
-      - name: check the plugin # add --brokers, --rack-names or --layout for your cluster's names
+      - name: check the plugins # add --brokers, --rack-names or --layout for your cluster's names
         if: ${{ !cancelled() }}
-        run: kcontroller plugins check $PLUGIN --scenarios
+        run: |
+          status=0
+          while read -r plugin; do
+            if [ -n "$plugin" ]; then
+              kcontroller plugins check $plugin --scenarios </dev/null || status=$?
+            fi
+          done <<<"$PLUGIN"
+          exit $status
       - uses: actions/upload-artifact@v7
         if: always()
         with:

@@ -35,6 +35,7 @@ def named(found: Block | Command) -> str:
 def test_the_python_examples_pass(docs_project: Callable[..., Any], in_manual: bool) -> None:
     """The README's example runs in tests/acceptance."""
     in_docs = [block for block in of("python") if block.page != ROOT / "README.md"]
+    in_docs = [block for block in in_docs if block.title != "test_no_worse.py"]  # test_plugin_examples.py runs it
     examples = [block for block in in_docs if block.page.is_relative_to(ROOT / "docs/1-manual") == in_manual]
     written = sum(len(re.findall(r"(?m)^ *def test_", block.text)) for block in examples)
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written)

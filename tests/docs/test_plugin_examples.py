@@ -146,3 +146,44 @@ def test_the_guide_drains_a_broker_and_compares_two_plans(docs_project: Callable
     assert ran.returncode == 0, ran.stdout + ran.stderr
     printed = without_figures(ran.stdout)
     assert [line for line in shown if line != "..." and without_figures(line) not in printed] == [], ran.stdout
+
+
+VERSIONS = """
+from kcontroller_plugins import RankingSelector
+from pytest_kcontroller.hookspecs import hookimpl
+
+
+class Earlier(RankingSelector):
+    name = "earlier"
+    defines_preferred_leader = True
+
+    def rank(self, partition, broker):
+        return partition.replicas.index(broker)
+
+
+class Changed(Earlier):
+    name = "changed"
+
+    def rank(self, partition, broker):
+        return RANK
+
+
+@hookimpl
+def kcontroller_leader_selectors():
+    return [Earlier, Changed]
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.simulated
+@pytest.mark.parametrize(
+    ("rank", "status"), [("super().rank(partition, broker)", 0), ("broker", 1)], ids=["same", "worse"]
+)
+def test_the_comparisons_test_fails_only_for_a_worse_plugin(docs_project, rank, status):
+    project = docs_project([block for block in blocks() if block.title == "test_no_worse.py"])
+    (project.path / "ours.py").write_text(VERSIONS.replace("RANK", rank))
+
+    ran = project.pytest()
+
+    assert ran.returncode == status, ran.stdout + ran.stderr
+    assert ("AssertionError: assert ['" in ran.stdout) == bool(status), ran.stdout

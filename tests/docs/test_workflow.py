@@ -190,6 +190,20 @@ def test_a_strategy_that_excludes_a_broker_passes_the_simulated_steps(tmp_path):
         assert "which the default strategy placed" in done.stdout
 
 
+def test_every_line_of_plugins_is_checked_even_if_one_fails(tmp_path):
+    (step,) = [step for step in JOBS["tests"]["steps"] if step.get("name") == "check the plugins"]
+    command = shell_command(f'kcontroller() {{ echo "$@"; cat; [ "$3" != broken ]; }}\n{step["run"]}')
+    env = os.environ | {"PLUGIN": 'broken --brokers 5 \n\nmine:racks=["a"]\n'}
+
+    done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
+
+    assert done.stdout.splitlines() == [
+        "plugins check broken --brokers 5 --scenarios",
+        'plugins check mine:racks=["a"] --scenarios',
+    ]
+    assert done.returncode == 1
+
+
 def test_the_manuals_gate_and_options_pass_through_the_shell(tmp_path):
     (step,) = [step for step in JOBS["campaigns"]["steps"] if step.get("name") == "simulation"]
     command = shell_command(f'kcontroller() {{ printf "%s\\n" "$@"; }}\n{step["run"]}')
