@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from types import FunctionType, MemberDescriptorType
@@ -23,6 +24,8 @@ _METHODS = ("select", "assign", "assign_all")
 _OF_SELECTOR = ("select", CONFIG, LOG_ENDS, PREFERRED, REASONS, OWN_RULE, WAIVE)
 _OF_STRATEGY = ("assign", "assign_all", CONFIG, TURNS, OWN_RULE, WAIVE)
 _VALID = {LOG_ENDS: (True, False, "unclean"), PREFERRED: (True, False)}
+#: Reports recognise this note in stored runs, so keep its text.
+_MISSPELT_CHECK = re.compile(rf"the (?:leader selector|assignment strategy) [^;]*; did you mean `{OWN_RULE}`\?")
 
 
 def selector_notes(selector: object) -> list[str]:
@@ -35,6 +38,11 @@ def strategy_notes(strategy: object) -> list[str]:
     """Returns the notes on a strategy's instance."""
     problems = _misspellings(strategy, _OF_STRATEGY)
     return [f"the assignment strategy {_name_of(strategy)} {problem}" for problem in problems]
+
+
+def misspelt_checks(notes: str) -> list[str]:
+    """Returns the notes on a misspelt `kcontroller_check`, from notes that are joined with semicolons."""
+    return _MISSPELT_CHECK.findall(notes)
 
 
 def _name_of(plugin: object) -> object:

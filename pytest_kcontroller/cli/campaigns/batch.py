@@ -21,6 +21,7 @@ from pytest_kcontroller.cli.output.step_summary import STEP_SUMMARY, append_fail
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.infra.markdown import escape
 from pytest_kcontroller.model.text import printable, printable_lines
+from pytest_kcontroller.model.wording import pluralize
 
 SUMMARY_ROWS = 200
 """GitHub accepts 1 MiB per step, which holds this many rows of the maximum length."""
@@ -136,7 +137,7 @@ class Batch:
 
     def _print_totals(self, screen: Screen) -> None:
         if self.stopped:
-            screen.print(f"stopped after {len(self.runs)} of {len(self.specs)} runs: {self.stopped}")
+            screen.print(f"stopped after {len(self.runs)} of {pluralize(len(self.specs), 'run')}: {self.stopped}")
         if len(self.specs) > 1 and self.runs:
             screen.print(f"{describe.totals_line(self.runs)}, in {duration(self._elapsed_s())}")
             for line in describe.batch_lines(self.runs, verbose=self.verbose):
@@ -180,6 +181,7 @@ def append_step_summary(runs: Sequence[RunSummary], planned: int) -> None:
     lines = [
         f"### kcontroller campaign run: {describe.totals_line(runs)}",
         "",
+        *(f"**{escape(line)}**\n" for line in describe.misspelt_check_lines(runs)),
         "| run | verdict | why |",
         "|---|---|---|",
     ]
@@ -187,7 +189,7 @@ def append_step_summary(runs: Sequence[RunSummary], planned: int) -> None:
         cells = run.spec.name, describe.verdict_text(run), "; ".join(describe.detail_lines(run))
         lines.append(f"| {' | '.join(map(escape, cells))} |")
     if len(runs) > SUMMARY_ROWS:
-        lines.append(f"\nand {len(runs) - SUMMARY_ROWS} more runs")
+        lines.append(f"\nand {pluralize(len(runs) - SUMMARY_ROWS, 'more run')}")
     if planned > len(runs):
-        lines.append(f"\n{planned - len(runs)} more runs were planned but did not run")
+        lines.append(f"\n{pluralize(planned - len(runs), 'more run was', 'more runs were')} planned but did not run")
     append_lines(lines)

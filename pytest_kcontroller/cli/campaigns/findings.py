@@ -14,6 +14,7 @@ from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.text import printable_lines
+from pytest_kcontroller.model.wording import pluralize
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import RunSummary, Shrink
@@ -91,7 +92,7 @@ class Finding:
         shrink = self.shrink = Shrink(stored, max_seconds=max_seconds, own=self.own)
         screen.print(f"shrinking for up to {max_seconds:g} s; Ctrl-C keeps the finding")
         with LocalExecutor() as executor:
-            with screen.progress(lambda: f"shrinking: {shrink.runs} runs"):
+            with screen.progress(lambda: f"shrinking: {pluralize(shrink.runs, 'run')}"):
                 shrink.minimize(executor, keep=False)
             if shrink.schedule is None:
                 reason = "--shrink-seconds is too small" if shrink.stopped else "the violation did not reproduce"

@@ -158,7 +158,9 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
         if hunt.counts["environment"]:
             screen.print("  -> if a generated fault can prevent a fault in the file, give that one if_possible = true")
     for reason, count in sorted(hunt.untested.values(), key=lambda pair: -pair[1])[:MAX_REASONS]:
-        screen.print(f"nothing tested in {count} of {hunt.runs} runs: {printable_lines(plain_text(reason))}")
+        screen.print(
+            f"nothing tested in {count} of {pluralize(hunt.runs, 'run')}: {printable_lines(plain_text(reason))}"
+        )
     if not hunt.counts["violated"]:
         for line in coverage_lines(hunt.coverage):
             screen.print(line)
@@ -171,7 +173,7 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
         texts: dict[MutantResult | None, str] = {
             MutantResult.FOUND: "found",
             MutantResult.NOT_THE_CAUSE: "not the cause: its code did not run in the violating run",
-            MutantResult.SURVIVED: f"survived; it was reached in {hunt.mutant_reached} of {hunt.runs} runs",
+            MutantResult.SURVIVED: f"survived; it was reached in {hunt.mutant_reached} of {pluralize(hunt.runs, 'run')}",
             MutantResult.NOT_REACHED: "not reached: its code never ran",
         }
         screen.print(f"mutant {mutant.name}: {texts[hunt.mutant_result]} (calls in all runs: {calls})")

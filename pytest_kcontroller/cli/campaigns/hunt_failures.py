@@ -9,6 +9,7 @@ from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.model.text import printable_lines, without_numbers
+from pytest_kcontroller.model.wording import pluralize
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import Hunt, RunSummary, SetAside
@@ -93,5 +94,5 @@ def print_set_aside(hunt: Hunt, screen: Screen) -> None:
         screen.print(printable_lines(line))
     for runs in sorted(inconclusive.values(), key=len, reverse=True)[:MAX_REASONS]:
         example = runs[0]
-        count = f"{len(runs)} of {hunt.runs} runs, such as seed {example.seed}"
+        count = f"{len(runs)} of {pluralize(hunt.runs, 'run')}, such as seed {example.seed}"
         screen.print(printable_lines(f"set aside: {example.verdict} in {count}: {plain_text(example.cause)}"))
