@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ctypes
+import re
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Generator, Iterator, Sized
@@ -51,6 +52,12 @@ SLOW_BATCH = "the batch of calls is slow"
 def is_timeout(message: str) -> bool:
     """A run with such a message may not be reproducible."""
     return TIMED_OUT in message or SLOW_BATCH in message
+
+
+def exceeded_limit(message: str) -> str:
+    """Returns the time limit that the message of a timeout names, such as `2 s`, or else an empty string."""
+    found = re.search(rf"(?:{TIMED_OUT}|{SLOW_BATCH}: .*?, which is) (\S+ s)\b", message)
+    return found[1] if found else ""
 
 
 class CallTimeoutError(Exception):

@@ -18,8 +18,9 @@ from kcontroller_reports.aggregates.coverage import coverage_matrix
 from kcontroller_reports.aggregates.current import current_campaigns, has_several_campaigns
 from kcontroller_reports.aggregates.failures import LIMITS_BY_NAME, Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
+from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.history import build_history
-from kcontroller_reports.aggregates.history_types import GroupedHistory, History, Origin
+from kcontroller_reports.aggregates.history_types import CampaignHistory, GroupedHistory, History, Origin
 from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
 from kcontroller_reports.aggregates.outages import summarize_outages
@@ -47,6 +48,8 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.workload_target import is_workload_target
 
 _EXAMPLE = f"struct({', '.join(RUN_FIELDS)})"
+_Origins = Mapping[tuple[str, ...], Origin]
+_Owners = Mapping[tuple[str, str | None], str]
 
 
 def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> tuple[Summary, list[Run]]:
@@ -69,12 +72,14 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
     found = failure_rows(runs, _EXAMPLE, by_site=True).collect() if summary.failing else []
-    history, with_limits = histories.result()
+    history, by_campaign = histories.result()
     setups = _newest_first(summary.setups, history)
-    summary = replace(summary, setups=setups, history=history, history_with_limits=with_limits)
+    summary = replace(summary, setups=setups, history=history, history_by_campaign=by_campaign)
     campaign_figures = _campaign_figures(runs, summary, threads)
     origins = {origin.key: origin for origin in summary.failure_history.origins}
-    failures = _ordered([(_failure(row, origins), row) for row in found], summary.setups)
+    owners = by_campaign.owners if by_campaign else {}
+    failures = _ordered([(_failure(row, origins, owners), row) for row in found], summary.setups)
+    failures = _examples_first(failures, origins)
     shown = failures[:SHOWN_FAILURES]
     recovery, fault_kinds, fault_failures = faults.result()
     summary = replace(
@@ -82,7 +87,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         failures=tuple(failure for failure, _ in failures),
         failures_by_cause=_failures_by_cause(runs, found, summary.setups),
         stored_failures=_stored_failures(
-            runs if stored is None else stored, summary.failure_history, [failure for failure, _ in failures]
+            runs if stored is None else stored, summary.failure_history, owners, [failure for failure, _ in failures]
         ),
         failure_faults={failure.directory: _example_faults(row) for failure, row in shown},
         recovery=recovery,
@@ -125,7 +130,7 @@ def _campaign_figures(runs: DataFrame, summary: Summary, threads: Executor) -> C
     )
 
 
-def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> tuple[History, GroupedHistory | None]:
+def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> tuple[History, CampaignHistory | None]:
     commits = summary.facts["commit"]
     one_commit = list(commits.values()) in ([], [summary.total])
     one_day = len({start[:10] for start in summary.started}) < 2
@@ -141,11 +146,13 @@ def _failures_by_cause(runs: DataFrame, by_site: Sequence[Row], setups: Sequence
     has_later_limit = any(name in LIMITS_BY_NAME for row in by_site for name, _ in row["later"])
     if len(causes) == len(by_site) and not has_later_limit:
         return ()
-    failures = [(_failure(row, {}), row) for row in failure_rows(runs, _EXAMPLE).collect()]
+    failures = [(_failure(row, {}, {}), row) for row in failure_rows(runs, _EXAMPLE).collect()]
     return tuple(failure for failure, _ in _ordered(failures, setups))
 
 
-def _stored_failures(stored: DataFrame, history: GroupedHistory, reported: Sequence[Failure]) -> tuple[Failure, ...]:
+def _stored_failures(
+    stored: DataFrame, history: GroupedHistory, owners: _Owners, reported: Sequence[Failure]
+) -> tuple[Failure, ...]:
     """Describes the open failures that the `reported` ones lack. Most reports need no query."""
     described = {(failure.setup_key, *failure.key[1:]) for failure in reported}
     lacking = [
@@ -158,7 +165,7 @@ def _stored_failures(stored: DataFrame, history: GroupedHistory, reported: Seque
     origins = {entry.origin.key: entry.origin for entry in lacking}
     failures = []
     for row in failure_rows(example_runs(stored, lacking), _EXAMPLE, by_site=True).collect():
-        failure = _failure(row, origins)
+        failure = _failure(row, origins, owners)
         if origin := origins.get(failure.key):
             runs = sum(occurrence.runs for occurrence in origin.occurrences)
             failures.append(replace(failure, runs=runs, known=runs if failure.outcome == "known" else 0))
@@ -211,7 +218,7 @@ def _values(kind: Any, row: Row, /, **given: Any) -> dict[str, Any]:
     return {field.name: given[field.name] if field.name in given else row[field.name] for field in fields(kind)}
 
 
-def _failure(row: Row, origins: Mapping[tuple[str, str, str, str], Origin]) -> Failure:
+def _failure(row: Row, origins: _Origins, owners: _Owners) -> Failure:
     first, *rest = [entry.asDict() for entry in row["violations"] or ()] or [{}]
     until = first.get("began_us")
     applied = sorted(
@@ -238,9 +245,14 @@ def _failure(row: Row, origins: Mapping[tuple[str, str, str, str], Origin]) -> F
         "plugin_bugs": tuple(PluginBug(*bug) for bug in row["plugin_bugs"]),
         "campaigns": tuple(sorted(map(tuple, row["campaigns"]))),
     }
-    failure = Failure(**_values(Failure, row["example"], canonical_line="", **given))
+    failure = Failure(**_values(Failure, row["example"], canonical_line="", owner="", since="", **given))
+    if failure.verdict == Outcome.VIOLATED and not failure.site:
+        failure = replace(failure, owner=owners.get((failure.campaign, failure.campaign_file), ""))
     origin = origins.get(failure.key)
-    return replace(failure, canonical_line=origin.canonical_line) if origin else failure
+    if origin is None:
+        return failure
+    since = origin.first_bad.name if failure.owner and origin.first_bad else ""
+    return replace(failure, canonical_line=origin.canonical_line, since=since)
 
 
 _CONSEQUENCE = ("kind", "seen", "where", "began_us", "witness")
@@ -306,3 +318,16 @@ def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> li
         )
 
     return sorted(failures, key=lambda pair: rank(pair[0]))
+
+
+def _examples_first(failures: list[tuple[Failure, Row]], origins: _Origins) -> list[tuple[Failure, Row]]:
+    """Moves a failure to the end if it shares its entry with another campaign's, which is a better example."""
+
+    def rank(pair: tuple[Failure, Row]) -> tuple[bool, bool]:
+        failure, _ = pair
+        origin = origins.get(failure.key)
+        return failure.outcome == "known", origin is None or origin.state != "new"
+
+    entries = grouped(failures, lambda pair: (*pair[0].key[:-1], pair[0].since))
+    ranked = [sorted(same, key=rank) for same in entries.values()]
+    return [same[0] for same in ranked] + [other for same in ranked for other in same[1:]]

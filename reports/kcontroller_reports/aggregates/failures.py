@@ -88,6 +88,8 @@ class Failure:
     line: str = ""  # see `sites.py`
     canonical_line: str = ""  # as in its origin
     campaigns: tuple[tuple[str, str, int], ...] = ()  # each campaign's name and file, and its number of these runs
+    owner: str = ""  # see `CampaignHistory`
+    since: str = ""  # the first bad revision, if it has an owner
 
     @property
     def bug(self) -> str:
@@ -98,9 +100,9 @@ class Failure:
         return self.verdict == Outcome.VIOLATED and self.cause in LIMITS_BY_NAME
 
     @property
-    def key(self) -> tuple[str, str, str, str]:
+    def key(self) -> tuple[str, ...]:
         """Equals the `key` of its origin."""
-        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line)
+        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line), self.owner
 
     @property
     def outcome(self) -> str:
@@ -116,6 +118,8 @@ _VIOLATIONS = """sort_array(transform(
         i.began_us AS began_us, i.name AS invariant, i.kind AS kind, i.expected AS expected, i.seen AS seen,
         i.`where` AS `where`, i.witness AS witness)))"""
 _WITNESS = "get(violations, 0).witness"
+_IS_KNOWN = "(known IS NOT NULL OR get(violations, 0).known <=> true)"
+_EXAMPLE_ORDER = f"{_IS_KNOWN}, damage IS NOT NULL, campaign, seed, run, directory, started"
 
 
 def _cause(verdict: str, detail: str, *, masked: bool) -> str:
@@ -156,16 +160,16 @@ def with_cause(runs: DataFrame) -> DataFrame:
 def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> DataFrame:
     """Returns one row per setup, verdict and cause, from the rows of `with_cause`.
 
-    `by_site` gives the list that people read, which also separates sites and lines, and has each missed limit.
-    The first undamaged run is the example. The row has its `cause`, its `violations`, its `faults` as JSON, and the
-    value of the SQL expression `example`. `later` counts the runs of each later violation, and `campaigns` those of each
-    campaign file.
+    `by_site` gives the list that people read, which also separates sites and lines, or else the campaigns of a
+    violation, and has each missed limit. The example is the first run, if possible unexpected and undamaged. The row
+    has its `cause`, its `violations`, its `faults` as JSON, and the value of the SQL expression `example`. `later` counts
+    the runs of each later violation, and `campaigns` those of each campaign file.
     """
     keys = ["setup", "verdict", "cause_key"]
     failed = runs.where("cause IS NOT NULL")
     failed = failed.selectExpr("*", f"if(verdict = 'violated', {_VIOLATIONS}, NULL) AS violations")
     if by_site:
-        keys += ["site", "line"]
+        keys += ["site", "line", "owner"]
         failed = _with_limits_as_causes(failed)
     details = f"""struct({example} AS example, setup_key, cause, site, line, violations, to_json(result.faults) AS faults,
         to_json({INVOCATION}) AS invocation)"""
@@ -177,13 +181,14 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
         failed.selectExpr("*", f"{site_sql(_WITNESS)} AS site", f"{own_line_sql(_WITNESS)} AS line")
         .selectExpr("*", f"concat(nullif(site, ''), ' ', {line_sql(_WITNESS)}) AS bug")
         .selectExpr("*", f"NOT bug <=> {previous} AS first_of_bug")
+        .selectExpr("*", "if(verdict = 'violated' AND site = '', struct(campaign, campaign_file), NULL) AS owner")
         .groupBy(*keys),
         runs="count(*)",
-        known="count_if(known IS NOT NULL OR get(violations, 0).known)",
+        known=f"count_if({_IS_KNOWN})",
         names="flatten(collect_list(slice(violations.invariant, 2, 1000)))",
         files="collect_list(struct(coalesce(campaign, '') AS campaign, coalesce(campaign_file, '') AS file))",
         plugin_bugs=f"slice({bugs}, 1, {SHOWN_PLUGIN_BUGS + 1})",
-        details=f"min_by({details}, struct(damage IS NOT NULL, campaign, seed, run, directory, started))",
+        details=f"min_by({details}, struct({_EXAMPLE_ORDER}))",
     ).selectExpr(
         "cause_key", "runs", "known", "plugin_bugs", f"{counts} AS later", f"{by_file} AS campaigns", "details.*"
     )

@@ -50,7 +50,7 @@ class Group:
     verdict: str
     cause_key: str | None  # the first violation, or why there is no verdict; None if the runs held or did not finish
     violated: Sequence[str]  # invariants
-    held: Sequence[str]  # only invariants that the campaign ever violated
+    held: Sequence[str]  # only invariants that the campaign or its file ever violated
     seeds: Sequence[int]  # empty if the campaign never failed
     runs: int
     first_us: int  # the start of the first run

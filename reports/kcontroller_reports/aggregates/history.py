@@ -10,12 +10,12 @@ from pyspark.sql import functions as F
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.groups import Group
 from kcontroller_reports.aggregates.history_facts import ancestor_rows, group_rows, run_facts
-from kcontroller_reports.aggregates.history_types import Flaky, GroupedHistory, History
+from kcontroller_reports.aggregates.history_types import CampaignHistory, Flaky, History
 from kcontroller_reports.aggregates.missing import Part, missing_runs, part_rows
 from kcontroller_reports.aggregates.nights import nights_of
 from kcontroller_reports.aggregates.origins import (
+    history_by_campaign,
     history_by_site,
-    history_with_limits,
     released_history_by_key,
     released_history_by_setup,
 )
@@ -29,8 +29,8 @@ _HELD, _VIOLATED = (f"verdict = '{verdict}'" for verdict in (Outcome.HELD, Outco
 
 def build_history(
     all_rows: DataFrame, scope_rows: DataFrame, *, failed: bool = True, revisions: bool = True, plans: bool = True
-) -> tuple[History, GroupedHistory | None]:
-    """Returns the history of `scope_rows` within `all_rows`, and their `history_with_limits`, in one query.
+) -> tuple[History, CampaignHistory | None]:
+    """Returns the history of `scope_rows` within `all_rows`, and their `history_by_campaign`, in one query.
 
     Both arguments are run rows without duplicates.
     The caller can save work: `failed` is False if every run in scope held, `revisions` is False if all runs have the
@@ -79,7 +79,7 @@ def build_history(
         by_site=history_by_site(groups, tested),
         branch=tested.branch,
     )
-    return history, history_with_limits(groups, tested)
+    return history, history_by_campaign(groups, tested)
 
 
 def flaky_rows(facts: DataFrame) -> DataFrame:

@@ -50,8 +50,8 @@ def run_facts(all_rows: DataFrame, scope_rows: DataFrame) -> DataFrame:
 def group_rows(facts: DataFrame) -> DataFrame:
     """Returns the fields of `groups.Group`: a few rows for each campaign, setup and night.
 
-    Only a campaign with failures has `seeds`, `identities`, `trials` and `invocation`.
-    `held` has only invariants that it violated.
+    Only a campaign with failures has `seeds`, `identities`, `trials` and `invocation`. `held` has only invariants that
+    it violated. The failures of its file under another name count too, because it may have been renamed.
     """
     recorded = "seed IS NOT NULL AND campaign_sha256 IS NOT NULL AND schedule_sha256 IS NOT NULL"
     identity = f"if({recorded}, xxhash64(setup, campaign, version, seed, campaign_sha256, schedule_sha256), NULL)"
@@ -59,11 +59,13 @@ def group_rows(facts: DataFrame) -> DataFrame:
     has_line = "seed IS NOT NULL AND array_max(lines) != ''"
     messages = f"if({has_line}, struct(seed, xxhash64(schedule_sha256), messages), NULL)"
     campaign = "OVER (PARTITION BY platform, campaign)"
+    file = "OVER (PARTITION BY platform, coalesce(campaign_file, campaign))"
+    ever_violated = f"flatten(concat(collect_set(violated) {campaign}, collect_set(violated) {file}))"
     return (
         facts.selectExpr(
             "* EXCEPT (held)",
-            f"array_intersect(held, flatten(collect_set(violated) {campaign})) AS held",
-            f"count(cause_key) {campaign} > 0 AS troubled",
+            f"array_intersect(held, {ever_violated}) AS held",
+            f"count(cause_key) {campaign} + count(cause_key) {file} > 0 AS troubled",
         )
         .withColumn("invocation", F.expr("if(troubled, to_json(invocation), NULL)"))
         .groupBy(*_KEYS)

@@ -5,7 +5,8 @@ A *revision* is a commit, or a day (UTC) for runs without one. Every URL is http
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import Literal
 
 from kcontroller_reports.aggregates.sites import bug_key
@@ -13,6 +14,14 @@ from kcontroller_reports.aggregates.trends import Trend
 
 State = Literal["first seen", "new", "still failing", "back again", "flaky", "fixed", "not seen", "past"]
 """`first seen`: no earlier run could have shown the failure. `not seen`: absent since, but no fix is proven."""
+BEFORE_OWNER = "\0"
+"""Separates a configuration from the owner of its failures. Only a `CampaignHistory` has it, so no report does."""
+
+
+def split_owner(configuration: str) -> tuple[str, str]:
+    """Returns the configuration without its owner, and that owner or an empty string."""
+    shared, _, owner = configuration.partition(BEFORE_OWNER)
+    return shared, owner
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +29,10 @@ class Revision:
     commit: str | None
     day: str
     url: str | None = None
+
+    @property
+    def name(self) -> str:
+        return self.commit or self.day
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,9 +125,10 @@ class Origin:
         return self.state == "past" or (self.gone is not None and self.gone.ends_failure and not self.returned)
 
     @property
-    def key(self) -> tuple[str, str, str, str]:
+    def key(self) -> tuple[str, ...]:
         """Equals the `key` of its failure."""
-        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line)
+        _, owner = split_owner(self.configuration)
+        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line), owner
 
     @property
     def identity(self) -> tuple[str, str, str, str]:
@@ -177,6 +191,13 @@ class GroupedHistory:
     origins: tuple[Origin, ...]
     gone: tuple[Gone, ...]
     open: tuple[OpenFailure, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class CampaignHistory(GroupedHistory):
+    """The history that people read. A violation without a site belongs to one campaign, which is its *owner*."""
+
+    owners: Mapping[tuple[str, str | None], str] = field(default_factory=dict)  # by a run's campaign name and file
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,7 +269,7 @@ class History:
 
     @property
     def grouped(self) -> GroupedHistory:
-        """The history that people read."""
+        """The most detailed history of summary.json."""
         return self.by_site or GroupedHistory(self.origins, self.gone)
 
     @property

@@ -22,6 +22,7 @@ from kcontroller_reports.aggregates.summary import (
 from kcontroller_reports.aggregates.totals import COUNTS
 from kcontroller_reports.schemas import PARTS
 from kcontroller_reports.tables import RUN_ORDER
+from pytest_kcontroller.plugin.declarations import misspelt_checks
 
 _DERIVED = {
     "parts": f"struct({', '.join(PARTS)})",
@@ -75,12 +76,14 @@ class Examples:
         self._by_outcome: dict[str, list[Run]] = {outcome: [] for outcome in OUTCOMES}
         self._noted: list[Run] = []
         self._held: dict[str, Run] = {}
+        self._misspelt: set[tuple[str, str]] = set()
 
     def add(self, run: Run) -> None:
         if len(same := self._by_outcome[run.outcome]) < SHOWN_RUNS:
             same.append(run)
         if run.notes and len(self._noted) < SHOWN_NOTES:
             self._noted.append(run)
+        self._misspelt.update((run.setup, note) for note in misspelt_checks(run.notes or ""))
         if run.verdict == Outcome.HELD:
             self._add_held(run)
 
@@ -99,4 +102,5 @@ class Examples:
         with_directory = [run for run in self._held.values() if run.location is not None]
         held = with_directory or list(self._held.values())  # for a packed run, the page explains why it has no plot
         plotted = (*[*of_failures, *others][:SHOWN_FAILING_RUNS], *held)
-        return replace(summary, runs=tuple(worst), plotted=plotted, noted=tuple(self._noted))
+        misspelt = tuple(sorted(self._misspelt))
+        return replace(summary, runs=tuple(worst), plotted=plotted, noted=tuple(self._noted), misspelt_checks=misspelt)

@@ -1,7 +1,7 @@
 """The histories of a report's failures, which differ in what counts as one failure.
 
-People read `history_by_site`, or `history_with_limits` if that differs. The `released_` ones only fill the keys of
-summary.json that earlier releases defined.
+People read `history_by_campaign`, or `history_by_site` if that is the same. summary.json has `history_by_site`, and the
+`released_` ones in the keys that earlier releases defined.
 """
 
 from __future__ import annotations
@@ -9,10 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import PurePath
 
+from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.configurations import by_configuration
 from kcontroller_reports.aggregates.groups import Group, grouped
 from kcontroller_reports.aggregates.history_types import (
+    BEFORE_OWNER,
+    CampaignHistory,
     Gone,
     GroupedHistory,
     Origin,
@@ -29,23 +33,55 @@ def history_by_site(groups: Sequence[Group], revisions: Revisions) -> GroupedHis
     return _with_open(_lineages(by_configuration(with_canonical_lines(groups)), revisions, by_site=True))
 
 
-def history_with_limits(groups: Sequence[Group], revisions: Revisions) -> GroupedHistory | None:
-    """Like `history_by_site`, but a limit fails in every run that missed it. Returns None if that is the same."""
-    if all(limit == group.cause_key for group in groups for limit in group.missed_limits):
-        return None
-    configurations = by_configuration(with_canonical_lines(groups))
-    limits = sorted({limit for group in groups for limit in group.missed_limits})
+def history_by_campaign(groups: Sequence[Group], revisions: Revisions) -> CampaignHistory | None:
+    """Like `history_by_site`, but each campaign has its own history of the violations that name no site.
 
-    def lineages(cause_of: Callable[[Group], str | None]) -> list[Lineage]:
-        by_name = {
-            name: [replace(group, cause_key=cause_of(group)) for group in its] for name, its in configurations.items()
-        }
+    A limit fails in every run that missed it. Returns None if there is no such violation.
+    """
+    limits = sorted({limit for group in groups for limit in group.missed_limits})
+    if not limits and not any(map(_has_owner, groups)):
+        return None
+    renamed = [replace(group, campaign=revisions.last_name(group.campaign)) for group in groups]
+    owners = _owners(renamed)
+    shared = by_configuration(with_canonical_lines(groups))
+    owned = {
+        f"{name}{BEFORE_OWNER}{owner}": its
+        for name, runs in by_configuration(renamed).items()
+        for owner, its in grouped(runs, lambda group: owners[group.campaign, group.campaign_file]).items()
+    }
+
+    def lineages(runs: Mapping[str, Sequence[Group]], cause_of: Callable[[Group], str | None]) -> list[Lineage]:
+        by_name = {name: [replace(group, cause_key=cause_of(group)) for group in its] for name, its in runs.items()}
         return _lineages(by_name, revisions, by_site=True)
 
-    found = lineages(lambda group: None if group.cause_key in limits else group.cause_key)
+    found = lineages(shared, lambda group: None if _has_owner(group) else group.cause_key)
+    found += lineages(
+        owned, lambda group: group.cause_key if _has_owner(group) and group.cause_key not in limits else None
+    )
     for limit in limits:
-        found += lineages(partial(_if_missed, limit))
-    return _with_open(found)
+        found += lineages(owned, partial(_if_missed, limit))
+    history = _with_open(found)
+    by_recorded_name = {
+        (group.campaign, group.campaign_file): owners[revisions.last_name(group.campaign), group.campaign_file]
+        for group in groups
+    }
+    return CampaignHistory(history.origins, history.gone, history.open, by_recorded_name)
+
+
+def _has_owner(group: Group) -> bool:
+    return group.verdict == Outcome.VIOLATED and not group.failure.bug
+
+
+def _owners(groups: Sequence[Group]) -> dict[tuple[str, str | None], str]:
+    """Returns a label for each campaign name and file. It has the file only if different files share the name."""
+    shared_names = set()
+    for (name, _), its in grouped(groups, lambda group: (group.campaign, group.revision)).items():
+        files = {group.campaign_file for group in its}
+        texts = {group.campaign_sha256 for group in its}
+        if len(files) > 1 and len(texts) > 1:
+            shared_names.add(name)
+    pairs = {(group.campaign, group.campaign_file) for group in groups}
+    return {(name, file): f"{name} ({PurePath(file or '')})" if name in shared_names else name for name, file in pairs}
 
 
 def _if_missed(limit: str, group: Group) -> str | None:

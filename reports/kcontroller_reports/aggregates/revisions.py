@@ -57,6 +57,7 @@ class Revisions:
             (group.first_us for group in groups if group.revision == self.last and group.given), default=0
         )
         self._retired: dict[str, bool] = {}
+        self._last_names: dict[str, str] = {}
 
     def leads_to_last(self, name: str) -> bool:
         """Whether a revision is in the history of the last tested one. A day is in every history."""
@@ -84,20 +85,31 @@ class Revisions:
         """Whether a campaign no longer runs: its file runs under a new name, or it has paused for unusually long."""
         if campaign not in self._retired:
             its = self._campaigns.get(campaign)
-            self._retired[campaign] = its is not None and (self._is_renamed(its) or self._is_overdue(its))
+            self._retired[campaign] = its is not None and (self._new_name(its) is not None or self._is_overdue(its))
         return self._retired[campaign]
 
-    def _is_renamed(self, groups: Sequence[Group]) -> bool:
+    def last_name(self, campaign: str) -> str:
+        """Returns the name that a campaign has after all renames within its file."""
+        if campaign not in self._last_names:
+            its = self._campaigns.get(campaign)
+            name = self._new_name(its) if its else None
+            self._last_names[campaign] = campaign if name is None else self.last_name(name)
+        return self._last_names[campaign]
+
+    def _new_name(self, groups: Sequence[Group]) -> str | None:
+        """Returns a campaign that has the file of these runs, and ran only after them."""
         places = self.ancestry.places
         last = max(groups, key=lambda group: (places[group.revision], group.first_us))
-        return last.campaign_file is not None and any(
-            any(group.campaign_file == last.campaign_file for group in its)
-            and all(
-                group.revision != last.revision and self.ancestry.follows(group.revision, last.revision)
-                for group in its
-            )
-            for its in self._campaigns.values()
-        )
+        if last.campaign_file is None:
+            return None
+
+        def is_later(group: Group) -> bool:
+            return group.revision != last.revision and self.ancestry.follows(group.revision, last.revision)
+
+        for name, its in self._campaigns.items():
+            if any(group.campaign_file == last.campaign_file for group in its) and all(map(is_later, its)):
+                return name
+        return None
 
     def _is_overdue(self, groups: Sequence[Group]) -> bool:
         planned = {us for _, us in self._planned.get(groups[0].campaign, ())}

@@ -14,7 +14,7 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.coverage import Coverage
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import GroupedHistory, History
+from kcontroller_reports.aggregates.history_types import CampaignHistory, GroupedHistory, History
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import Outages
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
@@ -222,7 +222,7 @@ class Summary:
     runs: tuple[Run, ...] = ()  # only the worst SHOWN_RUNS
     plotted: tuple[Run, ...] = ()  # the failures' examples, other failed runs, then one passing run per campaign
     noted: tuple[Run, ...] = ()  # the first SHOWN_NOTES runs with notes
-    failures: tuple[Failure, ...] = ()  # by setup, cause and site; a missed limit is always a cause
+    failures: tuple[Failure, ...] = ()  # by setup, cause, and site or else campaign; a missed limit is always a cause
     failures_by_cause: tuple[Failure, ...] = ()  # by first violation, for summary.json; empty if that is the same
     stored_failures: tuple[Failure, ...] = ()  # the open ones that only the store has
     recovery: tuple[Recovery, ...] = ()
@@ -234,7 +234,7 @@ class Summary:
     remark_count: int = 0
     may_lack_runs: bool = False  # by the totals alone; `history.missing` has the answer
     history: History = field(default_factory=History)
-    history_with_limits: GroupedHistory | None = None  # None if it is the same as `history.grouped`
+    history_by_campaign: CampaignHistory | None = None  # None if it is the same as `history.grouped`
     coverage: Coverage = field(default_factory=Coverage)
     store: StoreCounts | None = None
     runs_with_plugins: int = 0
@@ -249,6 +249,7 @@ class Summary:
     outages: Outages = field(default_factory=Outages)
     campaigns: tuple[CampaignRow, ...] = ()
     campaign_figures: CampaignFigures | None = None  # None if one campaign has a row for each current setup
+    misspelt_checks: tuple[tuple[str, str], ...] = ()  # a setup, and its note on a misspelt `kcontroller_check`
 
     def count(self, outcome: str) -> int:
         return sum(setup.count(outcome) for setup in self.setups)
@@ -260,7 +261,7 @@ class Summary:
     @property
     def failure_history(self) -> GroupedHistory:
         """The history of `failures`."""
-        return self.history_with_limits or self.history.grouped
+        return self.history_by_campaign or self.history.grouped
 
     @property
     def failing(self) -> int:

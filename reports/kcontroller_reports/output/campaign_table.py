@@ -48,6 +48,10 @@ class CampaignLine:
     other_limits: tuple[Cell, ...] = ()
 
     @property
+    def fails_job(self) -> bool:
+        return self.runs.style not in ("held", "known")
+
+    @property
     def warns(self) -> bool:
         cells = self.runs, self.outage_limit, self.lost, self.loss_limit, *self.other_limits
         return any(cell.style not in ("", "soft", "held") for cell in cells)
@@ -70,7 +74,7 @@ class Campaigns:
 
 
 def build_campaigns(summary: Summary) -> Campaigns:
-    """Returns the table of the current setups, with the user's campaigns first, and among them those that warn."""
+    """Returns the table of the current setups: the rows that fail the job, then the user's others, warnings first."""
     rows = current_campaigns(summary)
     own = [row for row in rows if not row.is_builtin]
     builtin = _by_command([row for row in rows if row.is_builtin])
@@ -78,6 +82,7 @@ def build_campaigns(summary: Summary) -> Campaigns:
     lines = [_line(row, shown_setups[row.key], view_of(summary, [row])) for row in own]
     lines.sort(key=lambda line: not line.warns)
     lines += [CampaignLine(row.title, shown_setups[row.key], _runs(row)) for row in builtin]
+    lines.sort(key=lambda line: not line.fails_job)
 
     setups = _setup_labels(rows)
     names = {row.key: shorten(row.title, 80) + (f" ({setups[row.key]})" if setups[row.key] else "") for row in rows}
@@ -201,7 +206,8 @@ def _share(measured: int, total: int, noun: str) -> str:
 def _beside_figure(limit: LimitResult) -> Cell:
     """Returns a limit whose figure is in the previous column. That column sums the losses, but a limit is per run."""
     mark, style = LIMIT_MARKS[limit.result]
-    text = f"{mark} ≤ {amount_text(limit, limit.bound)}"
+    bound = amount_text(limit, limit.bound)
+    text = f"at most {bound}" if limit.result == "known" else f"{mark} ≤ {bound}"  # "≈ ≤" would read as a formula
     if limit.limit in LOSS_LIMITS and limit.bound:
         text += f" per run, worst {worst_text(limit)}"
     return Cell(text + _exceptions(limit), style, subject=("invariant", limit.limit))

@@ -13,6 +13,7 @@ from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.sites import exception_text
 from kcontroller_reports.output.status import Finding, failure_title
 from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.runtime.plugin_guard import exceeded_limit
 
 
 def by_cause(found: Sequence[Finding]) -> list[list[Finding]]:
@@ -23,7 +24,7 @@ def by_cause(found: Sequence[Finding]) -> list[list[Finding]]:
 def _cause(finding: Finding) -> tuple[object, ...]:
     failure = finding.failure
     intended = failure.mutant, failure.noop_fault
-    return finding.past, failure.outcome, failure.cause_key or failure.cause, intended, failure.bug
+    return finding.past, failure.outcome, failure.cause_key or failure.cause, intended, failure.bug, failure.since
 
 
 def _preference(finding: Finding) -> tuple[bool, str, bool]:
@@ -33,7 +34,7 @@ def _preference(finding: Finding) -> tuple[bool, str, bool]:
 
 
 def title_of(failure: Failure) -> str:
-    return failure_title(failure.verdict, failure.cause, failure.site)
+    return failure_title(failure.verdict, failure.cause, failure.site, exceeded_limit(failure.seen or ""))
 
 
 def other_bugs(same: Sequence[Finding]) -> list[str]:

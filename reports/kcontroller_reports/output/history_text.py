@@ -130,7 +130,7 @@ def missing_text(missing: Missing, commands: int = 1) -> str:
 
 
 def _skipped_text(skipped: Missing) -> str:
-    return f"A command skipped {skipped.runs} of its {skipped.planned} planned runs: {_gap(skipped)}"
+    return f"A command skipped {skipped.runs} of its {pluralize(skipped.planned, 'planned run')}: {_gap(skipped)}"
 
 
 def missing_lines(history: History) -> list[str]:

@@ -6,16 +6,17 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 
 from kcontroller_chaos.analysis.breaches import rule_label
 from kcontroller_chaos.checking import Outcome, plain_text
 from kcontroller_chaos.search.describe import ONLY_FAILURES_KEPT
 from kcontroller_reports.aggregates.campaigns import CampaignRow, Part
 from kcontroller_reports.aggregates.current import current_setups, latest_setup, newest_first
-from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.flags import passed_flags
 from kcontroller_reports.aggregates.groups import grouped
-from kcontroller_reports.aggregates.history_types import Night, Occurrence, OpenFailure, Origin, Retest
+from kcontroller_reports.aggregates.history_types import Night, Occurrence, OpenFailure, Origin, Retest, split_owner
 from kcontroller_reports.aggregates.limits import LOSS_LIMITS, LimitResult
 from kcontroller_reports.aggregates.lineage import MAX_SEEDS
 from kcontroller_reports.aggregates.sites import parse_site
@@ -83,7 +84,7 @@ class Status:
     store: str
     unfixed: str  # how many failures the verdict does not count, although they are open or `unproven`
     unproven: int  # the number of violations that are only not seen
-    untested: str  # which strategies placed nothing
+    untested: str  # which strategies placed nothing, and which plugins' own rules are misspelt
 
     @property
     def latest(self) -> str:
@@ -92,8 +93,7 @@ class Status:
 
 def findings(summary: Summary) -> list[Finding]:
     """Returns the open failures by `_urgency`, then the past ones, most recent first."""
-    found = _reported(summary)
-    listed = {(_identity(finding), finding.failure.outcome) for finding in found if not finding.past}
+    found, listed = _reported(summary)
     found += [finding for finding in _stored(summary) if (_identity(finding), finding.failure.outcome) not in listed]
     unfixed = {entry.origin.identity: entry for entry in summary.failure_history.open}
 
@@ -144,7 +144,8 @@ def setup_key(setup: Setup) -> str:
     return setup.key or _PLUGINS.sub("", setup.without_commit)
 
 
-def _reported(summary: Summary) -> list[Finding]:
+def _reported(summary: Summary) -> tuple[list[Finding], set[tuple[object, str]]]:
+    """Returns the findings of the report's runs, and the identity and outcome of each open failure in them."""
     setups = {setup.name: setup for setup in newest_first(summary)}
     current = {setup.name for setup in current_setups(summary)}
     age = {name: -1 if name in current else place for place, name in enumerate(setups)}
@@ -155,7 +156,31 @@ def _reported(summary: Summary) -> list[Finding]:
         superseded = failure.setup not in current
         found.append(_finding(failure, setups[failure.setup], origin, summary.history.nights, superseded=superseded))
     rows = {part: row for row in summary.campaigns for part in row.parts}
-    return [_merged(same, setups, rows, summary.limits) for same in grouped(found, _identity).values()]
+    newest = [_at_newest_commit(same, setups) for same in grouped(found, _identity).values()]
+    entries = grouped(newest, lambda parts: _entry(parts[0], setups))
+    merged = [_merged([*chain(*same)], setups, rows, summary.limits) for same in entries.values()]
+    return merged, {(_identity(parts[0]), _outcome(parts)) for parts in newest if not parts[0].past}
+
+
+def _at_newest_commit(same: Sequence[Finding], setups: Mapping[str, Setup]) -> list[Finding]:
+    """Returns the findings of one failure at its newest commit, those that are not past first."""
+    ordered = sorted(same, key=lambda finding: finding.past)
+    commit = setups[ordered[0].failure.setup].commit
+    return [finding for finding in ordered if setups[finding.failure.setup].commit == commit]
+
+
+def _entry(finding: Finding, setups: Mapping[str, Setup]) -> tuple[object, ...]:
+    """Returns a key that the latest runs of different campaigns share if they first failed at the same commit."""
+    failure = finding.failure
+    configuration, *cause = _identity(finding)
+    if not failure.since or finding.past or finding.earlier:
+        return configuration, *cause
+    shared, _ = split_owner(configuration)
+    return shared, *cause, failure.since, setups[failure.setup].commit
+
+
+def _outcome(parts: Sequence[Finding]) -> str:
+    return min((part.failure.outcome for part in parts), key=_severity)
 
 
 def _origin_of(failure: Failure, origins: Sequence[Origin]) -> Origin | None:
@@ -169,21 +194,21 @@ def _origin_of(failure: Failure, origins: Sequence[Origin]) -> Origin | None:
 
 
 def _merged(
-    same: Sequence[Finding],
+    parts: Sequence[Finding],
     setups: Mapping[str, Setup],
     rows: Mapping[Part, CampaignRow],
     limits: Sequence[LimitResult],
 ) -> Finding:
-    """Returns the newest finding, with the runs of all setups that have its key and commit."""
-    newest = min(same, key=lambda finding: finding.past)
+    """Returns the first of these findings of one commit, if possible an unexpected one, with the runs of all."""
+    newest = min(parts, key=lambda finding: (finding.past, finding.failure.outcome == "known"))
     commit = setups[newest.failure.setup].commit
-    parts = [finding for finding in same if setups[finding.failure.setup].commit == commit]
     failed = {part.failure.setup for part in parts}
     at_commit = (setup for setup in setups.values() if setup.commit == commit)
     alike = [setup for setup in at_commit if setup.name in failed or setup_key(setup) == newest.setup_key]
     runs = sum(part.failure.runs for part in parts)
     known = sum(part.failure.known for part in parts)
     bugs = tuple(bug for part in parts for bug in part.failure.plugin_bugs)
+    consequences = _consequences(newest.failure, [part.failure for part in parts])
     occurrences = (occurrence for part in parts if part.origin for occurrence in part.origin.occurrences)
     by_campaign = grouped(occurrences, lambda occurrence: occurrence.campaign)
     frequency = f"in {_shares([part.failure for part in parts], alike, rows)}"
@@ -194,12 +219,24 @@ def _merged(
     of_limit = (row for row in limits if row.limit == newest.failure.cause and (row.setup, row.campaign) in ran_in)
     return replace(
         newest,
-        failure=replace(newest.failure, runs=runs, known=known, plugin_bugs=bugs),
+        failure=replace(newest.failure, runs=runs, known=known, plugin_bugs=bugs, consequences=consequences),
         missed=tuple(row for row in of_limit if row.total is not None),
         also_violated=tuple(other.invariant for part in parts for other in part.failure.consequences),
         frequency=frequency,
         label=shared_settings(map(chosen_settings, alike)) if has_others else "",
         occurrences=tuple(_added(by_campaign[campaign]) for campaign in sorted(by_campaign)),
+    )
+
+
+def _consequences(example: Failure, failures: Sequence[Failure]) -> tuple[Consequence, ...]:
+    """Returns the later violations with the runs of all `failures`. Only those of the example have details."""
+    runs = Counter[str]()
+    for failure in failures:
+        runs.update({other.invariant: other.runs for other in failure.consequences})
+    own = {other.invariant: other for other in example.consequences}
+    return tuple(
+        replace(own[name], runs=count) if name in own else Consequence(name, None, count, None, None, None)
+        for name, count in runs.most_common()
     )
 
 
@@ -266,9 +303,12 @@ def _finding(
     return Finding(failure, key, superseded, None, (Field("Last seen", f"at {_commit(setup)}"),) if superseded else ())
 
 
-def failure_title(verdict: str, cause: str, site: str = "") -> str:
+def failure_title(verdict: str, cause: str, site: str = "", time_limit: str = "") -> str:
+    """Returns what failed. `time_limit` is the limit that a plugin's call exceeded, if it did."""
     title = plain_text(cause if verdict == Outcome.VIOLATED else f"{verdict}: {cause}")
     plugin, rule, exception, function = parse_site(site)
+    if plugin and time_limit:
+        return f"{title}: a call of the plugin {plugin} ran out of time after {time_limit}"
     if plugin and cause == "offline-selector-elects":
         return f"{title}: the plugin {plugin} chose no leader"
     if rule:
@@ -295,7 +335,7 @@ def banner_outcome(counts: Verdicts, *, missing: bool, unfixed: Iterable[str] = 
 
 
 def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
-    """Returns the failures that are gone. One names its setup unless its cause is gone alike from all of them."""
+    """Returns the failures that are gone. One names its setup and owner unless its cause is gone alike from all."""
     still_open = {_identity(finding) for finding in found if not finding.past}
     still_open |= {entry.origin.identity for entry in summary.failure_history.open}
     gone = (
@@ -306,14 +346,17 @@ def _news(summary: Summary, found: Sequence[Finding]) -> list[News]:
     news = []
     for cause, same in grouped(gone, lambda old: (old.verdict, old.cause_key, old.bug)).items():
         failing = [identity[0] for identity in still_open if identity[1:] == cause]
-        setups = [*failing, *(old.setup for old in same)]
+        setups = [split_owner(setup)[0] for setup in (*failing, *(old.setup for old in same))]
         alike = not failing and len({(old.state, old.gone.commit) for old in same}) == 1
         for old in same[:1] if alike else same:
             fields = list(gone_fields(old))
             if old.line:
                 fields.append(Field("Failed at", quote_code(old.line)))
-            if not alike:
-                fields.append(Field("Setup", with_plain_options(own_settings(old.setup, setups))))
+            setup, owner = split_owner(old.setup)
+            if owner and not alike:
+                fields.append(Field("Campaign", shorten(owner, 80)))
+            if not alike and (not owner or len(set(setups)) > 1):
+                fields.append(Field("Setup", with_plain_options(own_settings(setup, setups))))
             if summary.history.branch:
                 fields.append(Field("Branch", shorten(summary.history.branch, 40)))
             title = failure_title(old.verdict, old.cause_key, old.site)
@@ -355,8 +398,15 @@ def build_status(summary: Summary, causes: Sequence[Sequence[Finding]]) -> Statu
         store=_store(summary),
         unfixed=", ".join(filter(None, uncounted)),
         unproven=unproven,
-        untested=", ".join(f"the strategy {shorten(name, 40)} placed nothing" for name in idle_strategies(summary)),
+        untested=", ".join(_untested(summary)),
     )
+
+
+def _untested(summary: Summary) -> list[str]:
+    idle = [f"the strategy {shorten(name, 40)} placed nothing" for name in idle_strategies(summary)]
+    current = {setup.name for setup in current_setups(summary)}
+    misspelt = dict.fromkeys(shorten(note, 200) for setup, note in summary.misspelt_checks if setup in current)
+    return [*idle, *misspelt]
 
 
 def _unfixed(found: Sequence[Finding]) -> str:

@@ -14,6 +14,7 @@ from kcontroller_reports.aggregates.origins import history_by_site, released_his
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.formatting import with_plain_options
 from kcontroller_reports.output.status import failure_title
+from pytest_kcontroller.runtime.plugin_guard import SLOW_BATCH, TIMED_OUT, exceeded_limit
 from tests.tools.summaries import origin_text
 from tests.tools.team_nights import SEEDS, SITES, Bug, Commit, Job, Run
 from tests.tools.team_reports import audit_teams, group_of, history_of
@@ -231,6 +232,19 @@ def test_a_commit_that_holds_again_is_flaky():
 
 def test_a_selector_that_declines_has_no_failed_call():
     assert failure_title("violated", "offline-selector-elects", "cost|||").endswith("the plugin cost chose no leader")
+
+
+@pytest.mark.parametrize(
+    ("seen", "ending"),
+    [
+        (f"cost failed: {TIMED_OUT} 2.5 s; it was stuck at cost.py:3", "ran out of time after 2.5 s"),
+        (f"{SLOW_BATCH}: 3 of 90 calls returned within plugin_limit_s, which is 2 s", "ran out of time after 2 s"),
+        ("cost returned 7, which is not a choice", "failed"),
+    ],
+)
+def test_the_title_of_a_failed_call_gives_an_exceeded_time_limit(seen, ending):
+    title = failure_title("violated", "selector-results-valid", "cost|||", exceeded_limit(seen))
+    assert title == f"selector-results-valid: a call of the plugin cost {ending}"
 
 
 @pytest.mark.parametrize(("branch", "is_open"), [("main", False), ("feature", True)])
