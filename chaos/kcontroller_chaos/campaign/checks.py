@@ -213,7 +213,12 @@ def check_fault(
         raise invalid("when", "this fault has both `at_s` and `when`", "set only one, unless `when` is a crash point")
     if spec.duration_s is not None and spec.until is not None:
         raise invalid("until", "this fault has both `duration_s` and `until`", "set only one")
+    if spec.spread_s is not None and spec.when is not None:
+        raise invalid("spread_s", "this fault has both `spread_s` and `when`", "set only one")
     check_start_time("faults", index, spec.at_s, duration_s)
+    if spec.spread_s and (latest_s := (spec.at_s or 0) + spec.spread_s) > duration_s:
+        what = f"the fault could start at {latest_s:g} s, after the end ({duration_s:g} s)"
+        raise invalid("spread_s", what, "lower `spread_s`, or raise the campaign's `duration_s`")
     for key, trigger in (("when", spec.when), ("until", spec.until)):
         if trigger is not None and (problem := _trigger_problem(spec, key, trigger, kinds)):
             raise invalid(*problem)

@@ -14,7 +14,7 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.generator import generate, no_fault_reason
 from kcontroller_chaos.campaign.keys import MANY_TOPICS
-from kcontroller_chaos.campaign.ordering import admin_id, during, follows
+from kcontroller_chaos.campaign.ordering import admin_id, during, follows, spread_faults
 from kcontroller_chaos.campaign.pacing import paced
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec, WorkloadSpec
 from kcontroller_chaos.history.schedule_file import read_actions
@@ -45,6 +45,8 @@ class Schedule:
     """The campaign's client workloads. They are not stored in schedule.jsonl."""
     concurrent_topics: bool = False
     """Whether the initial topics are created concurrently."""
+    spread: frozenset[str] = frozenset()
+    """The faults with `spread_s`. A fault that the file puts during one of them may be scheduled before it."""
 
     def rng(self, action: Action) -> random.Random:
         """Returns the random stream that picks this action's target."""
@@ -95,6 +97,7 @@ class Schedule:
             follows(campaign),
             during(campaign),
             campaign.client_workloads,
+            spread=spread_faults(campaign),
         )
 
 
@@ -122,6 +125,7 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
         during(campaign),
         campaign.client_workloads,
         concurrent_topics,
+        spread_faults(campaign),
     )
 
 
@@ -164,7 +168,7 @@ def _fault(spec: FaultSpec, stream: str, rng: NamedRng) -> Action:
         definition=spec.fault,
         stream=stream,
         target=spec.target,
-        at_us=None if spec.at_s is None else _jittered(spec.at_s, rng.stream(stream)),
+        at_us=_start_us(spec, rng.stream(stream)),
         when=spec.when,
         after_us=round(spec.after_ms * 1000),
         pause_us=round(spec.pause_ms * 1000),
@@ -172,6 +176,14 @@ def _fault(spec: FaultSpec, stream: str, rng: NamedRng) -> Action:
         until=spec.until,
         if_possible=spec.if_possible,
     )
+
+
+def _start_us(spec: FaultSpec, stream: random.Random) -> int | None:
+    if spec.at_s is None:
+        return None
+    if spec.spread_s:
+        return round(spec.at_s * 1_000_000) + stream.randint(0, round(spec.spread_s * 1_000_000))
+    return _jittered(spec.at_s, stream)
 
 
 def _jittered(at_s: float, stream: random.Random) -> int:

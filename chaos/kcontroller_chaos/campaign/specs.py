@@ -82,6 +82,7 @@ class FaultSpec:
     duration_s: float | None
     until: str | None
     if_possible: bool
+    spread_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

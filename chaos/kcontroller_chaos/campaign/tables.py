@@ -16,7 +16,8 @@ from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import action_of
 from kcontroller_chaos.catalogue.invariants import invariants_of
 from kcontroller_chaos.catalogue.key import REQUIRED, InvalidKeyError, Key, UnknownKeyError
-from kcontroller_chaos.catalogue.placement import FAULT_KEYS, default_target
+from kcontroller_chaos.catalogue.key import parameters as parameters_of
+from kcontroller_chaos.catalogue.placement import FAULT_KEYS, SPREAD, default_target
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.topic_config import find_invalid_topic_config
@@ -188,9 +189,12 @@ def _kind_hint(catalogue: Catalogue, kinds: Sequence[str], text: str) -> str:
 
 def _fault_row(catalogue: Catalogue, kinds: Sequence[str], section: Section, index: int, table: Row) -> Row:
     """Reads a `[[faults]]` entry. The Fault, under `fault`, replaces `kind`, `mode` and the parameters."""
-    row, parameters = _split(section, index, table, FAULT_KEYS)
+    row, parameters = _split(section, index, table, tuple(key for key in FAULT_KEYS if key.name != SPREAD))
     if (kind := row.pop("kind")) not in catalogue.kinds:
         raise InvalidEntryError("faults", index, "kind", f"{kind!r} is not known", _kind_hint(catalogue, kinds, kind))
+    if SPREAD in table and all(key.name != SPREAD for key in parameters_of(catalogue.kinds[kind].of(row["mode"]))):
+        row, parameters = _split(section, index, table, FAULT_KEYS)
+        del row["kind"]
     row["fault"] = catalogue.kinds[kind].fault(row.pop("mode"), parameters)
     if "target" not in table:
         row["target"] = default_target(row["fault"])

@@ -11,7 +11,7 @@ from typing import Any
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.ordering import admin_id
+from kcontroller_chaos.campaign.ordering import admin_id, spread_faults, without_spread
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
@@ -34,9 +34,13 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     original = campaign.variations.document(campaign.choices)
     clients = [table for table in original.get("workload", ()) if table["kind"] in campaign.catalogue.workloads]
     document = {name: value for name, value in original.items() if name not in ACTION_SECTIONS}
-    faults = [_fault(action, campaign.duration_s) for action in actions if action.what != ADMIN]
     document["campaign"] = {**document["campaign"], "seeds": f"{seed}"}
-    workload = [_admin(action, campaign.duration_s) for action in actions if action.what == ADMIN]
+    duration_s = campaign.duration_s
+    if spread_faults(campaign):  # they can delay a later fault beyond the end
+        duration_s = max([duration_s, *((action.at_us or 0) / 1e6 for action in actions)])
+        document["campaign"]["duration_s"] = duration_s
+    faults = [_fault(action, duration_s) for action in actions if action.what != ADMIN]
+    workload = [_admin(action, duration_s) for action in actions if action.what == ADMIN]
     document["thresholds"] = document.get("thresholds", {}) | {  # a threshold above the number of actions is invalid
         "faults_applied": min(campaign.thresholds.faults_applied, len(faults)),
         "operations_ok": min(campaign.thresholds.operations_ok, len(workload)),
@@ -123,8 +127,9 @@ def _stated(table: Mapping[str, Any], declared: Iterable[Key]) -> dict[str, Any]
 
 def _without_jitter(actions: Sequence[Action], campaign: Campaign) -> list[Action]:
     """Restores the file's times, without jitter, because they define the order. Generated actions keep their times."""
-    times = {spec.id: spec.at_s for spec in campaign.faults}
-    times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload)}
+    chosen_s = {action.id: action.at_us / 1e6 for action in actions if action.at_us is not None}
+    times = without_spread(campaign, chosen_s)
+    times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload) if spec.at_s is not None}
     return [
         item if (at_s := times.get(item.id)) is None else replace(item, at_us=round(at_s * 1e6)) for item in actions
     ]

@@ -9,7 +9,7 @@ from functools import cache
 from typing import Any
 
 from kcontroller_chaos.catalogue.key import parameters
-from kcontroller_chaos.catalogue.placement import FAULT_KEYS
+from kcontroller_chaos.catalogue.placement import FAULT_KEYS, SPREAD
 from kcontroller_chaos.checking import LIVENESS, SAFETY
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import CLAIMS
@@ -119,5 +119,5 @@ def _parameter_problem(offer: type[Fault]) -> str | None:
         names = [key.name for key in parameters(offer)]
     except Exception as error:  # noqa: BLE001 - the field's metadata is plugin code
         return f"has a field that cannot be a parameter: {error}"
-    reserved = [name for name in names if name in [key.name for key in FAULT_KEYS]]
+    reserved = [name for name in names if name != SPREAD and name in [key.name for key in FAULT_KEYS]]
     return f"has a parameter `{reserved[0]}`, which is a reserved key of all faults" if reserved else None

@@ -60,6 +60,8 @@ TRIGGERS = (
     *(f"{point}:N" for point in POINTS),
 )
 AT_S_HELP = "start time, counted from when the cluster is ready; the seed adds a little jitter"
+SPREAD = "spread_s"
+"""The one key of all faults that a plugin's fault may also have, because it could before. Its own meaning then applies."""
 
 FAULT_KEYS = (
     Key("kind", "string", "the fault to inject", REQUIRED),
@@ -73,6 +75,14 @@ FAULT_KEYS = (
     ),
     Key("mode", "string", "the variant, for kinds that have modes; default: the kind's first mode"),
     Key("at_s", "number", AT_S_HELP, None, "s", minimum=0),
+    Key(
+        SPREAD,
+        "number",
+        "each seed starts the fault at a uniformly chosen moment up to this long after at_s; not with `when`",
+        None,
+        "s",
+        minimum=0,
+    ),
     Key(
         "when",
         "string",

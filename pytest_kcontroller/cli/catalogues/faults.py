@@ -38,6 +38,8 @@ def _entry(kind: Kind) -> Entry:
     common = [
         key for key in FAULT_KEYS if key.name != "kind" and (kind.modes or kind.former_modes or key.name != "mode")
     ]
+    own_names = {key.name for key in kind.keys}
+    common = [key for key in common if key.name not in own_names]  # a plugin's fault may have its own `spread_s`
     modes = [
         (f"mode {mode}", text + (" (the default)" if mode == kind.modes[0] else ""))
         for mode, text in kind.mode_help.items()

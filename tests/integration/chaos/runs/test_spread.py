@@ -1,0 +1,136 @@
+"""`spread_s` gives a fault another moment in each seed, and keeps the file's order."""
+
+import sys
+import tomllib
+
+import pytest
+
+from kcontroller_chaos.campaign.schedule import build_schedule
+from kcontroller_chaos.campaign.toml_writer import campaign_text
+from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun
+from pytest_kcontroller.errors import UsageError
+
+pytestmark = pytest.mark.simulated
+
+CAMPAIGN = """
+campaign = { name = "spread", duration_s = 12 }
+cluster = { session_timeout_ms = 1000 }
+
+[[faults]]
+id = "first"
+kind = "pause"
+target = "node:1"
+at_s = 1
+spread_s = 10
+duration_s = 2
+"""
+LATER = """
+[[faults]]
+id = "during"
+kind = "pause"
+target = "node:2"
+at_s = 2
+duration_s = 0.5
+
+[[faults]]
+id = "conflicting"
+kind = "pause"
+target = "node:1"
+at_s = 4
+duration_s = 0.5
+"""
+PLUGIN = """
+from dataclasses import dataclass
+
+from kcontroller_chaos.faults import Fault, parameter
+from pytest_kcontroller.hookspecs import hookimpl
+
+
+@dataclass(frozen=True, kw_only=True)
+class Ripple(Fault):
+    "Spreads."
+
+    kind = "ripple"
+    spread_s: str = parameter("near", "how far")
+
+    async def inject(self, on):
+        pass
+
+    async def observe(self, on):
+        return {}
+
+
+@hookimpl
+def kcontroller_faults():
+    return [Ripple]
+"""
+
+
+def load(text, **options):
+    return RunSpec(campaign=text, backend="sim", **options).load_campaign()
+
+
+def starts_s(campaign, seed):
+    return {action.id: action.at_us / 1e6 for action in build_schedule(campaign, seed).actions}
+
+
+@pytest.fixture
+def late_seed():
+    """A seed whose first fault starts after the times of both later ones."""
+    campaign = load(CAMPAIGN + LATER)
+    return next(seed for seed in range(100) if starts_s(campaign, seed)["first"] > 6)
+
+
+def test_the_seeds_cover_the_whole_span():
+    campaign = load(CAMPAIGN)
+    assert {int(starts_s(campaign, seed)["first"]) for seed in range(200)} == set(range(1, 11))
+
+
+def test_later_faults_wait_and_a_replay_keeps_the_moment(late_seed, tmp_path):
+    (run,) = InProcessExecutor().run([RunSpec(campaign=CAMPAIGN + LATER, seed=late_seed, backend="sim", out=tmp_path)])
+    (replay,) = InProcessExecutor().run([StoredRun.load(run.directory, out=tmp_path).spec])
+
+    faults = {fault["id"]: fault for fault in run.details["faults"]}
+    assert run.verdict == "held"
+    assert faults["first"]["applied_us"] <= faults["during"]["applied_us"] < faults["first"]["healed_us"]
+    assert faults["first"]["healed_us"] <= faults["conflicting"]["applied_us"]
+    assert replay.details["faults"] == run.details["faults"]
+
+
+def test_a_shrunk_file_has_the_chosen_moment_and_the_same_order(late_seed):
+    campaign = load(CAMPAIGN + LATER)
+    chosen_s = starts_s(campaign, late_seed)["first"]
+
+    text = campaign_text(campaign, build_schedule(campaign, late_seed).actions, late_seed, "shrunk")
+
+    times = {fault["id"]: fault["at_s"] - chosen_s for fault in tomllib.loads(text)["faults"]}
+    assert times == pytest.approx({"first": 0, "during": 1, "conflicting": 2})
+    assert "spread_s" not in text
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "problem"),
+    [
+        ("at_s = 1", 'when = "write:1"', "both `spread_s` and `when`"),
+        ("at_s = 1", 'at_s = 1\nwhen = "write:1"', "both `spread_s` and `when`"),
+        ("at_s = 1", "at_s = 3", "could start at 13 s, after the end"),
+        ("spread_s = 10", "spread_s = -1", "spread_s"),
+    ],
+)
+def test_an_impossible_spread_is_rejected(old, new, problem):
+    with pytest.raises(UsageError, match=problem):
+        load(CAMPAIGN.replace(old, new))
+
+
+def test_a_plugins_own_key_keeps_its_meaning(tmp_path, monkeypatch, request):
+    (tmp_path / "ripples.py").write_text(PLUGIN)
+    monkeypatch.syspath_prepend(tmp_path)
+    request.addfinalizer(lambda: sys.modules.pop("ripples", None))
+
+    campaign = load(
+        CAMPAIGN.replace("pause", "ripple").replace("spread_s = 10", 'spread_s = "far"'), plugins=("ripples",)
+    )
+
+    (action,) = build_schedule(campaign, 1).actions
+    assert action.parameters == {"spread_s": "far"}
+    assert action.at_us / 1e6 == pytest.approx(1, abs=0.2)
