@@ -74,6 +74,8 @@ class Client:
         """The partitions whose last request failed."""
         self._avoid_until: dict[int, float] = {}
         """For each node that did not respond, the loop time until which other nodes are preferred for metadata."""
+        self._retry_at: dict[int, float] = {}
+        """Earlier times that replace those once a node responds. Before that, two silent nodes would take turns."""
         self._refreshes = 0
         self._first_share = min(1.0, FIRST_METADATA_S / request_timeout_s) if whole_timeout else FIRST_METADATA_SHARE
         self._metadata_share = self._first_share
@@ -143,13 +145,19 @@ class Client:
     async def _refresh(self, topic: str) -> None:
         connection = self.connection(self._next_node())
         request = MetadataRequest(topics=[MetadataRequestTopic(name=topic)], allow_auto_topic_creation=False)
+        asked_at = _now()
         try:
             response = await connection.request(request, self.request_timeout_s * self._metadata_share)
         except ClientError:
             self._avoid(connection.node)
+            if self.whole_timeout:
+                waited_s = _now() - asked_at
+                self._retry_at[connection.node] = _now() + waited_s
             self._metadata_share = min(1.0, 2 * self._metadata_share)
             raise
         self._metadata_share = self._first_share
+        self._avoid_until |= self._retry_at
+        self._retry_at.clear()
         found = response.topics[0]
         if found.error_code:
             raise ClientError(found.error_code, f"node {connection.node} has no metadata for the topic {topic!r}")
@@ -165,6 +173,7 @@ class Client:
 
     def _avoid(self, node: int) -> None:
         self._avoid_until[node] = _now() + self.request_timeout_s
+        self._retry_at.pop(node, None)
 
     def _update(self, name: str, found: MetadataResponseTopic, has_epochs: bool) -> None:
         """Caches a response, except for partitions whose leader epoch is older than the cached one (KIP-320)."""

@@ -287,3 +287,20 @@ def test_a_run_holds_with_the_note_on_default_timeouts(monkeypatch):
     assert summary.verdict == "held"
     assert [note.endswith("set `request_timeout_s` to match yours") for note in summary.notes] == [True]
     assert "request timeout of 2 s" in summary.notes[0]
+
+
+def test_a_short_pause_beside_a_stale_broker_is_a_short_outage():
+    """Node 2 still names the stopped leader, so the producer must soon ask the paused node again."""
+    cluster = CLUSTER.replace("duration_s = 4", "duration_s = 40").replace('"min.insync.replicas" = 3', "")
+    tables = (
+        producer(request_timeout_s=30),
+        fault("partition", mode="zookeeper", target="node:2", duration_s=38),
+        fault("graceful_stop", id="stop", at_s=25, duration_s=14),
+        table("[[faults]]", kind="pause", target="node:0", when="observed:stop", duration_s=3),
+        table("[thresholds]", max_longest_outage_s=6),
+    )
+    spec = RunSpec(campaign="".join([cluster, *tables]), backend="sim", keep=False)
+
+    (summary,) = InProcessExecutor().run([spec])
+
+    assert summary.verdict == "held"
