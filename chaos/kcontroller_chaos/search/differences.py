@@ -52,12 +52,25 @@ def simulation_difference(original: Path, replay: Path, decision: str) -> list[s
     if old.tree is None or new.tree is None:
         cause = f"the {'original' if old.tree is None else 'replay'} did not finish, so the runs may differ"
     elif changes:
-        cause = f"the runs may differ, because of a change in {', '.join(changes)}"
+        cause = _changed(changes)
     else:
         # Only here must all events be equal. Another release may record other events for the same behaviour.
         text = text or _event_difference(old, new) or _operation_difference(old, new)
         cause = _unexplained(new_run)
     return [text, cause] if text else []
+
+
+def changed_inputs(original: Path, replay: Path) -> str:
+    """Returns a line on the inputs in which two runs of any backend differ. Empty if none do, or if one is damaged."""
+    try:
+        changes = _changes(*(read_json(run / "run.json") for run in (original, replay)))
+    except (UsageError, OSError):
+        return ""
+    return _changed(changes) if changes else ""
+
+
+def _changed(changes: Iterable[str]) -> str:
+    return f"the runs may differ, because of a change in {', '.join(changes)}"
 
 
 def _history_files(run: Path) -> dict[str, bytes]:

@@ -24,7 +24,7 @@ from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, probe_path, read_document, read_json
 from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
-from kcontroller_chaos.search.differences import simulation_difference
+from kcontroller_chaos.search.differences import changed_inputs, simulation_difference
 from kcontroller_chaos.search.executor import Executor, run
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, invariants_with
 from pytest_kcontroller.cluster.controllers import MAX_CONTROLLERS
@@ -190,7 +190,11 @@ class StoredRun:
             if self.violated and further:
                 yield f"    violated only in a replay: {', '.join(map(plain_name, further))}"
         for replayed in replays:
-            if lines := self._difference(replayed):
+            lines = self._difference(replayed)
+            if self.verdict is not None and replayed.directory and not self.reproduced_by(replayed):
+                changed = changed_inputs(self.path, replayed.directory)
+                lines += [changed] if changed and changed not in lines else []
+            if lines:
                 yield f"    {replayed.directory}: {lines[0]}"
                 yield from (f"      -> {cause}" for cause in lines[1:])
 

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, RunSummary, StoredRun
 from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
 
@@ -141,6 +142,16 @@ def test_other_events_are_compared_only_within_a_version(stored: StoredRun) -> N
     assert re.search(r"the first event that differs: zk\.txn .* has cxid \d+; in the original: 999", difference)
     edit(stored.path / "run.json", r'"kcontroller": "', '"kcontroller": "0.')
     assert differences(stored) == []
+
+
+def test_another_verdict_names_the_version_even_if_no_event_differs(stored):
+    edit(stored.path / "run.json", r'"kcontroller": "', '"kcontroller": "0.')
+    replayed = replace(run(stored.spec), verdict=Outcome.VIOLATED)
+
+    verdict, cause = stored.comparison_lines([replayed])
+
+    assert verdict == "the verdict reproduced 0 of 1 times: held"
+    assert cause.endswith("because of a change in the version of kcontroller or Python")
 
 
 def test_an_unfinished_original_explains_a_difference(stored: StoredRun, monkeypatch: pytest.MonkeyPatch) -> None:
