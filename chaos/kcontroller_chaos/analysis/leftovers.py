@@ -60,6 +60,10 @@ class Leftovers:
         ends_us = [end_us for created_us, end_us in self._blocks.get((node, tp), ()) if created_us <= t_us]
         return bool(ends_us) and (ends_us[-1] == FOREVER or t_us < ends_us[-1])
 
+    def recreated_us(self, topic: str) -> int:
+        """Returns when the topic's name was last used again after a deletion, or 0."""
+        return max((change.write.t_us for change in self._recreations[topic]), default=0)
+
     def deliverable(self, removal: Removal) -> Stretches:
         """Returns the stretch in which the deletion could reach its built-in node. The run must be timed.
 

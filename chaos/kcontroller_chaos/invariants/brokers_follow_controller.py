@@ -2,7 +2,7 @@
 
 Checks the controller epoch, broker epoch and leader epoch of every LeaderAndIsr, StopReplica and UpdateMetadata on `sim`.
 Metadata and DescribeCluster must return what the broker was last sent. After an UpdateMetadata request without a
-    response, they are not checked until a later controller has sent that broker all partitions.
+response, they are not checked until a later controller has sent that broker all partitions.
 """
 
 from __future__ import annotations

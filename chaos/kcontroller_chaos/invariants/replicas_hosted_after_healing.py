@@ -3,9 +3,9 @@
 Only partitions with a live leader count: as in Kafka, a broker does not follow a leader that it does not know to be
 alive. Three cases are exempt: a node with a failed log directory, a topic whose id was replaced, and a replica that is
 blocked by the leftover of an earlier topic with the same name, if a fault, a failover or a tool has caused that.
-    Without timed invariants, or for a broker that is not built in, any failover or second registration of that broker
-    counts as the cause. So does a fault on it, on the controller or on ZooKeeper that began before the name was used
-    again, unless the fault affected only clients.
+Without timed invariants, or for a broker that is not built in, any failover or second registration of that broker
+counts as the cause. So does a fault on it, on the controller or on ZooKeeper that began before the name was used
+again, unless the fault affected only clients.
 
 Detects a broker whose restart went unnoticed, or that obeyed a delayed request (KAFKA-9539).
 """
@@ -48,6 +48,8 @@ class ReplicasHostedAfterHealing(Invariant):
                 tp = TopicPartition(partition["topic"], partition["partition"])
                 name = str(tp)
                 role = roles.get((node, name), {})
+                if role and role["t_us"] < leftovers(history).recreated_us(tp.topic):
+                    role = {}  # it belongs to a deleted topic of the same name
                 current = all(role.get(key) == partition[key] for key in ("leader", "leader_epoch"))
                 if not current and (tp.topic in replaced or leftovers(history).may_block(node, tp)):
                     excused.append(f"{name} on node {node}, which has the topic under another id")
