@@ -204,6 +204,12 @@ class ContainerMachine(_InContainer):
 def _remedy(log: str, view: NodeView) -> str | None:
     """Returns advice if a built-in node's log shows that it could not load a plugin."""
     alternative = MOVE_HOOKS if re.search(r"the plugin .*conftest", log) else ""
+    if libraries := re.findall(r"([^\s:'\"]+): cannot open shared object file", log):
+        return (
+            f"the node image lacks the shared library {libraries[-1]}. It gets only the files in site-packages, "
+            "but a conda package keeps its libraries elsewhere: install that package with pip, "
+            "or set KCONTROLLER_NODE_BASE to an image that has the library"
+        )
     if missing := re.findall(r"No module named '(.+?)'", log):
         return (
             f"the node image lacks the module {missing[-1]}: {view.advise_on_module(missing[-1])}. "

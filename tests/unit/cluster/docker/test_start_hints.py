@@ -74,3 +74,9 @@ def test_a_module_from_elsewhere_gets_its_distribution_or_path(module, remedy, h
     hint = hint_for(f"No module named '{module}'")
     assert remedy in hint
     assert NAME_THE_PROJECT not in hint
+
+
+def test_a_missing_shared_library_is_named(hint_for):
+    hint = hint_for("ImportError: libcblas.so.3: cannot open shared object file: No such file or directory")
+    assert "lacks the shared library libcblas.so.3. " in hint
+    assert NAME_THE_PROJECT not in hint
