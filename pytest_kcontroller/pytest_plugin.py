@@ -23,7 +23,7 @@ import pytest
 from kcontroller_chaos.backends import backend
 from pytest_kcontroller import skip_assert_rewriting
 from pytest_kcontroller.errors import InvariantError, KControllerError, UsageError
-from pytest_kcontroller.fixtures import patches, reused_addresses, wider_faults
+from pytest_kcontroller.fixtures import patches, wider_faults
 from pytest_kcontroller.fixtures.campaigns import items as campaign_items
 from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
@@ -462,7 +462,6 @@ def pytest_runtest_makereport(
     report = yield
     if report.failed:
         _mark_failed(item)
-        reused_addresses.note_reuse(item)
         if call.excinfo is not None:
             _shorten_summary(report, call.excinfo.value)
             if patch is not None:

@@ -158,7 +158,7 @@ class Earlier(RankingSelector):
     defines_preferred_leader = True
 
     def rank(self, partition, broker):
-        return partition.replicas.index(broker)
+        return partition.assignment.replicas.index(broker)
 
 
 class Changed(Earlier):
