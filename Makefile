@@ -63,10 +63,11 @@ $(BIN)/python:
 	$(PYTHON) -m venv $(VENV)
 
 # A stamp is newer than pyproject.toml when the environment already holds what pyproject.toml asks for.
+# pytest does not start in the checkout without pytest-timeout, and the README runs a test after `make demo` alone.
 $(INSTALLED): pyproject.toml | $(BIN)/python
 	@echo "installing everything into $(VENV) (Spark is 400 MB: this can take some minutes the first time)"
 	$(PIP) "pip>=25.1"
-	$(PIP) -e ".[all]"
+	$(PIP) -e ".[all]" "pytest-timeout>=2.4"
 	@touch $@
 
 # The test dependencies, installed beside the editable package.

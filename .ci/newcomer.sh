@@ -76,6 +76,18 @@ set_up_newcomer() {
   install_newcomer_python
 }
 
+# The demo and then the README's first bug, whose regression test must fail with the violation.
+demo_as_newcomer() {
+  local hunt output
+  as_newcomer make demo || return
+  read -ra hunt < <(sed -n 's/^\$ \(.*kcontroller hunt .*\)/\1/p' README.md)
+  output=$(as_newcomer "${hunt[@]}" --max-seconds 600 --shrink-seconds 600 2>&1) || true
+  output+=$(as_newcomer .venv/bin/pytest -q "$(sed -n 's/^regression test: //p' <<<"$output")" 2>&1) || true
+  if grep -q '^E .*no-stale-epoch-write' <<<"$output" && grep -q '^1 failed' <<<"$output"; then return 0; fi
+  echo "$output"
+  return 1
+}
+
 remove_newcomer() {
   [[ -z $newcomer ]] || rm -rf --one-file-system "$newcomer"
 }
