@@ -19,6 +19,8 @@ PAGE = (ROOT / "docs/2-other-uses/draining.md").read_text()
 DEMOTED, DRAINED = 1001, 1006
 """The brokers that the page's commands demote and drain."""
 THROTTLED, UNTHROTTLED = "Move replicas with a throttle", "Execute without a throttle"
+QUIET = "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
+"""The log level of Kafka's own scripts, for the logger of kraft.py."""
 
 
 def commands(title, plan="plan.json"):
@@ -129,7 +131,7 @@ def install_scripts(release, scripts):
     for tool in {*TOOLS, *known}:
         if f"{tool}.sh" in PAGE or tool == "kafka-configs":
             main = known.get(tool) or main_class(tool, jars)
-            command = ["java", *JVM, "-cp", release.classpath, main]
+            command = ["java", *JVM, QUIET, "-cp", release.classpath, main]
             script = scripts / f"{tool}.sh"
             script.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
             script.chmod(0o755)

@@ -30,6 +30,8 @@ CONFIG = {
 KRAFT_CONFIG = {"unclean.leader.election.interval.ms": "1000"}
 pytestmark = [
     pytest.mark.exhaustive,
+    # A KRaft broker that a test restarts belongs to the module's cluster, which stops it.
+    pytest.mark.filterwarnings("ignore:.* leaked. process .*kafka.Kafka:pytest_kcontroller.errors.LeakWarning"),
     pytest.mark.kcontroller(
         backend="kafka", kafka_release="3.9.1", nodes=list(RACKS), racks=RACKS, session_timeout_ms=18000, config=CONFIG
     ),
@@ -99,6 +101,19 @@ def start_slow_drain(cluster, operator):
     operator.run(execute)
     assert "orders-1 is still in progress" in operator.run(commands(THROTTLED)[1])
     return execute
+
+
+def slow_target(cluster):
+    """Returns the broker that is copying orders-1."""
+    (target,) = set(replicas(cluster)[1]) - set(ORDERS[1])
+    return target
+
+
+def complete_empty_move(cluster, operator):
+    """Takes orders-0 out of the throttle, all of which orders-1 can use up, and waits until it has moved."""
+    only_slow = f"follower.replication.throttled.replicas=1:{slow_target(cluster)}"
+    operator.run(f"kafka-configs.sh --bootstrap-server $BOOTSTRAP --alter --topic orders --add-config {only_slow}")
+    wait_until(lambda: DRAINED not in replicas(cluster)[0], "the move of the empty partition")
 
 
 def test_a_demotion_after_a_drain_leaves_the_drained_broker_empty(cluster, operator):
@@ -176,7 +191,7 @@ def test_a_dead_broker_is_drained_without_a_throttle(cluster, operator):
 
 def test_a_rollback_during_a_throttled_move_restores_replicas_and_leaders(cluster, operator):
     execute = start_slow_drain(cluster, operator)
-    wait_until(lambda: DRAINED not in replicas(cluster)[0], "the move of the empty partition")
+    complete_empty_move(cluster, operator)
     assert "Cannot execute because there is an existing partition assignment" in operator.run(execute, status=1)
     faster = re.sub(r"--throttle \d+", f"--throttle {2 * SLOW_BYTES_PER_S}", commands(THROTTLED)[2])
     operator.run(faster)
@@ -265,8 +280,8 @@ def test_an_offline_partition_keeps_its_records_until_its_broker_returns(cluster
 
 def test_a_rollback_after_the_death_of_a_target_restores_the_layout(cluster, operator):
     start_slow_drain(cluster, operator)
-    wait_until(lambda: DRAINED not in replicas(cluster)[0], "the move of the empty partition")
-    (target,) = set(replicas(cluster)[1]) - set(ORDERS[1])
+    complete_empty_move(cluster, operator)
+    target = slow_target(cluster)
     cluster.kill(target, end_session=True)
     cancel, extract, execute, verify = commands("If a broker dies during the move")
 
