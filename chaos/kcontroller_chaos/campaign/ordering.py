@@ -61,31 +61,6 @@ def during(campaign: Campaign) -> Mapping[str, _Ids]:
     return _Lazy(of_faults | {name: partial(armed, at_s) for name, at_s in admin_times.items()})
 
 
-def spread_faults(campaign: Campaign) -> frozenset[str]:
-    """Returns the ids of the faults with `spread_s`."""
-    return frozenset(spec.id for spec in campaign.faults if spec.spread_s)
-
-
-def without_spread(campaign: Campaign, chosen_s: Mapping[str, float]) -> dict[str, float]:
-    """Returns an `at_s` for each timed fault in `chosen_s`, for a file without `spread_s`.
-
-    A fault with that key gets its chosen time. A later fault moves as far as needed to stay during or after it.
-    """
-    timed = [(spec, spec.at_s) for spec in campaign.faults if spec.at_s is not None and spec.id in chosen_s]
-    times: dict[str, float] = {}
-    moved: list[tuple[FaultSpec, float]] = []
-    for spec, at_s in sorted(timed, key=lambda pair: pair[1]):
-        start_s = chosen_s[spec.id] if spec.spread_s else at_s
-        for other, other_s in moved:
-            if other_s < at_s:
-                gap_s = min(at_s - other_s, other.duration_s or math.inf)
-                start_s = max(start_s, times[other.id] + gap_s)
-        times[spec.id] = start_s
-        if start_s != at_s:
-            moved.append((spec, at_s))
-    return times
-
-
 class _Lazy(Mapping[str, _Ids]):
     def __init__(self, compute: Mapping[str, Callable[[], _Ids]]) -> None:
         self._compute = compute

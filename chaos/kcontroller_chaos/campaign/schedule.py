@@ -14,9 +14,10 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.generator import generate, no_fault_reason
 from kcontroller_chaos.campaign.keys import MANY_TOPICS
-from kcontroller_chaos.campaign.ordering import admin_id, during, follows, spread_faults
+from kcontroller_chaos.campaign.ordering import admin_id, during, follows
 from kcontroller_chaos.campaign.pacing import paced
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec, WorkloadSpec
+from kcontroller_chaos.campaign.spread import moved_faults
 from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError, writing
 from pytest_kcontroller.runtime.rng import MAX_SEED, NamedRng
@@ -45,8 +46,6 @@ class Schedule:
     """The campaign's client workloads. They are not stored in schedule.jsonl."""
     concurrent_topics: bool = False
     """Whether the initial topics are created concurrently."""
-    spread: frozenset[str] = frozenset()
-    """The faults with `spread_s`. A fault that the file puts during one of them may be scheduled before it."""
 
     def rng(self, action: Action) -> random.Random:
         """Returns the random stream that picks this action's target."""
@@ -97,7 +96,6 @@ class Schedule:
             follows(campaign),
             during(campaign),
             campaign.client_workloads,
-            spread=spread_faults(campaign),
         )
 
 
@@ -106,7 +104,8 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
     campaign = campaign.for_seed(seed)
     rng = NamedRng(seed)
     actions = _workload(campaign.workload, rng)
-    actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
+    moved = moved_faults(campaign, seed)
+    actions += [_fault(spec, f"schedule/fault-{n}", rng, moved.get(spec.id)) for n, spec in enumerate(campaign.faults)]
     actions += [_admin(spec, n, rng) for n, spec in enumerate(campaign.workload) if spec.at_s is None]
     if campaign.generator is not None:
         generator = paced(campaign, campaign.generator, session_timeout_ms or campaign.cluster.session_timeout_ms)
@@ -125,7 +124,6 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
         during(campaign),
         campaign.client_workloads,
         concurrent_topics,
-        spread_faults(campaign),
     )
 
 
@@ -162,13 +160,14 @@ def _admin(spec: AdminSpec, number: int, rng: NamedRng) -> Action:
     return Action(id=admin_id(number), definition=spec.admin_action, stream=stream, at_us=at_us, when=spec.when)
 
 
-def _fault(spec: FaultSpec, stream: str, rng: NamedRng) -> Action:
+def _fault(spec: FaultSpec, stream: str, rng: NamedRng, moved_s: float | None) -> Action:
+    at_us = None if spec.at_s is None else _jittered(spec.at_s, rng.stream(stream))
     return Action(
         id=spec.id,
         definition=spec.fault,
         stream=stream,
         target=spec.target,
-        at_us=_start_us(spec, rng.stream(stream)),
+        at_us=at_us if moved_s is None else round(moved_s * 1_000_000),
         when=spec.when,
         after_us=round(spec.after_ms * 1000),
         pause_us=round(spec.pause_ms * 1000),
@@ -176,14 +175,6 @@ def _fault(spec: FaultSpec, stream: str, rng: NamedRng) -> Action:
         until=spec.until,
         if_possible=spec.if_possible,
     )
-
-
-def _start_us(spec: FaultSpec, stream: random.Random) -> int | None:
-    if spec.at_s is None:
-        return None
-    if spec.spread_s:
-        return round(spec.at_s * 1_000_000) + stream.randint(0, round(spec.spread_s * 1_000_000))
-    return _jittered(spec.at_s, stream)
 
 
 def _jittered(at_s: float, stream: random.Random) -> int:

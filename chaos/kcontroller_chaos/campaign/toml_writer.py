@@ -11,7 +11,9 @@ from typing import Any
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.ordering import admin_id, spread_faults, without_spread
+from kcontroller_chaos.campaign.ordering import admin_id
+from kcontroller_chaos.campaign.schedule import JITTER_US
+from kcontroller_chaos.campaign.spread import moved_admin_actions
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
@@ -30,13 +32,14 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     Thresholds are lowered to what the actions can reach. The seed adds jitter again, so the times may differ from
     these. The campaign's options of `[vary]` are merged in, so they apply to every seed.
     """
-    actions = _without_jitter(actions, campaign)
+    moved = _moved_faults(actions, campaign)
+    actions = _without_jitter(actions, campaign, moved)
     original = campaign.variations.document(campaign.choices)
     clients = [table for table in original.get("workload", ()) if table["kind"] in campaign.catalogue.workloads]
     document = {name: value for name, value in original.items() if name not in ACTION_SECTIONS}
     document["campaign"] = {**document["campaign"], "seeds": f"{seed}"}
     duration_s = campaign.duration_s
-    if spread_faults(campaign):  # they can delay a later fault beyond the end
+    if moved:  # `spread_s` can move a later action beyond the end
         duration_s = max([duration_s, *((action.at_us or 0) / 1e6 for action in actions)])
         document["campaign"]["duration_s"] = duration_s
     faults = [_fault(action, duration_s) for action in actions if action.what != ADMIN]
@@ -125,11 +128,25 @@ def _stated(table: Mapping[str, Any], declared: Iterable[Key]) -> dict[str, Any]
     }
 
 
-def _without_jitter(actions: Sequence[Action], campaign: Campaign) -> list[Action]:
-    """Restores the file's times, without jitter, because they define the order. Generated actions keep their times."""
-    chosen_s = {action.id: action.at_us / 1e6 for action in actions if action.at_us is not None}
-    times = without_spread(campaign, chosen_s)
-    times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload) if spec.at_s is not None}
+def _moved_faults(actions: Sequence[Action], campaign: Campaign) -> dict[str, float]:
+    """Returns the start of each fault that has `spread_s`, or that one has moved by more than the jitter."""
+    if not any(spec.spread_s for spec in campaign.faults):
+        return {}
+    starts_s = {action.id: action.at_us / 1e6 for action in actions if action.at_us is not None}
+    timed = (spec for spec in campaign.faults if spec.id in starts_s)
+    moved = (spec for spec in timed if spec.spread_s or starts_s[spec.id] > (spec.at_s or 0) + JITTER_US / 1e6)
+    return {spec.id: starts_s[spec.id] for spec in moved}
+
+
+def _without_jitter(actions: Sequence[Action], campaign: Campaign, moved: Mapping[str, float]) -> list[Action]:
+    """Restores the file's times, without jitter, because they define the order.
+
+    Generated actions keep their times, and so do the faults that `spread_s` has `moved`.
+    """
+    times = {spec.id: spec.at_s for spec in campaign.faults}
+    times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload)}
+    if moved:
+        times |= {**moved, **moved_admin_actions(campaign, moved)}
     return [
         item if (at_s := times.get(item.id)) is None else replace(item, at_us=round(at_s * 1e6)) for item in actions
     ]

@@ -35,7 +35,6 @@ class Order:
     def __init__(self, schedule: Schedule, clock: Clock) -> None:
         self._follows = schedule.follows
         self._during = schedule.during
-        self._spread = schedule.spread
         self._actions = {action.id: action for action in schedule.actions}  # a shrunk schedule lacks some of the file's
         self._positions = {name: at for at, name in enumerate(self._actions)}
         self._begun = defaultdict[str, asyncio.Event](asyncio.Event)
@@ -117,8 +116,7 @@ class Order:
 
     async def _wait_fault_turn(self, fault: str, at_us: int) -> None:
         for other in self._active_during(fault):
-            # Jitter decides which of two overlapping faults is first, but `spread_s` does not.
-            if self._is_before(other, fault) or other in self._spread:
+            if self._is_before(other, fault):  # the seed decides which of two overlapping faults is first
                 await self._wait_for(fault, [self._begun[other]])
                 late_us = self._late_us.get(other)
                 if late_us and other not in self._ended_us:

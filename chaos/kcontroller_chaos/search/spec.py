@@ -13,7 +13,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign, read_campaign
 from kcontroller_chaos.campaign.keys import CONTROLLERS
-from kcontroller_chaos.campaign.ordering import during, follows, spread_faults
+from kcontroller_chaos.campaign.ordering import during, follows
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.catalogue import load_catalogue
@@ -199,7 +199,6 @@ def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
         during(campaign),
         campaign.client_workloads,
         concurrent_topics,
-        spread_faults(campaign),
     )
 
 

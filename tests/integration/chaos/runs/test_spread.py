@@ -86,6 +86,11 @@ def test_the_seeds_cover_the_whole_span():
     assert {int(starts_s(campaign, seed)["first"]) for seed in range(200)} == set(range(1, 11))
 
 
+def test_an_optional_fault_does_not_overtake(late_seed):
+    starts = starts_s(load(CAMPAIGN + LATER + "if_possible = true\n"), late_seed)
+    assert list(starts) == ["first", "during", "conflicting"]
+
+
 def test_later_faults_wait_and_a_replay_keeps_the_moment(late_seed, tmp_path):
     (run,) = InProcessExecutor().run([RunSpec(campaign=CAMPAIGN + LATER, seed=late_seed, backend="sim", out=tmp_path)])
     (replay,) = InProcessExecutor().run([StoredRun.load(run.directory, out=tmp_path).spec])
@@ -101,11 +106,20 @@ def test_a_shrunk_file_has_the_chosen_moment_and_the_same_order(late_seed):
     campaign = load(CAMPAIGN + LATER)
     chosen_s = starts_s(campaign, late_seed)["first"]
 
-    text = campaign_text(campaign, build_schedule(campaign, late_seed).actions, late_seed, "shrunk")
+    text = campaign_text(campaign, build_schedule(campaign, late_seed).actions, late_seed + 1, "shrunk")
 
     times = {fault["id"]: fault["at_s"] - chosen_s for fault in tomllib.loads(text)["faults"]}
     assert times == pytest.approx({"first": 0, "during": 1, "conflicting": 2})
     assert "spread_s" not in text
+
+
+def test_in_a_shrunk_file_an_admin_action_still_follows_its_hold():
+    hold = CAMPAIGN.replace('"pause"', '"hold"').replace('"node:1"', '"controller"')
+    campaign = load(hold + '[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "late"\nat_s = 1.5\n')
+
+    shrunk = tomllib.loads(campaign_text(campaign, build_schedule(campaign, 1).actions, 1, "shrunk"))
+
+    assert shrunk["workload"][0]["at_s"] == pytest.approx(shrunk["faults"][0]["at_s"] + 0.5)
 
 
 @pytest.mark.parametrize(
