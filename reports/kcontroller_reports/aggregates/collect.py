@@ -245,13 +245,13 @@ def _failure(row: Row, origins: _Origins, owners: _Owners) -> Failure:
         "plugin_bugs": tuple(PluginBug(*bug) for bug in row["plugin_bugs"]),
         "campaigns": tuple(sorted(map(tuple, row["campaigns"]))),
     }
-    failure = Failure(**_values(Failure, row["example"], canonical_line="", owner="", since="", **given))
+    failure = Failure(**_values(Failure, row["example"], canonical_line="", owner=None, since=None, **given))
     if failure.verdict == Outcome.VIOLATED and not failure.site:
-        failure = replace(failure, owner=owners.get((failure.campaign, failure.campaign_file), ""))
+        failure = replace(failure, owner=owners.get((failure.campaign, failure.campaign_file)))
     origin = origins.get(failure.key)
     if origin is None:
         return failure
-    since = origin.first_bad.name if failure.owner and origin.first_bad else ""
+    since = origin.first_bad.name if failure.owner and origin.first_bad else None
     return replace(failure, canonical_line=origin.canonical_line, since=since)
 
 

@@ -88,8 +88,8 @@ class Failure:
     line: str = ""  # see `sites.py`
     canonical_line: str = ""  # as in its origin
     campaigns: tuple[tuple[str, str, int], ...] = ()  # each campaign's name and file, and its number of these runs
-    owner: str = ""  # see `CampaignHistory`
-    since: str = ""  # the first bad revision, if it has an owner
+    owner: str | None = None  # see `CampaignHistory`
+    since: str | None = None  # the first bad revision, if it has an owner
 
     @property
     def bug(self) -> str:
@@ -102,7 +102,7 @@ class Failure:
     @property
     def key(self) -> tuple[str, ...]:
         """Equals the `key` of its origin."""
-        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line), self.owner
+        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line), self.owner or ""
 
     @property
     def outcome(self) -> str:

@@ -97,7 +97,7 @@ def test_totals_count_every_verdict() -> None:
 def test_expected_violation_does_not_hide_an_environment_failure() -> None:
     hides = result("violated", expected=["why"], unexpected="environment")
     assert hides.exit_code == 6
-    assert totals_line([hides]) == "1 runs: 1 environment (1 expected)"
+    assert totals_line([hides]) == "1 run: 1 environment (1 expected)"
     assert Batch([SPEC], runs=[hides]).document()["verdicts"] == {"environment": 1}
     broken = [{"name": "fenced", "verdict": "violated"}]
     verdicts = {"overall": "violated", "unexpected": "environment", "invariants": broken}
