@@ -276,7 +276,8 @@ FAILED_RUNS = [
 
 
 def failures_of(summary, setup="process"):
-    return [failure for failure in summary.failures if failure.setup == setup]
+    """Returns the failures as summary.json groups them, across campaigns."""
+    return [failure for failure in summary.failures_by_cause if failure.setup == setup]
 
 
 def test_failure_is_known_only_if_every_run_expects_it(summary):

@@ -83,14 +83,14 @@ def screens(report):
     return [" ".join(text.split()) for text in (*texts, overview_text(report.overview, width=300))]
 
 
-def test_each_campaign_and_chosen_setup_has_a_row_and_those_that_warn_come_first(report):
+def test_each_campaign_and_chosen_setup_has_a_row_and_those_that_fail_or_warn_come_first(report):
     grid = report.overview.campaigns.table.grid(100)
     assert [" | ".join(cell.text for cell in row).rstrip(" |") for row in grid.rows] == [
+        "twin (a/twin.toml) |  | 1 of 1 run violated | 10.04 s | ✗ ≤ 10 s: missed in 1 of 1 run | 0 of 100 | ✓ ≤ 0",
         f"{HOSTILE} |  | 1 of 1 run held | 1.0 s |  | 1 of 100",
         "quiet |  | 1 of 1 run held | not measured | ? ≤ 10 s: never exercised in 1 of 1 run | not measured",
         "scratch |  | 2 of 2 runs held | 12.9 s |  | 7 of 200 | ✓ ≤ 5 per run, worst 4"
         " | ✓ max_recovery_ms ≤ 500 ms, worst 12 ms",
-        "twin (a/twin.toml) |  | 1 of 1 run violated | 10.04 s | ✗ ≤ 10 s: missed in 1 of 1 run | 0 of 100 | ✓ ≤ 0",
         "explore |  | 1 of 1 run held | 3.0 s |  | 0 of 100",
         "gate |  | 2 of 2 runs held | 5.3 s | ✓ ≤ 10 s | 0 of 200 | ✓ ≤ 0",
         "partly |  | 2 of 2 runs held | none (1 of 2 runs measured) |  | 0 (1 of 2 runs measured)",
