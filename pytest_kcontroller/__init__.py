@@ -64,7 +64,7 @@ def skip_assert_rewriting() -> None:
 skip_assert_rewriting()
 add_moved_modules()
 
-__version__ = "1.3.0.dev0"
+__version__ = "1.3.0"
 __all__ = [
     "Chaos",
     "ConsumedRecord",
