@@ -69,7 +69,7 @@ def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_projec
     project.path.mkdir()
     assert walk_through(project, GETTING_STARTED) == [0, 0, 0, 0]
     (compare,) = (command for command in commands("kcontroller", GETTING_STARTED) if "compare" in command.words)
-    ran = project.kcontroller(*compare.words[1:], "--seeds", "1")
+    ran = project.kcontroller(*compare.words[1 : compare.words.index("--seeds")], "--seeds", "1")
     assert "1 of 1 pair compared" in ran.stdout, ran.stdout + ran.stderr
     assert walk_through(project, ROOT / "docs/1-manual/6-campaigns.md") == [1, 0, 0, 0]
 

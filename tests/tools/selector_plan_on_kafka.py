@@ -47,9 +47,9 @@ def check_plan(kcluster, release, selector, racks, assignment, *, rolls_back):
         assert partitions(kcluster, "orders", "leader") == preferred
 
     if rolls_back:
-        operator.extract_rollback("plan.json")
-        operator.execute("rollback.json", UNTHROTTLED)
-        operator.finish("rollback.json", UNTHROTTLED)
+        rollback = operator.extract_rollback("plan.json")
+        operator.execute(rollback, UNTHROTTLED)
+        operator.finish(rollback, UNTHROTTLED)
         assert partitions(kcluster, "orders", "replicas") == before
         assert partitions(kcluster, "orders", "leader") == {number: before[number][0] for number in before}
 
