@@ -83,7 +83,7 @@ demo_as_newcomer() {
   read -ra hunt < <(sed -n 's/^\$ \(.*kcontroller hunt .*\)/\1/p' README.md)
   output=$(as_newcomer "${hunt[@]}" --max-seconds 600 --shrink-seconds 600 2>&1) || true
   output+=$(as_newcomer .venv/bin/pytest -q "$(sed -n 's/^regression test: //p' <<<"$output")" 2>&1) || true
-  if grep -q '^E .*no-stale-epoch-write' <<<"$output" && grep -q '^1 failed' <<<"$output"; then return 0; fi
+  if grep -q '^violated: no-stale-epoch-write' <<<"$output" && grep -q '^1 failed' <<<"$output"; then return 0; fi
   echo "$output"
   return 1
 }
