@@ -6,29 +6,33 @@ from collections.abc import Mapping
 
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.ordering import admin_id, during
-from kcontroller_chaos.campaign.specs import FaultSpec
 from pytest_kcontroller.runtime.rng import NamedRng
+
+
+def longest_delays(campaign: Campaign) -> dict[str, float]:
+    """Returns the greatest `spread_s` that moves each fault, by id: its own, or that of one that starts no later."""
+    spreads = [(spec.at_s or 0, spec.spread_s) for spec in campaign.faults if spec.spread_s]
+    delays_s = {}
+    for spec in campaign.faults:
+        earlier = [spread_s for at_s, spread_s in spreads if spec.at_s is not None and at_s <= spec.at_s]
+        if earlier:
+            delays_s[spec.id] = max(earlier)
+    return delays_s
 
 
 def moved_faults(campaign: Campaign, seed: int) -> dict[str, float]:
     """Returns the start of each fault that `spread_s` moves in this seed, by id.
 
-    A fault with a later `at_s` moves as far as needed to stay during or after such a fault.
+    All use the same share of their longest delay. Independent delays would separate faults that are planned to
+    overlap, and make others overlap.
     """
-    rng = NamedRng(seed)
-    timed = [(spec.at_s, number, spec) for number, spec in enumerate(campaign.faults) if spec.at_s is not None]
-    moved: list[tuple[FaultSpec, float, float]] = []
-    for at_s, number, spec in sorted(timed):
-        start_s = at_s
-        if spec.spread_s:
-            start_s += spec.spread_s * rng.stream(f"schedule/fault-{number}/spread").random()
-        for other, other_at_s, other_start_s in moved:
-            if other_at_s < at_s:
-                gap_s = at_s - other_at_s
-                start_s = max(start_s, other_start_s + min(gap_s, other.duration_s or gap_s))
-        if spec.spread_s or start_s > at_s:
-            moved.append((spec, at_s, round(start_s, 6)))
-    return {spec.id: start_s for spec, _, start_s in moved}
+    first = next((number for number, spec in enumerate(campaign.faults) if spec.spread_s), None)
+    if first is None:
+        return {}
+    share = NamedRng(seed).stream(f"schedule/fault-{first}/spread").random()
+    delays_s = longest_delays(campaign)
+    moved = (spec for spec in campaign.faults if spec.id in delays_s)
+    return {spec.id: round((spec.at_s or 0) + share * delays_s[spec.id], 6) for spec in moved}
 
 
 def moved_admin_actions(campaign: Campaign, starts_s: Mapping[str, float]) -> dict[str, float]:

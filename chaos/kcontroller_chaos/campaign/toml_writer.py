@@ -12,8 +12,7 @@ from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.ordering import admin_id
-from kcontroller_chaos.campaign.schedule import JITTER_US
-from kcontroller_chaos.campaign.spread import moved_admin_actions
+from kcontroller_chaos.campaign.spread import longest_delays, moved_admin_actions
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
@@ -129,13 +128,9 @@ def _stated(table: Mapping[str, Any], declared: Iterable[Key]) -> dict[str, Any]
 
 
 def _moved_faults(actions: Sequence[Action], campaign: Campaign) -> dict[str, float]:
-    """Returns the start of each fault that has `spread_s`, or that one has moved by more than the jitter."""
-    if not any(spec.spread_s for spec in campaign.faults):
-        return {}
-    starts_s = {action.id: action.at_us / 1e6 for action in actions if action.at_us is not None}
-    timed = (spec for spec in campaign.faults if spec.id in starts_s)
-    moved = (spec for spec in timed if spec.spread_s or starts_s[spec.id] > (spec.at_s or 0) + JITTER_US / 1e6)
-    return {spec.id: starts_s[spec.id] for spec in moved}
+    """Returns the start of each fault that `spread_s` has moved."""
+    moved = longest_delays(campaign)
+    return {action.id: action.at_us / 1e6 for action in actions if action.id in moved and action.at_us is not None}
 
 
 def _without_jitter(actions: Sequence[Action], campaign: Campaign, moved: Mapping[str, float]) -> list[Action]:

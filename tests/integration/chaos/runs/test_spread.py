@@ -1,4 +1,4 @@
-"""`spread_s` gives a fault another moment in each seed, and keeps the file's order."""
+"""`spread_s` gives a fault another moment in each seed, and keeps the file's order and overlaps."""
 
 import sys
 import tomllib
@@ -39,6 +39,15 @@ target = "node:1"
 at_s = 4
 duration_s = 0.5
 """
+GATE = """
+campaign = { name = "gate", duration_s = 40 }
+cluster = { session_timeout_ms = 1000 }
+thresholds = { max_longest_outage_s = 4 }
+topics = [{ name = "orders", replicas = [[0, 1, 2]], config = { "min.insync.replicas" = 2 } }]
+workload = [{ kind = "produce", idempotent = true, rate = 2, ready_s = 30 }]
+"""
+"""Two brokers that are dead at once stop all writes. One does not."""
+ADMIN = '[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "late"\nat_s = 1.5\n'
 PLUGIN = """
 from dataclasses import dataclass
 
@@ -74,6 +83,15 @@ def starts_s(campaign, seed):
     return {action.id: action.at_us / 1e6 for action in build_schedule(campaign, seed).actions}
 
 
+def kill(node, keys, duration_s=6):
+    return f'[[faults]]\nkind = "kill"\ntarget = "node:{node}"\nduration_s = {duration_s}\n{keys}\n'
+
+
+def verdicts(text, seeds, out):
+    specs = [RunSpec(campaign=text, seed=seed, backend="sim", out=out) for seed in seeds]
+    return {run.verdict for run in InProcessExecutor().run(specs)}
+
+
 @pytest.fixture
 def late_seed():
     """A seed whose first fault starts after the times of both later ones."""
@@ -89,6 +107,30 @@ def test_the_seeds_cover_the_whole_span():
 def test_an_optional_fault_does_not_overtake(late_seed):
     starts = starts_s(load(CAMPAIGN + LATER + "if_possible = true\n"), late_seed)
     assert list(starts) == ["first", "during", "conflicting"]
+
+
+@pytest.mark.parametrize("second", ["at_s = 1", "at_s = 1\nspread_s = 15", "at_s = 2\nspread_s = 15"])
+def test_a_planned_overlap_happens_in_every_seed(second, tmp_path):
+    gate = GATE + kill(0, "at_s = 1\nspread_s = 15") + kill(1, second)
+    assert verdicts(gate, range(1, 4), tmp_path) == {"violated"}
+
+
+def test_a_timed_fault_does_not_catch_up_with_a_triggered_one(tmp_path):
+    first = kill(0, "at_s = 1\nspread_s = 15", duration_s=2)
+    triggered = kill(1, 'when = "healed:fault-0"\nafter_ms = 2000')
+    assert verdicts(GATE + first + triggered + kill(2, "at_s = 16"), (11, 14, 19), tmp_path) == {"held"}
+
+
+def test_an_earlier_hold_keeps_its_admin_action(late_seed, tmp_path):
+    hold = '[[faults]]\nkind = "hold"\ntarget = "controller"\nat_s = 0.5\nduration_s = 2\n'
+    assert verdicts(CAMPAIGN + hold + ADMIN, [late_seed], tmp_path) == {"held"}
+
+
+def test_a_greater_spread_of_a_later_fault_covers_its_own_span():
+    campaign = load(CAMPAIGN.replace("spread_s = 10", "spread_s = 2") + kill(2, "at_s = 4\nspread_s = 8"))
+    schedules = [starts_s(campaign, seed) for seed in range(200)]
+    assert {int(starts["first"]) for starts in schedules} == {1, 2}
+    assert {int(starts["fault-1"]) for starts in schedules} == set(range(4, 12))
 
 
 def test_later_faults_wait_and_a_replay_keeps_the_moment(late_seed, tmp_path):
@@ -109,13 +151,23 @@ def test_a_shrunk_file_has_the_chosen_moment_and_the_same_order(late_seed):
     text = campaign_text(campaign, build_schedule(campaign, late_seed).actions, late_seed + 1, "shrunk")
 
     times = {fault["id"]: fault["at_s"] - chosen_s for fault in tomllib.loads(text)["faults"]}
-    assert times == pytest.approx({"first": 0, "during": 1, "conflicting": 2})
+    assert times == pytest.approx({"first": 0, "during": 1, "conflicting": 3})
     assert "spread_s" not in text
+
+
+def test_a_shrunk_file_keeps_the_delay_without_the_fault_that_caused_it(late_seed):
+    campaign = load(CAMPAIGN + LATER)
+    _, *remaining = build_schedule(campaign, late_seed).actions
+
+    during, conflicting = tomllib.loads(campaign_text(campaign, remaining, late_seed, "shrunk"))["faults"]
+
+    assert during["at_s"] == pytest.approx(starts_s(campaign, late_seed)["during"])
+    assert conflicting["at_s"] == pytest.approx(during["at_s"] + 2)
 
 
 def test_in_a_shrunk_file_an_admin_action_still_follows_its_hold():
     hold = CAMPAIGN.replace('"pause"', '"hold"').replace('"node:1"', '"controller"')
-    campaign = load(hold + '[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "late"\nat_s = 1.5\n')
+    campaign = load(hold + ADMIN)
 
     shrunk = tomllib.loads(campaign_text(campaign, build_schedule(campaign, 1).actions, 1, "shrunk"))
 
