@@ -38,6 +38,7 @@ def reports(output: Path) -> list[dict[str, Any]]:
 def test_groups_survive_their_coordinator(kcluster: KCluster, tmp_path: Path) -> None:
     """The offsets topic has one partition, so all groups have the same coordinator."""
     kcluster.create_topic("orders", partitions=3, replication_factor=3, config={"min.insync.replicas": 2})
+    kcluster.wait_until_converged()  # aiokafka gets no partition for minutes if it joins before the brokers know them
     numbers = count()
 
     def produce_to_each_partition() -> set[str]:
