@@ -83,7 +83,7 @@ def run(args: argparse.Namespace) -> int:
         counts = " or ".join(
             map(str, sorted({len(replicas) for replicas in topic.replicas} or [topic.replication_factor]))
         )
-        print(f"  initial topic {topic.name}: {topic.partitions} partitions, {counts} replicas each")
+        print(f"  initial topic {topic.name}: {pluralize(topic.partitions, 'partition')}, {counts} replicas each")
     for workload in schedule.workloads:
         keys = "".join(f" {key}={format_literal(value)}" for key, value in workload.parameters.items())
         print(f"  workload {workload.id}: {pluralize(workload.processes, 'client')}{keys and ','}{keys}")
@@ -99,7 +99,7 @@ def run(args: argparse.Namespace) -> int:
     if schedule.actions:
         shift = f"up to {JITTER_US / 1e6:g} s"
         if any(fault.spread_s for fault in campaign.faults):
-            shift += ", and `spread_s` delays its fault and the later ones"
+            shift += ", and `spread_s` delays its fault and later actions"
         print(f"\nThe seed shifts each time in the file by {shift}. Targets are resolved at injection.")
         print(f"To run it: {describe.run_command(replace(spec, backend=backends.first_supporting(campaign).name))}")
     return ExitCode.OK
