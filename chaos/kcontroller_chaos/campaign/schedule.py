@@ -17,7 +17,7 @@ from kcontroller_chaos.campaign.keys import MANY_TOPICS
 from kcontroller_chaos.campaign.ordering import admin_id, during, follows
 from kcontroller_chaos.campaign.pacing import paced
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec, WorkloadSpec
-from kcontroller_chaos.campaign.spread import moved_faults
+from kcontroller_chaos.campaign.spread import seed_delays
 from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError, writing
 from pytest_kcontroller.runtime.rng import MAX_SEED, NamedRng
@@ -103,9 +103,9 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
     """Returns the schedule of this campaign for one seed. `session_timeout_ms` is the negotiated one, once known."""
     campaign = campaign.for_seed(seed)
     rng = NamedRng(seed)
-    actions = _workload(campaign.workload, rng)
-    moved = moved_faults(campaign, seed)
-    actions += [_fault(spec, f"schedule/fault-{n}", rng, moved.get(spec.id)) for n, spec in enumerate(campaign.faults)]
+    delays = seed_delays(campaign, seed)
+    actions = _workload([_delayed(spec, delays.get(admin_id(n))) for n, spec in enumerate(campaign.workload)], rng)
+    actions += [_fault(spec, f"schedule/fault-{n}", rng, delays.get(spec.id)) for n, spec in enumerate(campaign.faults)]
     actions += [_admin(spec, n, rng) for n, spec in enumerate(campaign.workload) if spec.at_s is None]
     if campaign.generator is not None:
         generator = paced(campaign, campaign.generator, session_timeout_ms or campaign.cluster.session_timeout_ms)
@@ -129,6 +129,10 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
 
 def _time(action: Action) -> int:
     return action.at_us or 0
+
+
+def _delayed(spec: AdminSpec, delay_s: float | None) -> AdminSpec:
+    return spec if delay_s is None else replace(spec, at_s=(spec.at_s or 0) + delay_s)
 
 
 def _workload(specs: Sequence[AdminSpec], rng: NamedRng) -> list[Action]:
@@ -160,14 +164,16 @@ def _admin(spec: AdminSpec, number: int, rng: NamedRng) -> Action:
     return Action(id=admin_id(number), definition=spec.admin_action, stream=stream, at_us=at_us, when=spec.when)
 
 
-def _fault(spec: FaultSpec, stream: str, rng: NamedRng, moved_s: float | None) -> Action:
+def _fault(spec: FaultSpec, stream: str, rng: NamedRng, delay_s: float | None) -> Action:
     at_us = None if spec.at_s is None else _jittered(spec.at_s, rng.stream(stream))
+    if delay_s is not None:
+        at_us = round(((spec.at_s or 0) + delay_s) * 1_000_000)
     return Action(
         id=spec.id,
         definition=spec.fault,
         stream=stream,
         target=spec.target,
-        at_us=at_us if moved_s is None else round(moved_s * 1_000_000),
+        at_us=at_us,
         when=spec.when,
         after_us=round(spec.after_ms * 1000),
         pause_us=round(spec.pause_ms * 1000),

@@ -12,7 +12,8 @@ from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.ordering import admin_id
-from kcontroller_chaos.campaign.spread import longest_delays, moved_admin_actions
+from kcontroller_chaos.campaign.schedule import JITTER_US
+from kcontroller_chaos.campaign.spread import longest_delays, waiting_admin_actions
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
@@ -31,7 +32,7 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     Thresholds are lowered to what the actions can reach. The seed adds jitter again, so the times may differ from
     these. The campaign's options of `[vary]` are merged in, so they apply to every seed.
     """
-    moved = _moved_faults(actions, campaign)
+    moved = _moved_actions(actions, campaign)
     actions = _without_jitter(actions, campaign, moved)
     original = campaign.variations.document(campaign.choices)
     clients = [table for table in original.get("workload", ()) if table["kind"] in campaign.catalogue.workloads]
@@ -127,8 +128,8 @@ def _stated(table: Mapping[str, Any], declared: Iterable[Key]) -> dict[str, Any]
     }
 
 
-def _moved_faults(actions: Sequence[Action], campaign: Campaign) -> dict[str, float]:
-    """Returns the start of each fault that `spread_s` has moved."""
+def _moved_actions(actions: Sequence[Action], campaign: Campaign) -> dict[str, float]:
+    """Returns the start of each action that `spread_s` has moved."""
     moved = longest_delays(campaign)
     return {action.id: action.at_us / 1e6 for action in actions if action.id in moved and action.at_us is not None}
 
@@ -136,12 +137,15 @@ def _moved_faults(actions: Sequence[Action], campaign: Campaign) -> dict[str, fl
 def _without_jitter(actions: Sequence[Action], campaign: Campaign, moved: Mapping[str, float]) -> list[Action]:
     """Restores the file's times, without jitter, because they define the order.
 
-    Generated actions keep their times, and so do the faults that `spread_s` has `moved`.
+    Generated actions keep their times, and so do those that `spread_s` has `moved`.
     """
     times = {spec.id: spec.at_s for spec in campaign.faults}
     times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload)}
     if moved:
-        times |= {**moved, **moved_admin_actions(campaign, moved)}
+        times |= moved
+        for name, ready_s in waiting_admin_actions(campaign, moved).items():
+            if moved.get(name, 0) <= ready_s + JITTER_US / 1e6:  # otherwise a greater spread has moved it further
+                times[name] = ready_s
     return [
         item if (at_s := times.get(item.id)) is None else replace(item, at_us=round(at_s * 1e6)) for item in actions
     ]

@@ -47,7 +47,6 @@ topics = [{ name = "orders", replicas = [[0, 1, 2]], config = { "min.insync.repl
 workload = [{ kind = "produce", idempotent = true, rate = 2, ready_s = 30 }]
 """
 """Two brokers that are dead at once stop all writes. One does not."""
-ADMIN = '[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "late"\nat_s = 1.5\n'
 PLUGIN = """
 from dataclasses import dataclass
 
@@ -87,6 +86,10 @@ def kill(node, keys, duration_s=6):
     return f'[[faults]]\nkind = "kill"\ntarget = "node:{node}"\nduration_s = {duration_s}\n{keys}\n'
 
 
+def admin(at_s, topic="late"):
+    return f'[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "{topic}"\nat_s = {at_s}\n'
+
+
 def verdicts(text, seeds, out):
     specs = [RunSpec(campaign=text, seed=seed, backend="sim", out=out) for seed in seeds]
     return {run.verdict for run in InProcessExecutor().run(specs)}
@@ -121,9 +124,40 @@ def test_a_timed_fault_does_not_catch_up_with_a_triggered_one(tmp_path):
     assert verdicts(GATE + first + triggered + kill(2, "at_s = 16"), (11, 14, 19), tmp_path) == {"held"}
 
 
-def test_an_earlier_hold_keeps_its_admin_action(late_seed, tmp_path):
-    hold = '[[faults]]\nkind = "hold"\ntarget = "controller"\nat_s = 0.5\nduration_s = 2\n'
-    assert verdicts(CAMPAIGN + hold + ADMIN, [late_seed], tmp_path) == {"held"}
+@pytest.mark.parametrize("duration_s", [0.5, 2])
+def test_an_earlier_hold_keeps_its_admin_action(duration_s, late_seed, tmp_path):
+    hold = f'[[faults]]\nkind = "hold"\ntarget = "controller"\nat_s = 0.5\nduration_s = {duration_s}\n'
+    assert verdicts(CAMPAIGN + hold + admin(1.5), [late_seed], tmp_path) == {"held"}
+
+
+def test_an_admin_action_meets_the_later_fault_that_it_is_planned_in(late_seed, tmp_path):
+    text = CAMPAIGN + kill(2, "at_s = 5") + admin(8) + "replication_factor = 3\n"
+    (run,) = InProcessExecutor().run([RunSpec(campaign=text, seed=late_seed, backend="sim", out=tmp_path)])
+
+    (operation,) = run.details["operations"]
+    assert "larger than the number of brokers (2)" in operation["why"]
+
+
+@pytest.mark.parametrize(("duration_s", "moves"), [(6, False), (20, True)])
+def test_an_admin_action_moves_only_within_an_earlier_fault(duration_s, moves, late_seed):
+    starts = starts_s(load(CAMPAIGN + kill(2, "at_s = 0", duration_s) + admin(1.5)), late_seed)
+    assert starts["admin-0"] == pytest.approx(starts["first"] + 0.5 if moves else 1.5, abs=0.2)
+
+
+def test_an_admin_action_does_not_overtake_one_that_stays(late_seed):
+    starts = starts_s(load(CAMPAIGN + kill(2, "at_s = 0", 12) + admin(1.5) + admin(3, "later")), late_seed)
+    assert list(starts) == ["fault-1", "admin-0", "admin-1", "first"]
+
+
+def test_a_trigger_does_not_time_out_before_its_admin_action(late_seed, tmp_path):
+    triggered = kill(2, 'when = "znode.created:/brokers/topics/late"', duration_s=2)
+    assert verdicts(CAMPAIGN + triggered + admin(11), [late_seed], tmp_path) == {"held"}
+
+
+def test_a_triggered_hold_keeps_its_admin_action(late_seed, tmp_path):
+    earlier = '[[faults]]\nid = "earlier"\nkind = "pause"\ntarget = "node:2"\nat_s = 0\nduration_s = 0.1\n'
+    hold = '[[faults]]\nkind = "hold"\ntarget = "controller"\nwhen = "healed:earlier"\nduration_s = 2\n'
+    assert verdicts(CAMPAIGN + earlier + hold + admin(1.5), [late_seed], tmp_path) == {"held"}
 
 
 def test_a_greater_spread_of_a_later_fault_covers_its_own_span():
@@ -165,9 +199,18 @@ def test_a_shrunk_file_keeps_the_delay_without_the_fault_that_caused_it(late_see
     assert conflicting["at_s"] == pytest.approx(during["at_s"] + 2)
 
 
+def test_a_shrunk_file_keeps_the_delay_of_an_admin_action(late_seed):
+    campaign = load(CAMPAIGN + admin(2))
+    _, action = build_schedule(campaign, late_seed).actions
+
+    (written,) = tomllib.loads(campaign_text(campaign, [action], late_seed, "shrunk"))["workload"]
+
+    assert written["at_s"] == pytest.approx(starts_s(campaign, late_seed)["first"] + 1, abs=0.2)
+
+
 def test_in_a_shrunk_file_an_admin_action_still_follows_its_hold():
     hold = CAMPAIGN.replace('"pause"', '"hold"').replace('"node:1"', '"controller"')
-    campaign = load(hold + ADMIN)
+    campaign = load(hold + admin(1.5))
 
     shrunk = tomllib.loads(campaign_text(campaign, build_schedule(campaign, 1).actions, 1, "shrunk"))
 
