@@ -83,7 +83,8 @@ def run(args: argparse.Namespace) -> int:
         counts = " or ".join(
             map(str, sorted({len(replicas) for replicas in topic.replicas} or [topic.replication_factor]))
         )
-        print(f"  initial topic {topic.name}: {pluralize(topic.partitions, 'partition')}, {counts} replicas each")
+        copies = "1 replica" if counts == "1" else f"{counts} replicas"
+        print(f"  initial topic {topic.name}: {pluralize(topic.partitions, 'partition')}, {copies} each")
     for workload in schedule.workloads:
         keys = "".join(f" {key}={format_literal(value)}" for key, value in workload.parameters.items())
         print(f"  workload {workload.id}: {pluralize(workload.processes, 'client')}{keys and ','}{keys}")
