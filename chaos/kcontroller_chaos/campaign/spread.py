@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.ordering import admin_id, during
+from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec
 from pytest_kcontroller.runtime.rng import NamedRng
 
 
@@ -28,14 +29,12 @@ def longest_delays(campaign: Campaign) -> dict[str, float]:
     if not any(spec.spread_s for spec in campaign.faults):
         return {}
     delays_s = {spec.id: _spread_at(campaign, spec.at_s) for spec in campaign.faults if spec.at_s is not None}
-    awaited = during(campaign)
-    delay_s = math.inf
+    delay_s = min(_untimed_delays(campaign, delays_s), default=math.inf)
     for at_s, name in reversed(_timed_admin_actions(campaign)):  # so that none overtakes a later one that stays
         delay_s = min(delay_s, _spread_at(campaign, at_s))
-        delay_s = min([delay_s, *(delays_s[fault] for fault in awaited[name])])
-        for end_s, end_delay_s in _deadlines(campaign, at_s, delays_s):
-            if at_s + delay_s >= end_s + end_delay_s:
-                delay_s = min(delay_s, end_delay_s)
+        for spec in campaign.faults:
+            if spec.id in delays_s and _could_miss(spec, at_s, delay_s - delays_s[spec.id]):
+                delay_s = delays_s[spec.id]
         delays_s[name] = delay_s
     return {name: delay_s for name, delay_s in delays_s.items() if delay_s}
 
@@ -63,13 +62,22 @@ def _timed_admin_actions(campaign: Campaign) -> list[tuple[float, str]]:
     return sorted((spec.at_s, admin_id(n)) for n, spec in enumerate(campaign.workload) if spec.at_s is not None)
 
 
-def _deadlines(campaign: Campaign, at_s: float, delays_s: Mapping[str, float]) -> Iterator[tuple[float, float]]:
-    """Yields each time that an admin action at `at_s` must not pass, and the longest delay of that time."""
-    for spec in campaign.faults:
-        if spec.when and spec.fault.needs_workload:  # it may be waiting for the action already
-            yield at_s, 0
-        elif spec.at_s is not None and spec.duration_s and spec.at_s <= at_s < spec.at_s + spec.duration_s:
-            yield spec.at_s + spec.duration_s, delays_s[spec.id]
-    fault_waits = any(spec.when or spec.until for spec in campaign.faults)
-    if fault_waits or any(spec.when for spec in campaign.workload):  # triggers time out at the end
-        yield campaign.duration_s, 0
+def _untimed_delays(campaign: Campaign, delays_s: Mapping[str, float]) -> Iterator[float]:
+    """Yields how far each action without an `at_s` is known to move: as far as the timed fault that its `when` names."""
+    if campaign.generator is not None:
+        yield 0
+    specs: tuple[FaultSpec | AdminSpec, ...] = (*campaign.faults, *campaign.workload)
+    for spec in specs:
+        if spec.at_s is None and spec.when:
+            _, _, named = spec.when.partition(":")
+            yield delays_s.get(named, 0)
+
+
+def _could_miss(spec: FaultSpec, at_s: float, further_s: float) -> bool:
+    """Returns whether a timed fault could miss an admin action at `at_s` that moves `further_s` more than it does."""
+    start_s = spec.at_s or 0
+    if further_s <= 0 or at_s < start_s:
+        return False
+    if spec.fault.needs_workload or spec.when or spec.until:
+        return True
+    return at_s < start_s + (spec.duration_s or 0) <= at_s + further_s

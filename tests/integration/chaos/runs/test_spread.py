@@ -47,6 +47,7 @@ topics = [{ name = "orders", replicas = [[0, 1, 2]], config = { "min.insync.repl
 workload = [{ kind = "produce", idempotent = true, rate = 2, ready_s = 30 }]
 """
 """Two brokers that are dead at once stop all writes. One does not."""
+HOLD = '[[faults]]\nkind = "hold"\ntarget = "controller"\n'
 PLUGIN = """
 from dataclasses import dataclass
 
@@ -79,7 +80,8 @@ def load(text, **options):
 
 
 def starts_s(campaign, seed):
-    return {action.id: action.at_us / 1e6 for action in build_schedule(campaign, seed).actions}
+    actions = build_schedule(campaign, seed).actions
+    return {action.id: action.at_us / 1e6 for action in actions if action.at_us is not None}
 
 
 def kill(node, keys, duration_s=6):
@@ -126,7 +128,7 @@ def test_a_timed_fault_does_not_catch_up_with_a_triggered_one(tmp_path):
 
 @pytest.mark.parametrize("duration_s", [0.5, 2])
 def test_an_earlier_hold_keeps_its_admin_action(duration_s, late_seed, tmp_path):
-    hold = f'[[faults]]\nkind = "hold"\ntarget = "controller"\nat_s = 0.5\nduration_s = {duration_s}\n'
+    hold = HOLD + f"at_s = 0.5\nduration_s = {duration_s}\n"
     assert verdicts(CAMPAIGN + hold + admin(1.5), [late_seed], tmp_path) == {"held"}
 
 
@@ -154,10 +156,21 @@ def test_a_trigger_does_not_time_out_before_its_admin_action(late_seed, tmp_path
     assert verdicts(CAMPAIGN + triggered + admin(11), [late_seed], tmp_path) == {"held"}
 
 
-def test_a_triggered_hold_keeps_its_admin_action(late_seed, tmp_path):
-    earlier = '[[faults]]\nid = "earlier"\nkind = "pause"\ntarget = "node:2"\nat_s = 0\nduration_s = 0.1\n'
-    hold = '[[faults]]\nkind = "hold"\ntarget = "controller"\nwhen = "healed:earlier"\nduration_s = 2\n'
-    assert verdicts(CAMPAIGN + earlier + hold + admin(1.5), [late_seed], tmp_path) == {"held"}
+@pytest.mark.parametrize(
+    ("other", "moves"),
+    [
+        pytest.param(kill(2, 'when = "healed:first"'), True, id="triggered by the moved fault"),
+        pytest.param(kill(2, "at_s = 0", 1) + kill(0, 'when = "healed:fault-1"'), False, id="triggered by another"),
+        pytest.param(HOLD + "at_s = 0.5\nif_possible = true\n", False, id="optional hold"),
+        pytest.param(HOLD + "at_s = 0\n" + admin(0.5, "early"), False, id="hold for a second action"),
+        pytest.param(HOLD + "at_s = 1.2\n", True, id="moved hold"),
+        pytest.param(kill(2, 'at_s = 0\nwhen = "write:1"', 1), False, id="crash point"),
+        pytest.param('[generator]\nfaults = ["kill"]\n', False, id="generator"),
+    ],
+)
+def test_an_admin_action_moves_only_if_what_may_depend_on_it_does(other, moves, late_seed):
+    starts = starts_s(load(CAMPAIGN + admin(1.5) + other), late_seed)
+    assert starts["admin-0"] == pytest.approx(starts["first"] + 0.5 if moves else 1.5, abs=0.2)
 
 
 def test_a_greater_spread_of_a_later_fault_covers_its_own_span():
