@@ -140,7 +140,7 @@ class Draft:
             document["faults"] = self.faults(alone=style == "listed")
         if style != "listed":
             document["generator"] = self.generator()
-        document["invariants"] = self.invariants(deposes="depose" in repr(document))
+        document["invariants"] = self.invariants(deposes="depose" in repr(document), grows="add_node" in repr(document))
         document["thresholds"] = {"faults_applied": 0, "operations_ok": 0, "invariants_exercised": 0}
         document["thresholds"] |= self.some({limit.name: 10**9 for limit in LIMITS if not limit.system}, 0.05)
         if self.chance(0.05):
@@ -361,7 +361,7 @@ class Draft:
             **self.some({"quiet_s": round(self.duration_s / 3, 1)}),
         }
 
-    def invariants(self, *, deposes: bool) -> list[Table]:
+    def invariants(self, *, deposes: bool, grows: bool) -> list[Table]:
         """Returns invariants over Kafka's znodes that correct nodes keep. `depose` deletes another session's znode."""
         entries = (
             {"kind": "value_never_decreases", "path": "/controller_epoch"},
@@ -375,7 +375,7 @@ class Draft:
                 "kind": "exists_after_healing",
                 "path": "/brokers/ids/*",
                 "count": len(self.ids),
-                "max_count": len(self.ids),
+                **({} if grows else {"max_count": len(self.ids)}),
             },
             {"kind": "ephemeral_back_within", "path": "/brokers/ids/*", "within_s": 10 + 2 * self.session_ms / 1000},
             {"kind": "only_owner_writes", "path": "/controller", "written_path": "/controller_epoch"},
