@@ -17,7 +17,7 @@ from kcontroller_chaos.campaign.keys import MANY_TOPICS
 from kcontroller_chaos.campaign.ordering import admin_id, during, follows
 from kcontroller_chaos.campaign.pacing import paced
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec, WorkloadSpec
-from kcontroller_chaos.campaign.spread import seed_delays
+from kcontroller_chaos.campaign.spread import longest_delays, seed_delays
 from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError, writing
 from pytest_kcontroller.runtime.rng import MAX_SEED, NamedRng
@@ -125,6 +125,18 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
         campaign.client_workloads,
         concurrent_topics,
     )
+
+
+def run_duration_s(campaign: Campaign, actions: Sequence[Action]) -> float:
+    """Returns the campaign's `duration_s` plus the longest delay that `spread_s` has given one of these admin actions.
+
+    Clients stop at the end. Without the extra time, they could miss the effect of a delayed action.
+    """
+    moved = longest_delays(campaign)
+    planned_s = {admin_id(number): spec.at_s or 0 for number, spec in enumerate(campaign.workload)}
+    delayed = [action for action in actions if action.id in moved and action.id in planned_s]
+    delay_s = max((_time(action) / 1e6 - planned_s[action.id] for action in delayed), default=0)
+    return campaign.duration_s + delay_s if delay_s > JITTER_US / 1e6 else campaign.duration_s
 
 
 def _time(action: Action) -> int:

@@ -12,7 +12,7 @@ from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.ordering import admin_id
-from kcontroller_chaos.campaign.schedule import JITTER_US
+from kcontroller_chaos.campaign.schedule import JITTER_US, run_duration_s
 from kcontroller_chaos.campaign.spread import longest_delays, waiting_admin_actions
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import invariants
@@ -33,12 +33,12 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     these. The campaign's options of `[vary]` are merged in, so they apply to every seed.
     """
     moved = _moved_actions(actions, campaign)
+    duration_s = run_duration_s(campaign, actions)
     actions = _without_jitter(actions, campaign, moved)
     original = campaign.variations.document(campaign.choices)
     clients = [table for table in original.get("workload", ()) if table["kind"] in campaign.catalogue.workloads]
     document = {name: value for name, value in original.items() if name not in ACTION_SECTIONS}
     document["campaign"] = {**document["campaign"], "seeds": f"{seed}"}
-    duration_s = campaign.duration_s
     if moved:  # `spread_s` can move a later action beyond the end
         duration_s = max([duration_s, *((action.at_us or 0) / 1e6 for action in actions)])
         document["campaign"]["duration_s"] = duration_s

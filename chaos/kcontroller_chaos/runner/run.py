@@ -15,7 +15,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
+from kcontroller_chaos.campaign.schedule import Schedule, build_schedule, run_duration_s
 from kcontroller_chaos.catalogue.invariants import to_entries
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.catalogue.missing import check_none_missing
@@ -225,7 +225,8 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     directory = RunDirectory.create(options.out, text=campaign.text, **facts)
     schedule.save(directory.schedule)
     invariants = campaign.invariants
-    limit_s = scale_timeout(campaign.duration_s + overtime_s(campaign, schedule))
+    duration_s = run_duration_s(campaign, schedule.actions)
+    limit_s = scale_timeout(duration_s + overtime_s(campaign, schedule))
 
     async def work(run: Run) -> None:
         if DATA_LINKS in campaign.needs and not run.cluster.has(DATA_LINKS):  # an image or a command shows it only now
@@ -235,7 +236,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
         noop = options.noop_in(campaign)
         awaited = awaited_in(campaign, final)
         with closing(OperationLog(directory.operations)) as log:
-            await run_schedule(run, final, noop, campaign.duration_s, awaited, log, round(limit_s * 1e6))
+            await run_schedule(run, final, noop, duration_s, awaited, log, round(limit_s * 1e6))
 
     def evaluate() -> Verdicts:
         """Evaluates the run. A violation in the history stands, however the run ended."""

@@ -11,6 +11,7 @@ from pathlib import Path
 from kcontroller_chaos import backends
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
+from kcontroller_chaos.campaign.schedule import run_duration_s
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
@@ -130,8 +131,10 @@ class _InMemoryRunner(_Runner):
         elapsed_s = stopwatch()
         log = OperationLog(None)
 
+        duration_s = run_duration_s(campaign, schedule.actions)
+
         async def scenario(run: Run) -> None:
-            await run_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited, log)
+            await run_schedule(run, schedule, spec.noop_in(campaign), duration_s, campaign.awaited, log)
 
         settings = replace(cluster_settings(campaign, spec), seed=spec.seed)
         no_directory = Path("(no run directory)")
@@ -144,7 +147,7 @@ class _InMemoryRunner(_Runner):
             plugins=self._plugins,
         )
         with tracing(lambda: simulation.scheduler.now_us) as steps:
-            work, raw_events = simulate_within(scale_timeout(campaign.duration_s + campaign.overtime_s), simulation)
+            work, raw_events = simulate_within(scale_timeout(duration_s + campaign.overtime_s), simulation)
         events = as_stored(raw_events)
         metadata = json.loads(json.dumps(new_run_document(**run_facts(campaign, schedule, settings, spec, start))))
         plan = Plan.of([action.entry for action in schedule.actions], metadata)

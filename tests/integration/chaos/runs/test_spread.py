@@ -120,6 +120,19 @@ def test_a_planned_overlap_happens_in_every_seed(second, tmp_path):
     assert verdicts(gate, range(1, 4), tmp_path) == {"violated"}
 
 
+def test_clients_see_the_effect_of_an_admin_action_that_moves_past_the_end(tmp_path):
+    rejects_writes = 'action = "set_config", topic = "orders", setting = "max.message.bytes", value = "1"'
+    gate = GATE.replace("workload = [", f'workload = [{{ kind = "admin", {rejects_writes}, at_s = 30 }}, ')
+    text = gate + kill(2, "at_s = 1\nspread_s = 15", duration_s=2)
+    campaign = load(text)
+    seed = next(seed for seed in range(100) if starts_s(campaign, seed)["admin-0"] > campaign.duration_s)
+
+    shrunk = campaign_text(campaign, build_schedule(campaign, seed).actions, seed, "shrunk")
+
+    assert verdicts(text, [seed], tmp_path) == {"violated"}
+    assert verdicts(shrunk, [seed], tmp_path) == {"violated"}
+
+
 def test_a_timed_fault_does_not_catch_up_with_a_triggered_one(tmp_path):
     first = kill(0, "at_s = 1\nspread_s = 15", duration_s=2)
     triggered = kill(1, 'when = "healed:fault-0"\nafter_ms = 2000')
