@@ -128,13 +128,15 @@ def build_schedule(campaign: Campaign, seed: int, *, session_timeout_ms: int | N
 
 
 def run_duration_s(campaign: Campaign, actions: Sequence[Action]) -> float:
-    """Returns the campaign's `duration_s` plus the longest delay that `spread_s` has given one of these admin actions.
+    """Returns the campaign's `duration_s` plus the longest delay that `spread_s` has given one of these actions.
 
-    Clients stop at the end. Without the extra time, they could miss the effect of a delayed action.
+    Clients stop at the end. Without the extra time, they could miss the effect of a delayed action, or of
+    one that it triggers.
     """
     moved = longest_delays(campaign)
-    planned_s = {admin_id(number): spec.at_s or 0 for number, spec in enumerate(campaign.workload)}
-    delayed = [action for action in actions if action.id in moved and action.id in planned_s]
+    planned_s = {spec.id: spec.at_s or 0 for spec in campaign.faults}
+    planned_s |= {admin_id(number): spec.at_s or 0 for number, spec in enumerate(campaign.workload)}
+    delayed = [action for action in actions if action.id in moved]
     delay_s = max((_time(action) / 1e6 - planned_s[action.id] for action in delayed), default=0)
     return campaign.duration_s + delay_s if delay_s > JITTER_US / 1e6 else campaign.duration_s
 

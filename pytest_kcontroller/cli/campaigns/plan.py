@@ -100,7 +100,7 @@ def run(args: argparse.Namespace) -> int:
     if schedule.actions:
         shift = f"up to {JITTER_US / 1e6:g} s"
         if any(fault.spread_s for fault in campaign.faults):
-            shift += ", and `spread_s` delays its fault and later actions"
+            shift += ", and `spread_s` delays its fault, later actions and the end"
         print(f"\nThe seed shifts each time in the file by {shift}. Targets are resolved at injection.")
         print(f"To run it: {describe.run_command(replace(spec, backend=backends.first_supporting(campaign).name))}")
     return ExitCode.OK

@@ -47,6 +47,7 @@ topics = [{ name = "orders", replicas = [[0, 1, 2]], config = { "min.insync.repl
 workload = [{ kind = "produce", idempotent = true, rate = 2, ready_s = 30 }]
 """
 """Two brokers that are dead at once stop all writes. One does not."""
+REJECTS_WRITES = 'kind = "admin", action = "set_config", topic = "orders", setting = "max.message.bytes", value = "1"'
 HOLD = '[[faults]]\nkind = "hold"\ntarget = "controller"\n'
 PLUGIN = """
 from dataclasses import dataclass
@@ -121,11 +122,23 @@ def test_a_planned_overlap_happens_in_every_seed(second, tmp_path):
 
 
 def test_clients_see_the_effect_of_an_admin_action_that_moves_past_the_end(tmp_path):
-    rejects_writes = 'action = "set_config", topic = "orders", setting = "max.message.bytes", value = "1"'
-    gate = GATE.replace("workload = [", f'workload = [{{ kind = "admin", {rejects_writes}, at_s = 30 }}, ')
+    gate = GATE.replace("workload = [", f"workload = [{{ {REJECTS_WRITES}, at_s = 30 }}, ")
     text = gate + kill(2, "at_s = 1\nspread_s = 15", duration_s=2)
     campaign = load(text)
     seed = next(seed for seed in range(100) if starts_s(campaign, seed)["admin-0"] > campaign.duration_s)
+
+    shrunk = campaign_text(campaign, build_schedule(campaign, seed).actions, seed, "shrunk")
+
+    assert verdicts(text, [seed], tmp_path) == {"violated"}
+    assert verdicts(shrunk, [seed], tmp_path) == {"violated"}
+
+
+def test_clients_see_the_effect_of_an_admin_action_that_a_moved_fault_triggers(tmp_path):
+    gate = GATE.replace("duration_s = 40", "duration_s = 16")
+    gate = gate.replace("workload = [", f'workload = [{{ {REJECTS_WRITES}, when = "healed:fault-0" }}, ')
+    text = gate + kill(2, "at_s = 1\nspread_s = 15", duration_s=2)
+    campaign = load(text)
+    seed = next(seed for seed in range(100) if starts_s(campaign, seed)["fault-0"] > 15)
 
     shrunk = campaign_text(campaign, build_schedule(campaign, seed).actions, seed, "shrunk")
 
