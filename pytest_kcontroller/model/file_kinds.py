@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import detect_encoding
+from pytest_kcontroller.model.text_files import to_text
 
 _HEAD_BYTES = 4096
 _INCIDENTAL = re.compile(
@@ -146,7 +146,7 @@ def _of_file(path: Path) -> tuple[FileKind | None, Path]:
         return _SHARD_SUMMARY, path
     if path.name == "comparison.json":
         return _COMPARISON, path.parent
-    if kind is None and _is_binary(head):
+    if kind is None and _is_binary(head, path):
         kind = _BINARY
     if kind is None and path.suffix.lower() in _USERS_SUFFIXES and path.name not in (*_RUN_FILES, *_REPORT_FILES):
         return None, path
@@ -178,8 +178,10 @@ def _is_shard_summary(path: Path, head: bytes) -> bool:
     return path.name.endswith(".runs.jsonl.gz") or start.startswith(b'{"format":')
 
 
-def _is_binary(head: bytes) -> bool:
+def _is_binary(head: bytes, path: Path) -> bool:
     """Whether the data has many control characters, in the encoding that a text with this start would have."""
-    text = head.decode(detect_encoding(head), errors="replace")
+    text = to_text(head, path, errors="replace")
     controls = sum(char < " " and char not in "\t\n\r\f\x1a\x1b" for char in text)
-    return controls * 20 > len(text) or ("\ufffd" in text and "\0" in text)
+    undecodable = text.count("\ufffd")
+    has_zeros = "\0" in text or (b"\0" in head and undecodable * 2 > len(text))  # leading zeros pass for UTF-32
+    return controls * 20 > len(text) or (undecodable > 0 and has_zeros)

@@ -6,7 +6,6 @@ error is a UsageError that names the file and, where possible, the line, column 
 
 from __future__ import annotations
 
-import codecs
 import json
 import re
 import tomllib
@@ -16,17 +15,11 @@ from typing import Any
 
 from pytest_kcontroller.errors import UsageError
 
-__all__ = ["MAX_BYTES", "MIB", "decode", "parse_json", "parse_toml", "peek_text", "read_bytes", "read_text"]
+__all__ = ["MAX_BYTES", "MIB", "decode", "parse_json", "parse_toml", "peek_text", "read_bytes", "read_text", "to_text"]
 
 MIB = 1024 * 1024
 MAX_BYTES = 2 * MIB
 
-_BYTE_ORDER_MARKS = (  # UTF-32 first: its little-endian mark starts with that of UTF-16
-    (codecs.BOM_UTF32_LE, "UTF-32-LE"),
-    (codecs.BOM_UTF32_BE, "UTF-32-BE"),
-    (codecs.BOM_UTF16_LE, "UTF-16-LE"),
-    (codecs.BOM_UTF16_BE, "UTF-16-BE"),
-)
 _LINE_ENDING = re.compile(r"\r\r\n|\r\n?")  # CR CR LF: a CRLF file that Windows converted a second time
 _DOS_END_OF_FILE = "\x1a"
 _TOML_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
@@ -42,7 +35,7 @@ def peek_text(path: Path) -> str:
     """Returns the start of a file, with undecodable bytes replaced, to detect its format. Raises OSError."""
     with path.open("rb") as file:
         data = file.read(MAX_BYTES)
-    return _normalized(data.decode(detect_encoding(data), errors="replace"))
+    return _normalized(to_text(data, path, errors="replace"))
 
 
 def read_bytes(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> bytes:
@@ -67,13 +60,21 @@ def stored_size(path: Path) -> int:
 
 
 def decode(data: bytes, path: Path, *, hint: str = "") -> str:
-    """Decodes a file's content. Legacy encodings such as Windows-1252 are rejected, because they cannot be detected."""
-    encoding = detect_encoding(data)
+    r"""Returns a file's content as text, with `\n` line endings."""
+    return _normalized(to_text(data, path, hint=hint))
+
+
+def to_text(data: bytes, path: Path, *, hint: str = "", errors: str = "strict") -> str:
+    """Decodes a file's content, and keeps its line endings. `errors` is as for `bytes.decode`.
+
+    Legacy encodings such as Windows-1252 are rejected, because they cannot be detected.
+    """
     try:
-        return _normalized(data.decode(encoding))
+        return data.decode(json.detect_encoding(data), errors)
     except UnicodeDecodeError as error:
-        line, column = _end_of(_normalized(data[: error.start].decode(encoding)))
-        what = f"is not {encoding}: byte 0x{data[error.start]:02X} in column {column}"
+        before = error.object[: error.start].decode(error.encoding)  # unlike `data`, this has no UTF-8 mark
+        line, column = _end_of(_normalized(before))
+        what = f"is not {error.encoding.upper()}: byte 0x{error.object[error.start]:02X} in column {column}"
         raise UsageError(what, where=f"{path}:{line}", hint=hint or "save the file as UTF-8") from None
 
 
@@ -97,17 +98,6 @@ def parse_toml(text: str, path: Path) -> dict[str, Any]:
         raise _syntax_error("TOML", _TOML_POSITION.sub("", str(error)), text, line, column, f"{path}:{line}") from None
     except (RecursionError, ValueError) as error:
         raise _parser_limit_error(error, path) from None
-
-
-def detect_encoding(data: bytes) -> str:
-    """Returns the encoding of a text that starts with `data`."""
-    for mark, encoding in _BYTE_ORDER_MARKS:
-        if data.startswith(mark):
-            return encoding
-    # These formats start with an ASCII character, so UTF-16 without a mark has one zero among its first two bytes.
-    if data[:2].count(0) == 1 and len(data) % 2 == 0:
-        return "UTF-16-BE" if data[0] == 0 else "UTF-16-LE"
-    return "UTF-8"
 
 
 def _normalized(text: str) -> str:

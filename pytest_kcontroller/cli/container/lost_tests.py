@@ -16,6 +16,8 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cli.container.project import Project
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text_files import decode
 
 REMEDY = "start the runner in a folder that contains it, without excluding it"
 
@@ -42,8 +44,9 @@ def omitted_paths(project: Project, copy: Path, *keys: str) -> dict[str, Matches
 def _patterns_in(file: Path, keys: tuple[str, ...]) -> Iterator[str]:
     if file.suffix not in (".toml", ".ini", ".cfg") or not file.is_file():
         return
-    with suppress(ValueError, AttributeError, TypeError, configparser.Error):  # pytest reports a file that it needs
-        text = file.read_text(encoding="utf-8-sig")
+    # pytest reports a file that it needs
+    with suppress(UsageError, ValueError, AttributeError, TypeError, configparser.Error):
+        text = decode(file.read_bytes(), file)
         if file.suffix == ".toml":
             tables = tomllib.loads(text)
         else:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from pytest_kcontroller.cli.container.lifetime import Upload
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text_files import peek_text
 
 STATE = ".kcontroller-runner"
 """The project's folder for pytest's temporary directories, which have the logs of failed tests."""
@@ -33,7 +34,7 @@ OUTPUT_OPTIONS = (
 )
 PYTEST_FILES = ("pytest.ini", ".pytest.ini", "pytest.toml", ".pytest.toml")
 SHARED_FILES = ("pyproject.toml", "tox.ini", "setup.cfg")
-PYTEST_SECTION = re.compile(rb"\[(tool[.:])?pytest[].]")
+PYTEST_SECTION = re.compile(r"\[(tool[.:])?pytest[].]")
 
 Digests = dict[Path, bytes]
 """Maps a path in the project to the SHA-256 of its content."""
@@ -117,7 +118,7 @@ def _configures_pytest(folder: Path) -> bool:
     if any((folder / name).exists() for name in PYTEST_FILES):
         return True
     files = [folder / name for name in SHARED_FILES]
-    return any(file.is_file() and PYTEST_SECTION.search(file.read_bytes()) for file in files)
+    return any(file.is_file() and PYTEST_SECTION.search(peek_text(file)) for file in files)
 
 
 def _check_outputs(root: Path, command: Sequence[str]) -> None:

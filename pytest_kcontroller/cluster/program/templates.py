@@ -6,7 +6,6 @@ they are, unless the name looks like a misspelled placeholder.
 
 from __future__ import annotations
 
-import codecs
 import difflib
 import re
 import stat
@@ -17,6 +16,8 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError, check_no_nul
 from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDERS, PORT_NAME, Placeholders, general
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text_files import to_text
 
 KEY = "templates"
 MAX_TEMPLATE_BYTES = 1 << 20
@@ -89,14 +90,12 @@ def _read(path: str, file: Path) -> Template:
     if len(data) > MAX_TEMPLATE_BYTES:
         message = f"{file} is larger than {MAX_TEMPLATE_BYTES >> 20} MiB"
         raise InvalidProgramError(KEY, message, "pass a file without placeholders to the program by its path")
-    data = data.removeprefix(codecs.BOM_UTF8).replace(b"\r\n", b"\n")
     try:
-        text = data.decode()
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise InvalidProgramError(KEY, f"{path}:{line}: the file is not UTF-8 text", "save it as UTF-8") from None
+        text = to_text(data, Path(path)).replace("\r\n", "\n")
+    except UsageError as error:
+        raise InvalidProgramError(KEY, f"{error.where}: the file {error.what}", error.hint) from None
     if "\0" in text:
-        raise InvalidProgramError(KEY, f"{path}: the file is not UTF-8 text: it contains NUL", "save it as UTF-8")
+        raise InvalidProgramError(KEY, f"{path}: the file is not text: it contains NUL", "save it as UTF-8")
     return Template(path, text, mode & 0o777)
 
 

@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 
 from pytest_kcontroller.infra.jvm.environment import OPTION_VARIABLES
 from pytest_kcontroller.model import paths
+from pytest_kcontroller.model.text_files import peek_text
 
 _SETTINGS_OPTION = re.compile(
     r"""(?:^|[\s"'=])(-g?s(?!erver)|-o\b|--offline|--(?:global-|install-)?settings|-Duser\.home|-Dmaven\.conf)"""
@@ -38,7 +39,7 @@ def _options() -> Iterator[tuple[str, str]]:
     for home in _homes():
         for file in (home / ".mavenrc", home / ".mvn/maven.config"):
             if file.exists():
-                yield str(file), file.read_text(errors="replace")
+                yield str(file), peek_text(file)
 
 
 def _homes() -> list[Path]:

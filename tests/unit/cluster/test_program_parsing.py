@@ -56,8 +56,9 @@ def test_template_with_bom_and_crlf_renders_like_a_clean_one(tmp_path: Path) -> 
         (b"{advertize:pg}", "my.yml:1: unknown placeholder {advertize:pg}\n  -> did you mean `advertise:pg`?"),
         (b"{port:pgg}", "my.yml:1: {port:pgg} names a port that is not in `ports`\n  -> did you mean `pg`?"),
         (b"{peer:3}", "my.yml:1: {peer:3} names an unknown node"),
-        (b"a\n\xe9", "my.yml:2: the file is not UTF-8 text"),
-        ("a".encode("utf-16-le"), "my.yml: the file is not UTF-8 text"),
+        (b"a\n\xe9", "my.yml:2: the file is not UTF-8: byte 0xE9 in column 1\n  -> save the file as UTF-8"),
+        (b"ab\0", "my.yml: the file is not text: it contains NUL"),
+        ("a\r\nb: {prot}".encode("utf-16"), "my.yml:2: unknown placeholder {prot}"),
         pytest.param(b"a" * (MAX_TEMPLATE_BYTES + 1), "is larger than 1 MiB", id="large"),
     ],
 )

@@ -10,7 +10,7 @@ from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller.cli.catalogues.view_file import load_view
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.campaigns.items import is_campaign
-from pytest_kcontroller.model.text_files import MAX_BYTES, parse_json, parse_toml, read_text
+from pytest_kcontroller.model.text_files import MAX_BYTES, decode, parse_json, parse_toml, read_text
 from pytest_kcontroller.node.settings import NodeSettings
 
 SAVED_AS = {
@@ -22,6 +22,8 @@ SAVED_AS = {
     "utf-16-le": lambda text: text.encode("utf-16-le"),
     "utf-16-be": lambda text: text.encode("utf-16-be"),
     "utf-32": lambda text: text.encode("utf-32"),
+    "utf-32-le": lambda text: text.encode("utf-32-le"),
+    "utf-32-be": lambda text: text.encode("utf-32-be"),
     "CR": lambda text: text.replace("\n", "\r").encode(),
     "CR CR LF": lambda text: text.replace("\n", "\r\r\n").encode(),
     "Ctrl-Z at the end": lambda text: text.encode() + b"\x1a",
@@ -106,6 +108,25 @@ def test_a_legacy_encoding_is_rejected_at_its_first_byte(tmp_path):
     assert is_campaign(file)
     with pytest.raises(UsageError, match="file:2: is not UTF-8: byte 0xE9 in column 6\n  -> save the file as UTF-8"):
         read_text(file)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("text", ["", "a", "ab", "abc", "é", "über\n"])
+def test_a_short_file_is_read(text, encoding):
+    assert decode(text.encode(encoding), Path("file")) == text
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        (codecs.BOM_UTF8 + b"a\nbc\xe9d", "file:2: is not UTF-8: byte 0xE9 in column 3"),
+        (codecs.BOM_UTF16_LE + "a\nb".encode("utf-16-le") + b"c", "file:2: is not UTF-16-LE: byte 0x63 in column 2"),
+        (codecs.BOM_UTF32_BE + "a".encode("utf-32-be") + b"c", "file:1: is not UTF-32-BE: byte 0x63 in column 2"),
+    ],
+)
+def test_a_byte_order_mark_does_not_shift_the_place_of_an_error(data, message):
+    with pytest.raises(UsageError, match=message):
+        decode(data, Path("file"))
 
 
 def test_the_size_limit_is_exact_and_stops_an_endless_file(tmp_path):
