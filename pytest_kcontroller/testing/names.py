@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import lookalike_racks
 
 T = TypeVar("T", int, str)
 
@@ -65,6 +66,8 @@ class Names:
         for rack in rack_names:
             if type(rack) is not str or not rack:
                 raise UsageError(f"{rack!r} is not a rack", where=where("rack_names"), hint="use a nonempty string")
+        if what := lookalike_racks.describe_lookalikes(map(str, rack_names)):
+            raise UsageError(what, where=where("rack_names"), hint=lookalike_racks.HINT)
         names = cls(Pool.of(i for i in ids if type(i) is int), Pool.of(map(str, rack_names)))
         if layout is None:
             return names

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text import clean_pasted
 from pytest_kcontroller.model.text_files import MIB, read_text
 from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 from pytest_kcontroller.model.wording import abridge
@@ -16,10 +16,6 @@ MAX_LISTING_BYTES = 64 * MIB
 MAX_REPLICAS = 1000
 """The limit for one partition, which keeps the time for checking its replicas negligible."""
 MAX_NAMED = 5
-
-_INVISIBLE = re.compile("\x1b\\[[0-9;?]{0,32}[A-Za-z]|[\u00ad\u200b-\u200f\u2060\ufeff]")
-_SPACE = re.compile(r"[^\S\n ]")
-_QUOTING = re.compile(r"^(?: *+>)++", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,8 +80,7 @@ class Listing:
 
 def read_pasted(path: Path) -> str:
     """Reads a file without colour codes, invisible characters and chat quoting. All blanks become spaces."""
-    text = _INVISIBLE.sub("", read_text(path, max_bytes=MAX_LISTING_BYTES))
-    return _QUOTING.sub(lambda quote: " " * len(quote[0]), _SPACE.sub(" ", text))
+    return clean_pasted(read_text(path, max_bytes=MAX_LISTING_BYTES))
 
 
 def observers_error(name: str, observers: object, where: str) -> UsageError:

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from kcontroller_chaos.campaign.sequences import Chain
 from kcontroller_chaos.catalogue.key import short_repr
+from pytest_kcontroller.model.text import clean_pasted
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 MAX_SEEDS = 1_000_000
@@ -32,7 +33,7 @@ def parse_seeds(value: object) -> Sequence[int]:
         return tuple(dict.fromkeys(value))
     ranges: list[range] = []
     count = 0
-    for part in str(value).split(","):
+    for part in clean_pasted(str(value)).split(","):
         match = re.fullmatch(r"\s*([0-9]{1,19})(?:\.\.([0-9]{1,19}))?\s*", part)
         if match is None or int(match[2] or match[1]) < int(match[1]):
             raise ValueError(f'{short_repr(value)} is not a seed list: write "1..20", "3" or "1,4,7"')

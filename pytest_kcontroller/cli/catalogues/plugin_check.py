@@ -13,6 +13,8 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
+from pytest_kcontroller.model import lookalike_racks
+from pytest_kcontroller.model.text import clean_pasted
 
 if TYPE_CHECKING:
     from pytest_kcontroller.planner.live_brokers import LiveBrokers
@@ -157,7 +159,7 @@ def _accept_broker_racks(args: argparse.Namespace) -> None:
     if args.racks in _RACK_MODES:
         return
     is_file = os.path.exists(args.racks)  # noqa: PTH110 - Path.exists raises if the text is too long for a file name
-    if not is_file and not args.racks[:1].isdigit():
+    if not is_file and not clean_pasted(args.racks).lstrip()[:1].isdigit():
         hint = f"use {', '.join(_RACK_MODES)}; --broker-racks takes the brokers' racks, and --rack-names their names"
         raise UsageError(f"{args.racks!r} is neither a mode nor a file", where="--racks", hint=hint)
     args.broker_racks = [*args.broker_racks, args.racks]
@@ -165,7 +167,8 @@ def _accept_broker_racks(args: argparse.Namespace) -> None:
 
 
 def _split(texts: list[str]) -> list[str]:
-    return [item.strip() for text in texts for item in text.removesuffix(",").split(",")]
+    lists = [clean_pasted(text).rstrip().removesuffix(",") for text in texts]
+    return [item.strip() for text in lists for item in text.split(",")]
 
 
 def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingCluster | None]:
@@ -179,6 +182,8 @@ def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingC
     parsed = parse_racks(args.broker_racks, "--broker-racks")
     racks = parsed.by_broker
     names = _listed_names(args) + Names(racks=Pool.of(racks.values()))
+    if what := lookalike_racks.describe_lookalikes(names.racks.all):
+        raise UsageError(what, where="--rack-names and --broker-racks", hint=lookalike_racks.HINT)
     if args.layout is None:
         if racks:
             raise UsageError("needs --layout", where="--broker-racks", hint="add it, or use --rack-names")

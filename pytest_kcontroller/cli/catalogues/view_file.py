@@ -39,7 +39,7 @@ from types import MappingProxyType
 from typing import Annotated, Any
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import file_kinds
+from pytest_kcontroller.model import file_kinds, lookalike_racks
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.cluster_view import Row
 from pytest_kcontroller.model.config_input import Unavailable, config_input
@@ -159,6 +159,8 @@ def _rows(file: _ViewFile) -> Iterator[Row]:
 
 def _conflicts(file: _ViewFile) -> Iterator[tuple[str, str, str]]:
     """Yields the key, the message and the hint for each value that contradicts another."""
+    if what := lookalike_racks.describe_lookalikes(broker.rack for broker in file.brokers if broker.rack):
+        yield "brokers", what, lookalike_racks.HINT
     for number, broker in enumerate(file.brokers):
         at = f"brokers[{number}]"
         if any(other.id == broker.id for other in file.brokers[:number]):

@@ -15,7 +15,7 @@ from typing import Any
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.text import clean_pasted, printable
 
 HELP = "run one node in the foreground"
 
@@ -74,6 +74,8 @@ def run(args: argparse.Namespace) -> int:
 
     base = _from_options(args) if args.properties is None else _from_properties(args)
     values = _settings(args.settings, [field.name for field in dataclasses.fields(NodeSettings)])
+    if isinstance(rack := values.get("rack"), str):
+        values["rack"] = clean_pasted(rack).strip()
     values = base | values | {"config": base.get("config", {}) | values["config"]}
     for name in ("plugins", "kafka_compat", "also_listen"):
         if isinstance(value := values.get(name), str | list):

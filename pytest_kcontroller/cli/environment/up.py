@@ -15,6 +15,7 @@ from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.errors import ExitCode, StartError, UsageError
 from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
+from pytest_kcontroller.model.text import clean_pasted
 from pytest_kcontroller.model.topology import MAX_NODES, Topology, TopologyError, topology_of
 
 if TYPE_CHECKING:
@@ -151,7 +152,7 @@ def _config(texts: Sequence[str]) -> dict[str, str]:
 
 def _topology(nodes: str, racks: Sequence[str]) -> Topology:
     try:
-        return topology_of(_nodes(nodes), _racks(racks))
+        return topology_of(_nodes(clean_pasted(nodes)), _racks(racks))
     except TopologyError as error:
         raise UsageError(error.what.removeprefix(f"{error.key}: "), where=f"--{error.key}", hint=error.hint) from None
 
@@ -172,7 +173,7 @@ def _nodes(text: str) -> int | list[int]:
 
 def _racks(texts: Sequence[str]) -> dict[str, str]:
     racks: dict[str, str] = {}
-    for entry in (entry for text in texts for entry in text.split(",")):
+    for entry in (entry for text in texts for entry in clean_pasted(text).split(",")):
         node, equals, name = map(str.strip, entry.partition("="))
         if not equals:
             raise UsageError(f"{entry!r} is not ID=RACK", where="--racks", hint="write 0=a,1=a,2=b")

@@ -10,7 +10,8 @@ from typing import NamedTuple
 
 from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model import lookalike_racks
+from pytest_kcontroller.model.text import clean_pasted, safe_repr
 from pytest_kcontroller.model.text_files import MIB, read_text
 
 MAX_BROKER_ID = 2**31 - 1
@@ -18,14 +19,14 @@ MAX_RANGE = 10_000
 RACKS_HINT = "write 1001=eu-west-1a,1002=eu-west-1b, or name a file with such pairs or kafka-broker-api-versions output"
 
 _RANGE = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
-_PAIR = re.compile(r"""["']?([0-9]{1,10})["']?[ \t]*[=: \t][ \t]*(?:"([^"]+)"|'([^']+)'|([^\s,="']+))(?:[\s,]+|\Z)""")
+_PAIR = re.compile(r"""["']?([0-9]{1,10})["']? *[=: ] *(?:"([^"]+)"|'([^']+)'|([^\s,="']+))(?:[\s,]+|\Z)""")
 _API_VERSIONS = re.compile(r"\(id: ([0-9]{1,10}) rack: (.*?)(?: isFenced: \w+)?\) ->( ERROR)?")
 
 
 def parse_brokers(text: str) -> list[int]:
     """Returns the sorted ids in a list such as `1,2,5-8`. Raises UsageError."""
     brokers: list[int] = []
-    for word in re.split(r"[\s,\[\]]+", text.strip("[], \t\n")):
+    for word in re.split(r"[\s,\[\]]+", clean_pasted(text).strip("[], \n")):
         found = _RANGE.fullmatch(word)
         ids = range(int(found[1]), int(found[2] or found[1]) + 1) if found else range(0)
         if not 0 < len(ids) <= MAX_RANGE or ids[-1] > MAX_BROKER_ID:
@@ -68,9 +69,10 @@ def parse_racks(options: Iterable[str], flag: str = "--racks") -> Racks:
     for option in options:
         is_file = os.path.exists(option)  # noqa: PTH110 - Path.exists raises if the text is too long for a file name
         text, where = (read_text(Path(option), max_bytes=16 * MIB), option) if is_file else (option, flag)
+        text = clean_pasted(text)
         entries = _API_VERSIONS.findall(text)
         silent_brokers.update(int(broker) for broker, _, error in entries if error)
-        listed = [(broker, rack) for broker, rack, _ in entries]
+        listed = [(broker, rack.strip()) for broker, rack, _ in entries]
         pairs = [pair for pair in listed or _pairs(text, where) if pair[1] != "null"]
         if listed:
             live_brokers.setdefault(where, set()).update(int(broker) for broker, _ in listed)
@@ -78,8 +80,10 @@ def parse_racks(options: Iterable[str], flag: str = "--racks") -> Racks:
             raise UsageError("no broker has a rack", where=where, hint=RACKS_HINT)
         for broker, rack in pairs:
             if racks.setdefault(int(broker), rack) != rack:
-                what = f"broker {broker} has two racks, {racks[int(broker)]!r} and {rack!r}"
+                what = f"broker {broker} has two racks, {racks[int(broker)]!a} and {rack!a}"
                 raise UsageError(what, where=where, hint="give each broker one rack")
+        if alike := lookalike_racks.describe_lookalikes(racks.values()):
+            raise UsageError(alike, where=where, hint=lookalike_racks.HINT)
     return Racks(racks, live_brokers, silent_brokers)
 
 
@@ -90,5 +94,5 @@ def _pairs(text: str, where: str) -> Iterator[tuple[str, str]]:
         if (found := _PAIR.match(text, position)) is None:
             rest = text[position:].partition("\n")[0]
             raise UsageError(f"{safe_repr(rest)} is neither ID=RACK nor a file", where=where, hint=RACKS_HINT)
-        yield found[1], found[2] or found[3] or found[4]
+        yield found[1], (found[2] or found[3] or found[4]).strip()
         position = found.end()

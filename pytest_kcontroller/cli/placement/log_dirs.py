@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.text import clean_pasted, safe_repr
 from pytest_kcontroller.model.text_files import MIB, read_text
 
 MAX_BYTES = 256 * MIB
@@ -65,7 +65,7 @@ def _add(found: LogDirs, broker: int, replica: object, path: Path) -> None:
 
 
 def _directories(path: Path) -> Iterator[tuple[int, object]]:
-    text = read_text(path, max_bytes=MAX_BYTES)
+    text = clean_pasted(read_text(path, max_bytes=MAX_BYTES))
     end = 0
     while start := _DOCUMENT.search(text, end):
         try:
