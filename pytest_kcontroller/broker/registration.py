@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.cluster import Broker
+from pytest_kcontroller.model.java_properties import parse_properties
 from pytest_kcontroller.runtime.ports import Clock, Files, Rng
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.zookeeper.session import (
@@ -54,7 +55,7 @@ async def prepare_cluster(store: Store, disks: Sequence[Files], rng: Rng, broker
 
 
 def _check_meta_properties(disk: Files, cluster_id: str, broker: int) -> None:
-    stored = _properties(disk.read(META_PROPERTIES))
+    stored = parse_properties(disk.read(META_PROPERTIES) or b"", META_PROPERTIES)
     for key, expected, kind in (("cluster.id", cluster_id, "cluster"), ("broker.id", str(broker), "broker")):
         if stored.get(key, expected) != expected:
             raise UsageError(
@@ -138,9 +139,3 @@ async def _cluster_id(store: Store, rng: Rng) -> str:
         except (NodeExistsError, ConnectionLossError):
             continue
     return decode_cluster_id(znode.data)
-
-
-def _properties(data: bytes | None) -> dict[str, str]:
-    lines = [] if data is None else data.decode(errors="replace").splitlines()
-    pairs = (line.partition("=") for line in lines if "=" in line and not line.startswith(("#", "!")))
-    return {key.strip(): value.strip() for key, _, value in pairs}

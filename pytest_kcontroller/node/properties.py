@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.java_properties import parse_properties
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.text_files import read_bytes
-
-_ENTRY = re.compile(r"((?:\\.|[^\\=:\s])+)\s*[=:]?\s*(.*)")
-_ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|(.))")
-_CONTROL_CHARACTERS = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
 
 def read_properties(path: Path) -> tuple[dict[str, Any], list[str]]:
@@ -22,7 +18,7 @@ def read_properties(path: Path) -> tuple[dict[str, Any], list[str]]:
 
     The node serves every listener, but registers only the one between brokers.
     """
-    values = parse_properties(read_bytes(path).decode("latin-1"))
+    values = parse_properties(read_bytes(path), str(path))
     try:
         settings = _required(values) | _listeners(values) | _directories(values)
     except UsageError as error:
@@ -32,28 +28,6 @@ def read_properties(path: Path) -> tuple[dict[str, Any], list[str]]:
     settings["rack"] = values.pop("broker.rack", None) or None
     settings["config"] = {key.name: values.pop(key.name) for key in KAFKA_CONFIG if key.name in values}
     return settings, sorted(values)
-
-
-def parse_properties(text: str) -> dict[str, str]:
-    """Parses the format of java.util.Properties.load. Values are trimmed, as Kafka does."""
-    values: dict[str, str] = {}
-    line = ""
-    for part in (*re.split(r"\r\n|\r|\n", text), ""):
-        line += part.lstrip()
-        if line.startswith(("#", "!")):
-            line = ""
-        elif (len(line) - len(line.rstrip("\\"))) % 2:
-            line = line[:-1]
-        else:
-            if entry := _ENTRY.fullmatch(line):
-                values[_unescaped(entry[1])] = _unescaped(entry[2]).strip()
-            line = ""
-    return values
-
-
-def _unescaped(text: str) -> str:
-    units = _ESCAPE.sub(lambda m: chr(int(m[1], 16)) if m[1] else _CONTROL_CHARACTERS.get(m[2], m[2]), text)
-    return units.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
 
 
 def _integer(text: str) -> int | str:

@@ -16,7 +16,7 @@ from pytest_kcontroller.infra.kafka import JARS_VARIABLE
 from pytest_kcontroller.infra.kafka.broker import BrokerFiles
 from pytest_kcontroller.infra.kafka.inspection import broker_jar, check_available, check_log_dirs, digest
 from pytest_kcontroller.infra.kafka.sources import parse_source, with_properties
-from pytest_kcontroller.node.properties import parse_properties, read_properties
+from pytest_kcontroller.node.properties import read_properties
 from tests.tools.required import needs_linux
 
 CAMPAIGN = """
@@ -185,7 +185,3 @@ def test_a_builtin_node_reads_the_properties_of_the_harness(tmp_path: Path) -> N
     files.properties_file.write_text(files.properties.replace("CLIENT:PLAINTEXT", "CLIENT:SSL"))
     with pytest.raises(UsageError, match="CLIENT is not PLAINTEXT"):
         read_properties(files.properties_file)
-
-
-def test_parses_the_syntax_of_properties() -> None:
-    assert parse_properties("# a=1\\\n b : x,\\\n   y \r\nc\\=d\\t 2\n!e\nf") == {"b": "x,y", "c=d\t": "2", "f": ""}
