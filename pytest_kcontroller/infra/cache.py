@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 import shutil
-import tempfile
-from contextlib import suppress
 from pathlib import Path
+
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 
 CACHE_VARIABLE = "KCONTROLLER_CACHE"
 """Overrides the cache directory. An empty value disables caching."""
@@ -29,11 +29,5 @@ def cache_directory() -> Path | None:
 def copy_atomically(source: Path, target: Path) -> None:
     """Copies a file atomically, so concurrent writers are safe. Raises OSError."""
     target.parent.mkdir(parents=True, exist_ok=True)
-    fd, name = tempfile.mkstemp(prefix=f".{target.name}-", dir=target.parent)
-    os.close(fd)
-    try:
-        shutil.copyfile(source, name)
-        Path(name).replace(target)
-    finally:
-        with suppress(FileNotFoundError):
-            Path(name).unlink()
+    with source.open("rb") as original, write_atomically(target, mode=0o600, concurrent=True) as copy:
+        shutil.copyfileobj(original, copy)

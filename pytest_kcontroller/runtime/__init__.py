@@ -11,4 +11,5 @@ own_rule      the rule that a selector or strategy states for its own results
 process_tree  worker processes that never outlive their parent
 tracebacks    the frames of plugin code, as text
 debugger      whether a debugger has stopped a thread
+atomic_files  writes that readers see whole or not at all
 """

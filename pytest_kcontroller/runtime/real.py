@@ -14,6 +14,7 @@ from pytest_kcontroller.errors import writing
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import HistoryEvent, Record, encoded, line_of
 from pytest_kcontroller.runtime import system_clock
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 from pytest_kcontroller.runtime.holds import Holds
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, ServerSocket, Stream
 from pytest_kcontroller.runtime.rng import NamedRng
@@ -203,17 +204,10 @@ class DirectoryDisk:
 
     def write(self, name: str, data: bytes) -> None:
         path = self._root / name
-        part = path.with_name(path.name + ".part")
-        try:
-            file = part.open("wb")
-        except FileNotFoundError:  # the directory does not exist yet
+        if not path.parent.exists():  # for a file in its place, mkdir would hide ENOTDIR
             path.parent.mkdir(parents=True, exist_ok=True)
-            file = part.open("wb")
-        with file:
+        with write_atomically(path, durable=True) as file:
             file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
-        part.replace(path)
 
     def append(self, name: str, data: bytes) -> None:
         with (self._root / name).open("ab", buffering=0) as file:

@@ -23,6 +23,7 @@ from pytest_kcontroller.model.exclusions import TooFewAllowedError
 from pytest_kcontroller.model.policies import declared_waivers
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import format_exception
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, Ruling, has_own_rule
 from pytest_kcontroller.runtime.tracebacks import at_failed_line
@@ -263,5 +264,5 @@ def main() -> None:
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
     directory = Path(sys.argv[1])
     findings = _run(pickle.loads((directory / JOB).read_bytes()), Progress(directory / PROGRESS))
-    (directory / "partial").write_bytes(pickle.dumps(findings))
-    (directory / "partial").rename(directory / FINDINGS)
+    with write_atomically(directory / FINDINGS) as file:
+        pickle.dump(findings, file)

@@ -25,7 +25,6 @@ These keys of run.json (docs/4-internals/formats.md) need an explanation:
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -36,6 +35,7 @@ from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, legacy_invariants, upgrade_document
 from pytest_kcontroller.errors import UsageError, writing
 from pytest_kcontroller.model import file_kinds, paths
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 from pytest_kcontroller.runtime.platforms import file_name
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -202,10 +202,8 @@ def read_json(path: Path) -> dict[str, Any]:
 
 def write_json(path: Path, value: Mapping[str, Any]) -> None:
     """Writes the file atomically."""
-    part = path.with_suffix(".part")
-    with writing(path):
-        part.write_text(json.dumps(value, indent=1) + "\n", encoding="utf-8", newline="\n")
-    os.replace(part, path)  # noqa: PTH105
+    with writing(path), write_atomically(path) as file:
+        file.write(json.dumps(value, indent=1).encode() + b"\n")
 
 
 def _create_unique(base: Path, stem: str) -> Path:

@@ -7,6 +7,7 @@ import json
 import re
 import zlib
 from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
@@ -14,6 +15,7 @@ from typing import Any, Self
 from pytest_kcontroller.errors import UsageError, writing
 from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.model.text_files import MIB
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 
 FORMAT = 1
 SUFFIX = ".runs.jsonl.gz"
@@ -41,6 +43,10 @@ class CorruptSummaryError(UsageError):
         super().__init__(what, where=file, hint="copy it again, or remove it to go on without its runs")
 
 
+class _NoRunsError(Exception):
+    """Discards the unfinished file."""
+
+
 def has_passed(verdicts: Mapping[str, Any]) -> bool:
     """Whether a verdicts.json in the current format belongs to a run that finished and held."""
     return verdicts.get("overall") == verdicts.get("unexpected") == "held" and verdicts.get("ended", True) is True
@@ -55,11 +61,11 @@ class SummaryWriter:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.count = 0
-        self._part = path.with_name(f"{path.name}.part")
+        self._unfinished = ExitStack()
 
     def __enter__(self) -> Self:
-        self._file = self._part.open("wb")
-        self._lines = gzip.GzipFile(filename="", mode="wb", compresslevel=6, fileobj=self._file, mtime=0)
+        file = self._unfinished.enter_context(write_atomically(self.path))
+        self._lines = gzip.GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)
         return self
 
     def add(self, directory: str, run: Mapping[str, Any], verdicts: Mapping[str, Any]) -> None:
@@ -70,13 +76,10 @@ class SummaryWriter:
         self.count += 1
 
     def __exit__(self, *raised: object) -> None:
-        try:
-            with writing(self.path), self._file:
-                self._lines.close()
-            if self.count:
-                self._part.replace(self.path)
-        finally:
-            self._part.unlink(missing_ok=True)
+        with writing(self.path), suppress(_NoRunsError), self._unfinished:
+            self._lines.close()
+            if not self.count:
+                raise _NoRunsError
 
 
 def read_summary(path: Path) -> Iterator[PackedRun]:

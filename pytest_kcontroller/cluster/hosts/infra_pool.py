@@ -27,6 +27,7 @@ from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.four_letter_words import read_dump
 from pytest_kcontroller.infra.zookeeper.server import LogPosition, ZooKeeper
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.session import (
@@ -130,9 +131,8 @@ class Infra:
 
     def export_logs(self, to: Path) -> None:
         for name, part in self.logs.items():
-            copy = to / f"{name}.part"
-            copy.write_bytes(part.read())
-            copy.replace(to / name)
+            with write_atomically(to / name) as file:
+                file.write(part.read())
 
     async def renew(self) -> None:
         """Removes all state of a cluster whose nodes have exited. Raises EnvironmentFailure if that fails."""

@@ -38,6 +38,7 @@ from pytest_kcontroller.infra.docker.reachability import is_unreachable, listens
 from pytest_kcontroller.infra.docker.supervised_container import SIGNAL_BASE
 from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 
 LOG_FLUSH_S = 5.0
 PUBLISH_S = 30.0
@@ -168,10 +169,8 @@ def archiving(container: Any, spec: ContainerSpec) -> Iterator[None]:
     for archive, directory in archives.items():
         with ignore_missing(), contextlib.suppress(FileNotFoundError):  # the container or the local directory is gone
             chunks, _ = container.get_archive(directory)
-            unfinished = archive.with_suffix(".part")
-            with unfinished.open("wb") as file:
+            with write_atomically(archive) as file:
                 file.writelines(chunks)
-            unfinished.replace(archive)
 
 
 def _bind_mounts(spec: ContainerSpec) -> list[Any]:

@@ -20,6 +20,7 @@ from jgo.maven import Artifact, MavenContext, ProfileConstraints, PythonResolver
 from pytest_kcontroller.infra.jvm.fetchers import is_damaged
 from pytest_kcontroller.infra.jvm.mirror import READ_ERRORS, Mirror, is_transient, reason_of
 from pytest_kcontroller.infra.jvm.retries import with_retries
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 
 READ_S = 60.0
 
@@ -59,9 +60,8 @@ class CheckedResolver(PythonResolver):
         if not kept.exists():
             content = with_retries(lambda: self._read_verified(path), self._should_retry)
             kept.parent.mkdir(exist_ok=True)
-            partial = Path("partial")
-            partial.write_bytes(content)
-            partial.replace(kept)
+            with write_atomically(kept) as file:
+                file.write(content)
         return kept.read_bytes()
 
     def _should_retry(self, error: Exception) -> bool:

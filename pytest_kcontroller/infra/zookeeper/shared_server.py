@@ -24,6 +24,7 @@ from pytest_kcontroller.infra.supervision.processes import VARIABLE, owner_alive
 from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.shared_server_main import LOG, USERS, SharedServerInfo, StartFailure
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 if sys.platform != "win32":
@@ -119,9 +120,8 @@ class SharedServerHandle:
         if "server" not in report:
             raise StartFailure(**report).error(self._directory / LOG)
         server = SharedServerInfo(**report)
-        partial = self._directory / f"{SERVER}.part"
-        partial.write_text(json.dumps(asdict(server)))
-        partial.replace(self._directory / SERVER)
+        with write_atomically(self._directory / SERVER) as file:
+            file.write(json.dumps(asdict(server)).encode())
         return server
 
     def _start_keeper(self) -> dict[str, Any]:

@@ -84,7 +84,7 @@ def test_hunt_keeps_its_finding_if_the_rerun_cannot_write(file, monkeypatch, cap
 @pytest.mark.slow
 @pytest.mark.parametrize(("campaign", "status"), [(BUG, 1), ("builtin:smoke", 6)])
 def test_unwritten_comparison_replaces_only_success(campaign, status, capsys):
-    Path("comparison.part").symlink_to(FULL)
+    Path("comparison.json.part").symlink_to(FULL)
     assert kcontroller(f"compare {campaign} {VARIANT} --out .") == status
     assert "cannot write comparison.json" in capsys.readouterr().err
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.runtime.atomic_files import write_atomically
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,10 +37,8 @@ class RouteTable:
     """Like `proxies`, for the other planes of Kafka-compatible nodes."""
 
     def write(self, path: Path) -> None:
-        part = path.with_suffix(".part")
-        part.touch(0o600)
-        part.write_bytes(pickle.dumps(self))
-        part.replace(path)
+        with write_atomically(path, mode=0o600) as file:
+            pickle.dump(self, file)
 
     @staticmethod
     def read(path: Path) -> RouteTable:

@@ -34,7 +34,7 @@ def test_unwritable_results_do_not_replace_the_verdict(tmp_path, capsys, monkeyp
     def create_on_a_full_disk(*args, **facts):
         run = create(*args, **facts)
         for name in ("verdicts", "timeline", "run"):
-            (run.path / f"{name}.part").symlink_to("/dev/full")
+            (run.path / f"{name}.json.part").symlink_to("/dev/full")
         return run
 
     monkeypatch.setattr(RunDirectory, "create", create_on_a_full_disk)
