@@ -86,7 +86,8 @@ def _module(blocks: list[Block]) -> str:
 
 @pytest.fixture
 def docs_project(tmp_path: Path) -> Project:
-    def make(blocks: list[Block]) -> DocsProject:
-        return DocsProject(tmp_path, blocks)
+    def make(blocks: list[Block], folder: str = ".") -> DocsProject:
+        (tmp_path / folder).mkdir(parents=True, exist_ok=True)
+        return DocsProject(tmp_path / folder, blocks)
 
     return make
