@@ -42,6 +42,7 @@ RELEASED_SCHEMAS = {
     "1.1.1": 16,
     "1.2.0": 18,
     "1.2.1": 18,
+    "1.3.0": 18,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
@@ -68,6 +69,8 @@ RELEASED_VERDICTS = {
     | dict.fromkeys(("KEPT-REPLICAS", "finds", "item", "overrun", "priced"), "violated"),
     "1.2.1": dict.fromkeys(("bystander", "defaults", "handover", "single", "unplaced"), "held")
     | dict.fromkeys(("explore", "retiring", "twice"), "violated"),
+    "1.3.0": dict.fromkeys(("lenient", "real", "sigterm", "spread", "ties", "uncalled", "unspread"), "held")
+    | dict.fromkeys(("explore", "known", "raising"), "violated"),
 }
 """The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
@@ -82,6 +85,8 @@ ran on processes, `rejoining` on Kafka's brokers, and `item` as a pytest item. T
 In that of 1.2.0, `flushing` takes the place of `rejoining`. `finds` and `KEPT-REPLICAS` come from `hunt --only-plugins`,
 and `finds` has a shrunk campaign and a regression test.
 In that of 1.2.1, `retiring` ran on processes with the plugin `team_rules.py`, and `single` on Kafka's brokers.
+That of 1.3.0 has the plugin `team.py`. `lenient` and `ties` depend on that release's defaults, and `sigterm`, `unspread`
+and `known` use former names. `real` ran on processes, and `explore` has a shrunk campaign and a regression test.
 """
 
 _FREE_FORM = (
