@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import lookalike_racks
 
 __all__ = ["MAX_NODES", "MAX_NODE_ID", "MAX_RACK_LENGTH", "Topology", "TopologyError", "topology_of"]
 
@@ -74,8 +73,6 @@ def _racks_of(racks: object, ids: tuple[int, ...]) -> dict[int, str]:
             hint = f"use a string of 1 to {MAX_RACK_LENGTH} printable characters, without leading or trailing spaces"
             raise TopologyError("racks", f"racks: {name!r} is not a valid rack name for node {node}", hint)
         found[node] = name
-    if what := lookalike_racks.describe_lookalikes(found.values()):
-        raise TopologyError("racks", f"racks: {what}", lookalike_racks.HINT)
     return dict(sorted(found.items()))
 
 
