@@ -9,6 +9,7 @@ from typing import Any
 
 from kcontroller_plugins import _rank_order
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.plugin_defaults import plugin_defaults
 
 
 class RankingSelector(ABC):
@@ -30,7 +31,10 @@ class RankingSelector(ABC):
         if not candidates:
             return None
         partition = self._kcontroller_view(partition, reason)
-        leader = _rank_order.lowest_ranked({broker: self.rank(partition, broker) for broker in candidates})[0]
+        best = _rank_order.lowest_ranked({broker: self.rank(partition, broker) for broker in candidates})
+        leader = best[0]
+        if len(best) == len(candidates) and _kafka_keeps_leader(partition, reason):
+            leader = partition.leader
         if leader not in partition.isr:
             return LeaderChoice(leader, (leader,))
         return LeaderChoice(leader, tuple(filter(partition.brokers.live, partition.isr)))
@@ -43,3 +47,13 @@ class RankingSelector(ABC):
         counts = dict(partition.brokers.leader_counts)
         counts[partition.leader] -= 1
         return replace(partition, brokers=replace(partition.brokers, leader_counts=MappingProxyType(counts)))
+
+
+def _kafka_keeps_leader(partition: PartitionView, reason: ElectionReason) -> bool:
+    """Kafka's preferred election moves a leadership only to the first replica."""
+    return (
+        reason == ElectionReason.PREFERRED
+        and partition.leader in partition.candidates
+        and partition.assignment.replicas[0] not in partition.candidates
+        and plugin_defaults().equal_ranks_follow_kafka
+    )

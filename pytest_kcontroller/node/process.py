@@ -18,6 +18,7 @@ from pathlib import Path
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import HistoryEvent, MutantCounts, Record
+from pytest_kcontroller.model.plugin_defaults import defaults_of
 from pytest_kcontroller.node.control import ControlServer
 from pytest_kcontroller.node.main import Node
 from pytest_kcontroller.node.settings import NodeSettings
@@ -83,7 +84,11 @@ def run_node(settings: NodeSettings) -> int:
     mutant = plugins.mutant(settings.mutant, where="setting `mutant`")
     compat_mutants = plugins.compat_mutants(settings.kafka_compat, where="setting `kafka_compat`")
     clock = RealClock(_run_start(settings))
-    with _recorder(settings, clock) as record, _installed(mutant, compat_mutants):
+    with (
+        _recorder(settings, clock) as record,
+        _installed(mutant, compat_mutants),
+        defaults_of(settings.plugin_defaults),
+    ):
         runtime = RealRuntime(
             clock=clock,
             rng=rng_of(settings),

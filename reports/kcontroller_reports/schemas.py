@@ -98,12 +98,13 @@ RUN_JSON: Final = _struct(
     plugins=ArrayType(_TEXT),
 )
 
+INVARIANT_ENTRY: Final = _struct(name=_TEXT, **_INVARIANT)
 VERDICTS_JSON: Final = _struct(
     schema=_NUMBER,
     ended=BooleanType(),
     parts=_struct(**dict.fromkeys(PARTS, _struct(verdict=_TEXT, detail=_TEXT, count=_NUMBER, of=_NUMBER))),
     faults=ArrayType(_struct(id=_TEXT, **FAULT_FIELDS, state=ArrayType(_TEXT))),
-    invariants=ArrayType(_struct(name=_TEXT, **_INVARIANT)),
+    invariants=ArrayType(INVARIANT_ENTRY),
     elections=ArrayType(_struct(**_ELECTION)),
     recovery=ArrayType(_struct(**_strings("fault", "kind", "mode"), **RECOVERY_FIELDS)),
     figures=MapType(_TEXT, DoubleType()),

@@ -28,7 +28,7 @@ _TABLES = {
         "campaign_file campaign_sha256 commit branch": "What was tested",
         "started ended started_at duration_us": "By the host's clock, in UTC",
         "setup_key": "The setup across commits",
-        "cause": "The stored name of the first violated invariant, or another reason; null if held or unfinished",
+        "cause": "The name of the first violated invariant, or another reason; null if held or unfinished",
         "cause_key": "`cause`, with a reason's numbers masked",
     },
     "faults": {
@@ -45,7 +45,7 @@ _TABLES = {
         "elected_us failover_us": "Times of its election and failover",
     },
     "invariants": {
-        "invariant kind verdict checks": "Stored name, safety or liveness, result, and number of checks",
+        "invariant kind verdict checks": "Name, safety or liveness, result, and number of checks",
         "expected seen where witness began_us": "The violation, with its witness as JSON",
         "known": "Why it is expected",
     },

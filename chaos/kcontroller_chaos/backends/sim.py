@@ -36,6 +36,7 @@ from pytest_kcontroller.model.history import (
     encoded,
     line_of,
 )
+from pytest_kcontroller.model.plugin_defaults import defaults_of
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 from pytest_kcontroller.runtime.plugin_guard import (
     CallAborted,
@@ -196,7 +197,12 @@ class Simulation:
 
     def execute(self) -> RunStats:
         """Runs the simulation. Raises EnvironmentFailure as a real cluster does, and on a livelock."""
-        with self.scheduler as scheduler, unscaled(), installed(self._mutant, self._compat_mutants) as self._counts:
+        with (
+            self.scheduler as scheduler,
+            unscaled(),
+            installed(self._mutant, self._compat_mutants) as self._counts,
+            defaults_of(self._settings.plugin_defaults),
+        ):
             world = World(scheduler, self._settings.seed)
             loop = scheduler.process(ENGINE)
             self._run = SimRun(world, loop, self._settings, self._directory, self._plugins)

@@ -20,6 +20,7 @@ from dataclasses import dataclass, replace
 from types import SimpleNamespace
 from typing import Any, get_type_hints
 
+from kcontroller_chaos.history.former import renamed_hint
 from kcontroller_chaos.workloads.workload import KEY
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
@@ -112,7 +113,9 @@ class Key:
             return problem
         names = value if isinstance(value, dict | list) else (str(value),)
         unknown = [name for name in names if name not in self.choices] if self.choices else []
-        return (f"{unknown[0]!r} is not known", nearest(unknown[0], self.choices)) if unknown else None
+        if not unknown:
+            return None
+        return f"{unknown[0]!r} is not known", renamed_hint(unknown[0]) or nearest(unknown[0], self.choices)
 
     def _is_expanded_file(self, table: dict[str, Any]) -> bool:
         """Whether the table has the shape with which campaign/expansion.py replaces a file name."""

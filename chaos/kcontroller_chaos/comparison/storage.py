@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import sys
 import tempfile
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.comparison.result import Comparison
+from kcontroller_chaos.history.former import current_text
 from kcontroller_chaos.history.rundir import read_json, write_json
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.shapes import (
@@ -68,4 +69,5 @@ def read_comparison(path: Path) -> Comparison:
         if not figure.seeds or not has_all_values:
             what = f"{prefix}`figures[{index}]` must have seeds, and a value of each variant for each"
             raise UsageError(what, where=str(path), hint=hint)
-    return comparison
+    excluded = tuple(replace(run, cause=current_text(run.cause)) for run in comparison.excluded)
+    return replace(comparison, excluded=excluded)

@@ -160,6 +160,7 @@ def new_run_document(
         "plugins": [],
         "plugin_versions": {},
         "zookeeper_image": None,
+        "defaults": {},
         "thresholds": {},
         "expected": [],
         "versions": {},

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from pytest_kcontroller.hookspecs import AssignmentStrategy, hookimpl
 from pytest_kcontroller.model.assignment import AssignmentRequest, check_request
 from pytest_kcontroller.model.cluster_view import count_succession
+from pytest_kcontroller.model.plugin_defaults import plugin_defaults
 
 
 class CapacityWeightedStrategy:
@@ -24,9 +25,9 @@ class CapacityWeightedStrategy:
     name = "capacity-weighted"
 
     def __init__(
-        self, capacities: Mapping[str, float] | Mapping[int, float] | None = None, take_turns: bool = False
+        self, capacities: Mapping[str, float] | Mapping[int, float] | None = None, take_turns: bool | None = None
     ) -> None:
-        if not isinstance(take_turns, bool):
+        if not isinstance(take_turns, bool | None):
             raise TypeError(f"take_turns must be true or false, not {take_turns!r}")
         self._take_turns = take_turns
         if not isinstance(capacities, Mapping | None):
@@ -41,7 +42,8 @@ class CapacityWeightedStrategy:
         check_request(request)
         racks = {broker.id: broker.rack for broker in request.brokers}
         capacity = {broker: self._capacities.get(broker, 1) for broker in racks}
-        if self._take_turns:
+        takes_turns = plugin_defaults().take_turns if self._take_turns is None else self._take_turns
+        if takes_turns:
             return _Turns(request, capacity).place()
         replicas = {broker.id: broker.replicas for broker in request.brokers}
         leaders = {broker.id: broker.leaders for broker in request.brokers}

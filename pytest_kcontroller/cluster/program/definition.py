@@ -28,6 +28,7 @@ BUILTIN_ONLY_KEYS = (
     "selectors",
     "plugin_limit_s",
     "strict_policies",
+    "plugin_defaults",
     "kafka_compat",
     "mutant",
     "config",

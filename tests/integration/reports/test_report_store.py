@@ -18,6 +18,7 @@ import jsonschema
 import pytest
 from pyspark.sql import DataFrame, SparkSession
 
+from kcontroller_chaos.history.former import INVARIANTS, current_text
 from kcontroller_chaos.history.shard_summary import SUFFIX, SummaryWriter
 from kcontroller_reports.inputs.read import find_sources, read_rows
 from kcontroller_reports.report import write_report
@@ -261,12 +262,48 @@ def with_keys_of(expected: Any, actual: Any) -> Any:
     return actual
 
 
+def released_summary(directory: Path) -> Any:
+    """The summary that a release wrote for its store, with the current names of invariants."""
+    return by_invariant(json.loads(current_text((directory / "expected-summary.json").read_text())))
+
+
+def by_invariant(summary: Any) -> Any:
+    """Sorts the lists whose order depends on the names of invariants."""
+    for failure in summary["failures"]:
+        failure.get("consequences", []).sort(key=lambda consequence: consequence["invariant"])
+    summary["invariants"].sort(key=lambda row: (row["invariant"], row["setup"]))
+    return summary
+
+
+def test_spark_renames_invariants_as_python_does(spark: SparkSession, tmp_path: Path) -> None:
+    sentence = "failovers-end: see runs/topic-ids-stay, the topic answers-are-true and one-believer(/a)."
+    names = [*INVARIANTS, "one-believer(/lock)", "epochs-grow", "one-owner(/failovers-end)"]
+    verdicts = {
+        "schema": 18,
+        "overall": "unknown",
+        "parts": {"invariants": {"verdict": "unknown", "detail": sentence}},
+        "invariants": [{"name": name, "verdict": "unknown", "known": sentence} for name in names],
+        "expected": [sentence],
+        "notes": [sentence, ""],
+    }
+    with SummaryWriter(tmp_path / f"runs{SUFFIX}") as writer:
+        writer.add("seed-1", run_json(1, "old"), verdicts)
+    (row,) = read_rows(spark, find_sources(spark, [writer.path])).collect()
+    current = current_text(sentence)
+    assert current != sentence
+    assert [(entry.name, entry.known) for entry in row.result.invariants] == [
+        (current_text(name), current) for name in names
+    ]
+    assert (row.result.parts.invariants.detail, row.result.expected) == (current, [current])
+    assert row.result.notes == [current, ""]
+
+
 def test_the_store_of_a_release_gives_its_summary_and_takes_new_runs(spark: SparkSession, tmp_path: Path) -> None:
     stored_stores.unpacked("0.3.0", tmp_path)
     store, out = tmp_path / "store", tmp_path / "report"
     write_report(spark, None, out, store=store)
-    expected = json.loads((tmp_path / "expected-summary.json").read_text())
-    actual = json.loads((out / "summary.json").read_text())
+    expected = released_summary(tmp_path)
+    actual = by_invariant(json.loads((out / "summary.json").read_text()))
     for key in ("invariants", "recovery", "faults", "records"):  # setups are now in the order of their commits
         for summary in (expected, actual):
             summary[key].sort(key=lambda row: row["setup"])
@@ -289,8 +326,8 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
 ) -> None:
     store = stored_stores.unpacked("0.4.0", tmp_path) / "store"
     write_report(spark, None, tmp_path / "report", store=store)
-    expected = json.loads((tmp_path / "expected-summary.json").read_text())
-    actual = json.loads((tmp_path / "report/summary.json").read_text())
+    expected = released_summary(tmp_path)
+    actual = by_invariant(json.loads((tmp_path / "report/summary.json").read_text()))
     assert with_keys_of(expected, actual) == expected
 
     night = stored_runs.unpacked("0.4.0", tmp_path_factory.mktemp("runs"))
@@ -309,15 +346,16 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
         exhaustive("1.0.0", 1, 9),
         exhaustive("1.1.1", 1, 9),
         exhaustive("1.2.0", 1, 12),
-        ("1.2.1", 1, 13),
+        exhaustive("1.2.1", 1, 13),
+        ("1.3.0", 1, 11),
     ],
 )
 @pytest.mark.fixed_times("it only reads stored runs")
 def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark, tmp_path, version, added, stored):
     store = stored_stores.unpacked(version, tmp_path) / "store"
     write_report(spark, None, tmp_path / "report", store=store, everything=True)
-    expected = json.loads((tmp_path / "expected-summary.json").read_text())
-    actual = json.loads((tmp_path / "report/summary.json").read_text())
+    expected = released_summary(tmp_path)
+    actual = by_invariant(json.loads((tmp_path / "report/summary.json").read_text()))
     assert with_keys_of(expected, actual) == expected
     assert "| recovery time |" not in (tmp_path / "report/report.md").read_text(), "only the JSON keeps this label"
 

@@ -162,7 +162,7 @@ def history_of(events, **attributes):
 
 
 def check_only(name, events, **attributes):
-    """Returns the verdict of the invariant with this stored name on exactly these events."""
+    """Returns the verdict of the invariant with this name on exactly these events."""
     return INVARIANTS[name].check(history_of(events, **attributes))
 
 

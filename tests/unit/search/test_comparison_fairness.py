@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ from scipy import stats
 from kcontroller_chaos.analysis.clients.completed import Completed
 from kcontroller_chaos.comparison import storage, wording
 from kcontroller_chaos.comparison.fairness import withhold_unfair
-from kcontroller_chaos.comparison.result import Comparison, Shortfall
+from kcontroller_chaos.comparison.result import Comparison, ExcludedRun, Shortfall
 from kcontroller_chaos.comparison.statistics import compare_figures
 from kcontroller_chaos.comparison.work import Done, shortfalls
 from kcontroller_chaos.evaluation.documents import Operation, Outages, Work
@@ -166,6 +167,12 @@ def test_equal_differences_bound_a_rate_and_not_a_size() -> None:
         '"all pairs tie": up to 27 % of other seeds may still show a difference, of any size.',
         '"+2 in all pairs": up to 29 % of other seeds may still show another difference.',
     ]
+
+
+def test_a_stored_comparison_has_the_current_names_of_invariants(tmp_path: Path) -> None:
+    excluded = ExcludedRun(seed=1, variant="B", verdict="violated", cause="failovers-end, epochs-grow", command="")
+    storage.write_comparison(replace(compared({"leader_moves": (7, 1)}), excluded=(excluded,)), tmp_path)
+    assert storage.read_comparison(tmp_path / storage.FILE).excluded[0].cause == "failovers-complete, epochs-grow"
 
 
 def test_a_stored_comparison_keeps_its_shortfalls_and_an_older_one_opens(tmp_path: Path) -> None:

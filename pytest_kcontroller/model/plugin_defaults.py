@@ -1,0 +1,35 @@
+"""The defaults of the plugins' base classes and of `capacity-weighted`. A stored run keeps those of its release."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+
+from pytest_kcontroller.per_thread import PerThread
+
+
+@dataclass(frozen=True, slots=True)
+class PluginDefaults:
+    take_turns: bool
+    """The `take_turns` of a strategy that does not set it."""
+    equal_ranks_follow_kafka: bool
+    """Whether a `RankingSelector` gives Kafka's result in a preferred election whose candidates all rank equally."""
+
+
+BY_RELEASE = {
+    "1.3": PluginDefaults(take_turns=False, equal_ranks_follow_kafka=False),
+    "2.0": PluginDefaults(take_turns=True, equal_ranks_follow_kafka=True),
+}
+"""The values of the setting `plugin_defaults`."""
+CURRENT_RELEASE = "1.3"
+
+_in_effect = PerThread(BY_RELEASE[CURRENT_RELEASE])
+
+
+def plugin_defaults() -> PluginDefaults:
+    return _in_effect.get()
+
+
+def defaults_of(release: str) -> AbstractContextManager[None]:
+    """Applies a release's defaults to every plugin that this thread calls, even to one that another plugin wraps."""
+    return _in_effect.holding(BY_RELEASE[release])
