@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import lookalike_racks
 
 __all__ = ["MAX_NODES", "MAX_NODE_ID", "MAX_RACK_LENGTH", "Topology", "TopologyError", "topology_of"]
 
@@ -33,13 +34,16 @@ class Topology:
     racks: Mapping[int, str]
 
 
-def topology_of(nodes: object, racks: object = None) -> Topology:
+def topology_of(nodes: object, racks: object = None, *, stored: bool = False) -> Topology:
     """Validates `nodes`, a count or a list of ids, and `racks`, a mapping from id to name. Raises TopologyError.
 
-    A key of `racks` may be a decimal string, as in TOML and JSON.
+    A key of `racks` may be a decimal string, as in TOML and JSON. `stored` data may have racks that look the same.
     """
     ids = _ids_of(nodes)
-    return Topology(ids, {} if racks is None else _racks_of(racks, ids))
+    by_node = {} if racks is None else _racks_of(racks, ids)
+    if not stored and (what := lookalike_racks.describe_lookalikes(by_node.values())):
+        raise TopologyError("racks", f"racks: {what}", lookalike_racks.HINT)
+    return Topology(ids, by_node)
 
 
 def _ids_of(nodes: object) -> tuple[int, ...]:

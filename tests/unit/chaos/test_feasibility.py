@@ -326,7 +326,8 @@ def test_an_action_that_needs_its_topic_is_rejected_without_it():
 KEYS = {
     "campaign": "name duration_s overtime_s seeds concurrent_topics",
     "cluster": "nodes controllers racks layout layout_configs log_dirs zookeeper session_timeout_ms assignment selectors "
-    "plugin_limit_s strict_policies kafka_compat kafka_release config timed_invariants assignment_fallback",
+    "plugin_limit_s strict_policies kafka_compat kafka_release config timed_invariants assignment_fallback "
+    "plugin_defaults",
     "generator": "faults every_s lasting_s max_concurrent heal_before_end_s targets admin swarm crash_points "
     "follow_ups episodes quiet_s",
     "thresholds": "faults_applied operations_ok invariants_exercised choices_differed "

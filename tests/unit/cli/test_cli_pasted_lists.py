@@ -67,15 +67,15 @@ READERS = {
 }
 
 
-@pytest.mark.parametrize("name", ["--racks", "rack_names", "view"])  # a stored campaign must keep loading
+@pytest.mark.parametrize("read", READERS.values(), ids=READERS)
 @pytest.mark.parametrize(
     "racks",
     [("s\u00fcd", "su\u0308d"), ("eu-1", "eu\u20111"), ("east", "e\u0430st"), ("a1", "a\uff11"), ("a b", "a  b")],
     ids=ascii,
 )
-def test_racks_that_look_the_same_are_rejected(name, racks):
+def test_racks_that_look_the_same_are_rejected(read, racks):
     with pytest.raises(UsageError, match="look the same") as raised:
-        READERS[name](*racks)
+        read(*racks)
     assert ascii(racks[1]) in raised.value.what
 
 

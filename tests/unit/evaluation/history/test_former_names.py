@@ -122,6 +122,14 @@ def test_a_damaged_stored_campaign_gets_the_error_of_its_reader(load, text):
         load(text)
 
 
+@stored_forms
+def test_only_a_stored_campaign_may_have_racks_that_look_the_same(load):
+    text = 'cluster = { racks = { 0 = "eu-1", 1 = "eu\u20111" } }'
+    assert len(set(load(text).cluster.racks.values())) == 2
+    with pytest.raises(UsageError, match="look the same"):
+        as_new(text)
+
+
 def test_every_sentence_of_a_stored_verdict_is_translated():
     sentences = {key: ["failovers-end: known"] for key in ("notes", "expected", "lapsed", "did_not_come")}
     invariants = [{"name": "topic-ids-stay", "follows_from": "failovers-end"}]
