@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 from dataclasses import replace
 from pathlib import Path
 
+from kcontroller_chaos.campaign.defaults import as_new_file
 from kcontroller_chaos.runner.provenance import tracked_path
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.summary import Summary
@@ -35,9 +37,11 @@ def _copy(failure: Failure, new: Location, out: Location) -> str | None:
     """Returns the path of the copy, or None if the run's directory does not have the campaign."""
     if failure.location is None:
         return None
+    run = Location.of(failure.location)
     try:
-        content = (Location.of(failure.location) / "campaign.toml").read_bytes()
-    except UsageError:
+        recorded = json.loads((run / "run.json").read_bytes()).get("defaults", {})
+        content = as_new_file((run / "campaign.toml").read_bytes(), Path("campaign.toml"), recorded)
+    except (UsageError, ValueError):
         return None
     name = f"{CAMPAIGNS}/{hashlib.sha256(content).hexdigest()[:10]}.toml"
     (new / name).write_bytes(content)

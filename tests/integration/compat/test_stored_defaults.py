@@ -76,7 +76,7 @@ def kcontroller_assignment_strategies():
 @pytest.fixture(autouse=True)
 def later_release(monkeypatch):
     """Changes the defaults, as a later release may."""
-    monkeypatch.setattr("kcontroller_chaos.campaign.file._current_defaults", lambda: LATER)
+    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", lambda: LATER)
 
 
 @pytest.fixture
@@ -122,7 +122,7 @@ def test_a_stated_key_wins():
 
 def test_new_data_keeps_its_defaults_when_they_change_again(tmp_path, monkeypatch):
     found = result(RunSpec(campaign=KILL, backend="sim", mutant="KAFKA-3143", out=tmp_path))
-    monkeypatch.setattr("kcontroller_chaos.campaign.file._current_defaults", dict)
+    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", dict)
     assert values_in(StoredRun.load(found.directory).spec) == LATER
     shrunk = shrink(found.directory, out=tmp_path, executor=InProcessExecutor())
     assert values_in(regression.spec_in(shrunk.test)) == LATER
