@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import json
 import re
 
@@ -10,6 +11,8 @@ from pytest_kcontroller.errors import UsageError
 _ENTRY = re.compile(r"((?:\\.|[^\\=:\s])+)\s*[=:]?\s*(.*)")
 _ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|(.))")
 _CONTROL_CHARACTERS = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
+_UTF8_MARK = codecs.BOM_UTF8.decode("latin-1")
+_SAVE_AS_LATIN1 = "save the file as Latin-1 (ISO 8859-1) or ASCII, without a byte order mark"
 
 
 def parse_properties(data: bytes, where: str) -> dict[str, str]:
@@ -18,8 +21,11 @@ def parse_properties(data: bytes, where: str) -> dict[str, str]:
     text = data.decode("latin-1")
     values: dict[str, str] = {}
     line = ""
-    for part in (*re.split(r"\r\n|\r|\n", text), ""):
+    for number, part in enumerate((*re.split(r"\r\n|\r|\n", text), ""), start=1):
         line += part.lstrip()
+        if line.startswith(_UTF8_MARK):  # from files that were joined
+            what = "a line starts with a UTF-8 byte order mark, but Kafka reads properties as Latin-1"
+            raise UsageError(what, where=f"{where}:{number}", hint=_SAVE_AS_LATIN1)
         if line.startswith(("#", "!")):
             line = ""
         elif (len(line) - len(line.rstrip("\\"))) % 2:
@@ -44,5 +50,4 @@ def _check_encoding(data: bytes, where: str) -> None:
     has_mark = not encoding.endswith(("-LE", "-BE"))
     name = encoding.removesuffix("-SIG")
     found = f"starts with a {name} byte order mark" if has_mark else f"is {name}"
-    hint = "save the file as Latin-1 (ISO 8859-1) or ASCII, without a byte order mark"
-    raise UsageError(f"{found}, but Kafka reads properties as Latin-1", where=where, hint=hint)
+    raise UsageError(f"{found}, but Kafka reads properties as Latin-1", where=where, hint=_SAVE_AS_LATIN1)

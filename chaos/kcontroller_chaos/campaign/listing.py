@@ -8,7 +8,7 @@ from pathlib import Path
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import clean_pasted
-from pytest_kcontroller.model.text_files import MIB, read_text
+from pytest_kcontroller.model.text_files import MIB, decode, read_bytes
 from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 from pytest_kcontroller.model.wording import abridge
 
@@ -16,6 +16,8 @@ MAX_LISTING_BYTES = 64 * MIB
 MAX_REPLICAS = 1000
 """The limit for one partition, which keeps the time for checking its replicas negligible."""
 MAX_NAMED = 5
+_ROW_WORD = "artition"
+"""Each listed partition has these letters. In UTF-16, zeros separate them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +82,11 @@ class Listing:
 
 def read_pasted(path: Path) -> str:
     """Reads a file without colour codes, invisible characters and chat quoting. All blanks become spaces."""
-    return clean_pasted(read_text(path, max_bytes=MAX_LISTING_BYTES))
+    data = read_bytes(path, max_bytes=MAX_LISTING_BYTES)
+    if _ROW_WORD.encode() in data and "\0".join(_ROW_WORD).encode() in data:  # the parsers skip lines that they do not know
+        hint = "export it again with one command, or save all of it as UTF-8"
+        raise UsageError("mixes UTF-8 with UTF-16, as after `>>` in PowerShell", where=str(path), hint=hint)
+    return clean_pasted(decode(data, path))
 
 
 def observers_error(name: str, observers: object, where: str) -> UsageError:

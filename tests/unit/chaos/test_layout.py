@@ -253,3 +253,13 @@ def test_a_spec_needs_no_layout_file(tmp_path: Path, nodes: str, ids: tuple[int,
 def test_a_campaign_given_as_text_reads_no_layout(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"RunSpec\.from_file"):
         RunSpec(campaign=CAMPAIGN, file=str(written(tmp_path, PASTED))).load_campaign()
+
+
+@pytest.mark.parametrize("encodings", [("utf-8", "utf-16-le"), ("utf-16", "utf-8")])
+def test_an_export_in_two_encodings_is_rejected(tmp_path, encodings):
+    row = "\tTopic: {}\tPartition: {}\tLeader: 1\tReplicas: 1,2\tIsr: 1,2\r\n"
+    rows = ["".join(row.format(topic, number) for number in range(100)) for topic in ("a", "b")]
+    path = tmp_path / "layout.txt"
+    path.write_bytes(b"".join(map(str.encode, rows, encodings)))
+    with pytest.raises(UsageError, match="mixes UTF-8 with UTF-16"):
+        read_layout(path)

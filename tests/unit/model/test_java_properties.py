@@ -34,3 +34,8 @@ def test_a_byte_order_mark_is_named(tmp_path, capsys, encoding):
 def test_utf_16_without_a_mark_is_named():
     with pytest.raises(UsageError, match="file: is UTF-16-LE, but Kafka reads properties as Latin-1"):
         parse_properties("broker.id=0".encode("utf-16-le"), "file")
+
+
+def test_a_mark_after_the_first_line_is_named():
+    with pytest.raises(UsageError, match=r"server.properties:2: .*byte order mark"):
+        parse_properties("# a header\n\ufeffbroker.id=0\n".encode(), "server.properties")

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos.campaign.defaults import as_new_file, current_defaults
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.history import former
 from kcontroller_chaos.history.rundir import read_document
@@ -94,8 +95,24 @@ def test_a_stored_campaign_has_the_current_fault(load, place, name, current):
 @pytest.mark.parametrize("place", [listed, generated, varied, lambda name: KILL.replace("kill", name)])
 @pytest.mark.parametrize(("name", "current"), former.FAULTS.items())
 def test_a_new_campaign_with_a_former_fault_gets_its_replacement(place, name, current):
-    with pytest.raises(UsageError, match=f"it is now called {current}$"):
+    kind, _, mode = current.partition(":")
+    with pytest.raises(
+        UsageError, match=f'it is now called {current}$|use the kind "{kind}" with .*{mode or "no mode"}'
+    ):
         as_new(place(name))
+
+
+@places
+@pytest.mark.parametrize(("name", "current"), former.FAULTS.items())
+def test_a_copy_of_a_stored_campaign_is_valid_as_new_input(place, name, current):
+    copy = as_new(as_new_file(place(name).encode(), Path("campaign.toml"), {}).decode())
+    assert current in copy.fault_names
+    assert {key: getattr(copy.cluster, key) for key in former.DEFAULTS} == former.DEFAULTS
+
+
+def test_a_copy_with_current_names_and_defaults_is_unchanged():
+    data = f"# a comment\n{KILL}".encode()
+    assert as_new_file(data, Path("campaign.toml"), current_defaults()) == data
 
 
 @pytest.mark.parametrize(("name", "current"), former.INVARIANTS.items())
