@@ -41,7 +41,7 @@ class Flood(Fault):
     def __post_init__(self): at("fault")
     def check_placement(self, placement): at("check_placement")
     @classmethod
-    def drawn(cls, draw): return at("drawn") or cls()
+    def generate_random(cls, draw): return at("generate_random") or cls()
     async def inject(self, on): pass
     async def observe(self, on): pass
 
@@ -62,7 +62,7 @@ cluster = { selectors = { offline = "mine" } }
 faults = [{ kind = "flood", at_s = 1 }]
 generator = { faults = ["flood"] }
 """
-STEPS = ("import", "hook", "selector", "invariant", "fault", "check_placement", "drawn")
+STEPS = ("import", "hook", "selector", "invariant", "fault", "check_placement", "generate_random")
 BLOCKS = "threading.Event().wait()"
 BLOCKS_TWICE = "try: threading.Event().wait()\n        finally: threading.Event().wait()"
 Plan = Callable[[str, str], int]
