@@ -53,7 +53,7 @@ class Broken(Fault):
     kind = "broken"
 
     @classmethod
-    def drawn(cls, draw):
+    def generate_random(cls, draw):
         raise ZeroDivisionError("of mine")
 
     async def inject(self, on):

@@ -43,7 +43,7 @@ def test_the_run_stores_the_schedule_for_the_negotiated_timeout(tmp_path, monkey
     expected = build_schedule(campaign, 1, session_timeout_ms=30_000)
     assert expected != build_schedule(campaign, 1)
 
-    assert main(["campaign", "run", str(file), "--seed", "1", "--out", str(tmp_path / "runs")]) == 0
+    assert main(["campaign", "run", str(file), "--seeds", "1", "--out", str(tmp_path / "runs")]) == 0
 
     run = RunDirectory(next(tmp_path.glob("runs/*/*/run.json")).parent)
     assert run.read_run()["schedule"] == expected.facts

@@ -36,6 +36,7 @@ NOT_DRAWN = {
     "it concerns a user's plugin": {
         "cluster.strict_policies",
         "cluster.assignment_fallback",
+        "cluster.plugin_defaults",
         "thresholds.choices_differed",
     },
     "it needs Kafka's brokers": {"cluster.controllers"},
