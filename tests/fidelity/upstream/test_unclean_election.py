@@ -13,7 +13,7 @@ pytestmark = pytest.mark.kcontroller(nodes=2, config=DISABLED)
 
 @pytest.fixture
 def record_checks():
-    return {"no_duplicates": True}
+    return {"nothing_lost": False, "no_duplicates": True}
 
 
 def leave_only_a_stale_replica(kcluster):

@@ -80,8 +80,9 @@ class Messages:
         foreign_aborted = ownership.foreign(aborted)
         self.aborted = [record for index, record in enumerate(aborted) if index not in foreign_aborted]
         """The aborted records, except for those of earlier tests."""
-        own = [record for index, record in enumerate(self._stored) if index not in self._foreign]
-        self._reported = ReportedIdentities(topic, own, self.aborted)
+        self.own_records = [record for index, record in enumerate(self._stored) if index not in self._foreign]
+        """The committed records, except for those of earlier tests."""
+        self._reported = ReportedIdentities(topic, self.own_records, self.aborted)
         self._owners: dict[int, Sent] = {}
         """The report of each tracked record in the log, by its index."""
         self._absent = self._find_records(deleted_us, may_be_replaced)
@@ -145,7 +146,7 @@ class Messages:
     def unexpected(self) -> list[ConsumedRecord]:
         """Returns the first record of each message that is not expected. An empty topic has no record of any kind."""
         if self._topic.must_stay_empty:
-            return [record for index, record in enumerate(self._stored) if index not in self._foreign]
+            return self.own_records
         return [
             message.copies[0]
             for message in self.all

@@ -38,6 +38,10 @@ DECLARED = "declared"
 """The kind of the findings on the keys of `Topic.final`."""
 DECLARED_SINK = "declared sink"
 """The kind of the findings on `Topic.sinks`."""
+IDLE = "idle"
+"""The kind of the doubts of a check that had nothing to compare."""
+TOPIC_DELETED = "topic-deleted"
+ABORTED = "transaction-aborted"
 MAX_IDENTITY_CHARS = 200
 MAX_VALUE_CHARS = 40
 
@@ -54,6 +58,8 @@ class Finding(NamedTuple):
     consumer: str = ""
     is_behind: bool = False
     """Whether that consumer has not reached the message, rather than skipped it."""
+    is_acknowledged: bool = False
+    """Whether the finding is about an acknowledged record that the log lacks."""
 
 
 def format_data(value: object, limit: int = MAX_VALUE_CHARS) -> str:
@@ -103,7 +109,6 @@ class TopicCheck:
         self._processed = {name: self._messages.processed(name) for name in topic.consumers}
         self._sinks = {name: Sink(topic, self._messages, name) for name in topic.sinks}
         self._first_records = {} if topic.routing is None else topic.routing.first_records
-        self._lost_without_value = 0
         self.ordered_pairs = 0
         """How many pairs of messages `findings` has compared for their order."""
         self.final_keys = 0
@@ -155,39 +160,29 @@ class TopicCheck:
         if topic.expected is None and not topic.final and not any(message.must_arrive for message in messages.all):
             text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
             if not any(map(messages.due, topic.consumers)):
-                yield Finding(NOTHING_LOST, "idle", f"{text}; name its messages with `expect`", is_doubt=True)
+                yield Finding(NOTHING_LOST, IDLE, f"{text}; name its messages with `expect`", is_doubt=True)
             if all(message.identity is None for message in messages.all):
-                yield Finding(NO_DUPLICATES, "idle", text, is_doubt=True)
+                yield Finding(NO_DUPLICATES, IDLE, text, is_doubt=True)
         elif topic.expected and not any(message.copies for message in messages.all):
-            yield Finding(NO_DUPLICATES, "idle", f"no expected message is in {topic.name!r}", is_doubt=True)
+            yield Finding(NO_DUPLICATES, IDLE, f"no expected message is in {topic.name!r}", is_doubt=True)
 
-    def notes(self, checks: Collection[str]) -> Iterator[str]:
-        """Says what `checks` could not compare in this topic. Call it after `findings`."""
-        topic = self._topic
-        name = repr(topic.name)
-        stored = [message for message in self._messages.all if message.copies]
-        if self._is_unused:
-            meaning = "meets `expect([])`" if topic.must_stay_empty else "counts as empty"
-            yield f"the topic {name} does not exist, which {meaning}; check its name, or create it"
-        yield from self.omissions(checks)
-        if NOTHING_LOST in checks and self._lost_without_value:
-            yield (
-                f"{name} lost a record that was reported without its value, so `nothing_lost` covers only `expect`; "
-                "report values too, to find a lost tombstone"
-            )
-        if IN_ORDER in checks and len(stored) > 1 and not self.ordered_pairs and not topic.alternative_of:
-            if topic.expected is None and not topic.consumers:
-                why = "it has neither an `expect` nor a consumer"
-            else:
-                why = "no two messages have the same key; for records without keys, set `order_without_keys`"
-            yield f"`in_order` compared nothing in {name}: {why}"
-        if NO_DUPLICATES in checks:
-            if not self.can_find_duplicates:
-                yield f"`no_duplicates` compared nothing in {name}: it has no consumer, and its log may repeat a value"
-            elif removal := self._removals.describe(ANYWHERE):
-                yield f"`no_duplicates` did not see every record of {name}: {removal}"
-        if FINAL_VALUES in checks and topic.expected and not self.final_keys and not topic.alternative_of:
-            yield f"`final_values` compared nothing in {name}: no expected message has a key"
+    def unseen_duplicates(self) -> Iterator[Finding]:
+        """Yields a doubt if a removed record may have been a duplicate."""
+        if self._topic.allow_duplicates or not self.can_find_duplicates:
+            return
+        if removal := self._removals.describe(ANYWHERE):
+            text = f"not every record of {self._topic.name!r} could be compared: {removal}"
+            yield Finding(NO_DUPLICATES, "unseen", text, is_doubt=True)
+
+    @property
+    def has_unprocessed_records(self) -> bool:
+        """Whether a consumer has not reported one of the test's records, even one that is not due."""
+        own = {(record.partition, record.offset) for record in self._messages.own_records}
+        for processed in self._processed.values():
+            seen = {(record.partition, record.offset) for _, _, record in processed if record is not None}
+            if own - seen:
+                return True
+        return False
 
     def omissions(self, checks: Collection[str]) -> Iterator[str]:
         """Names the expected messages that `checks` left out without a finding. Call it after `findings`."""
@@ -277,7 +272,7 @@ class TopicCheck:
             yield Finding(FINAL_VALUES, "unplaced", f"{text}; pass `key=` to `processed`", is_doubt=True)
         elif not sink.endings:
             text = f"consumer {name!r} has `final_values`, but none of its messages in {self._topic.name!r} has a key"
-            yield Finding(FINAL_VALUES, "idle", text, is_doubt=True)
+            yield Finding(FINAL_VALUES, IDLE, text, is_doubt=True)
         else:
             for key, ending, row in sink.wrong():
                 wanted = _describe(ending.value, ending.identity)
@@ -329,7 +324,8 @@ class TopicCheck:
         for message in absent:
             for sent in message.sends:
                 findings = self._check_acknowledged(sent, message.identity, is_delivered=message in self._delivered)
-                yield from self._with_identity_error(findings, [sent])
+                for finding in self._with_identity_error(findings, [sent]):
+                    yield finding._replace(is_acknowledged=True)
             if not message.sends:
                 yield self._not_arrived(message)._replace(absent=message.identity)
 
@@ -338,12 +334,12 @@ class TopicCheck:
         if sent.t_us < self._deleted_us:
             text = f"{what}, but the topic was deleted at {seconds(self._deleted_us)}"
             if not is_delivered:
-                yield Finding(NOTHING_LOST, "topic-deleted", text)
-            yield Finding(NO_DUPLICATES, "topic-deleted", text, is_doubt=True)
+                yield Finding(NOTHING_LOST, TOPIC_DELETED, text)
+            yield Finding(NO_DUPLICATES, TOPIC_DELETED, text, is_doubt=True)
         elif doubt := self._losses.doubt(sent):
             yield Finding(NOTHING_LOST, "unread", f"{what}, but {doubt}", is_doubt=True)
         elif sent.offset is None and sent.value in self._aborted_values:
-            yield Finding(NOTHING_LOST, "transaction-aborted", f"{what}, but its transaction was aborted")
+            yield Finding(NOTHING_LOST, ABORTED, f"{what}, but its transaction was aborted")
         elif removal := self._removals.describe(sent):
             text = f"{what}, but {removal}"
             if not is_delivered:
@@ -363,9 +359,7 @@ class TopicCheck:
         may_be_resent = sent.value is UNKNOWN and identity is None and self._has_identities
         if not may_be_resent or cause == UNEXPLAINED:
             yield Finding(NOTHING_LOST, cause, text)
-        elif self._topic.expected is not None:  # `expect` shows whether a message arrived, but not a tombstone
-            self._lost_without_value += 1
-        else:
+        elif self._topic.expected is None:  # otherwise `expect` shows whether the message arrived
             text += "; report its value too, to show whether it was sent again"
             yield Finding(NOTHING_LOST, cause, text, is_doubt=True)
 
@@ -381,7 +375,7 @@ class TopicCheck:
             if place._why_incomplete:
                 return Finding(NOTHING_LOST, "unread", f"{what} {place._why_incomplete}", is_doubt=True)
         if any(message.identity in place._aborted_identities for place in places):
-            return Finding(NOTHING_LOST, "transaction-aborted", f"{what} its transaction was aborted")
+            return Finding(NOTHING_LOST, ABORTED, f"{what} its transaction was aborted")
         if message.identity in self._messages.earlier_identities:
             hint = "if a wider fixture wrote it, call `expect` there"
             text = f"{what} the log has it only from before this test, {self._during(0, FOREVER)}; {hint}"
@@ -511,7 +505,7 @@ class TopicCheck:
             if message is not None:
                 times[message].append(t_us)
         if due and not times:
-            yield Finding(NO_DUPLICATES, "idle", f"consumer {name!r} processed no tracked record", is_doubt=True)
+            yield Finding(NO_DUPLICATES, IDLE, f"consumer {name!r} processed no tracked record", is_doubt=True)
         for message, times_us in times.items():
             what = f"consumer {name!r} processed {_name(message)} {self._place(message.first)}"
             if name in self._topic.expected_by and message.identity is not None and message not in due:
