@@ -31,7 +31,7 @@ def test_failover(kcluster, number):
 
 def measure(tests: int, backend: str, *, end_session: bool) -> float:
     """Returns the elapsed seconds of the suite."""
-    command = [sys.executable, "-m", "pytest", "-qx", f"--kc-backend={backend}", "--kc-require=java,toxiproxy"]
+    command = [sys.executable, "-m", "pytest", "-qx", f"--kc-backend={backend}"]
     with tempfile.TemporaryDirectory() as directory:
         Path(directory, "test_suite.py").write_text(SUITE.format(tests=tests, end_session=end_session))
         start_s = os.times().elapsed

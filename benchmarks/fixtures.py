@@ -69,7 +69,7 @@ def measure(java: str, args: argparse.Namespace) -> dict[str, float]:
         Path(directory, "test_suite.py").write_text(SUITE.format(own=own_ids, shared=shared_ids))
         environment = {**os.environ, JAVA_VARIABLE: java_of(java), CACHE_VARIABLE: f"{directory}/cache"}
         command = [sys.executable, "-m", "pytest", "-qx", "--junitxml=times.xml", f"--kc-backend={args.backend}"]
-        command += [f"--kc-kafka-cache={KafkaJarPaths.of().cache}", "--kc-require=java,toxiproxy,kafka"]
+        command += [f"--kc-kafka-cache={KafkaJarPaths.of().cache}"]
         result = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
         if result.returncode:
             sys.exit(result.stdout + result.stderr)

@@ -33,7 +33,7 @@ def test_the_readmes_selector_decides_in_a_failover_on_a_real_zookeeper(tmp_path
     _hunt, *files, console = blocks(ROOT / "README.md")
     for file in files:
         (tmp_path / file.title).write_text(file.text)
-    ran = run_pytest("test_failover.py", "--kc-backend=process", "--kc-require=java,toxiproxy", cwd=tmp_path)
+    ran = run_pytest("test_failover.py", "--kc-backend=process", cwd=tmp_path)
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "1 passed" in ran.stdout
     _command, selector_calls, _duration = console.text.splitlines()

@@ -66,7 +66,6 @@ class DocsProject:
                 for word in ("-W", f"ignore:{name}_text is deprecated:DeprecationWarning")
             ),
             "-ra",
-            "--kc-require=java,toxiproxy",
         )
         return run_pytest(*ini, *rest, *arguments, cwd=self.path, env=self._environment, timeout=scaled(LIMIT_S))
 

@@ -107,7 +107,7 @@ def test_each_step_passes_and_then_shows_the_line_of_a_planted_bug(request, tmp_
     backends = [["--kc-backend=sim"]]
     if also_on_docker:
         image = request.getfixturevalue("in_containers")
-        backends.append(["--kc-backend=docker", "--kc-require=docker", f"--kc-zookeeper-image={image}"])
+        backends.append(["--kc-backend=docker", f"--kc-zookeeper-image={image}"])
     campaign = ("campaign", "run", "journey.toml", "--backend", "process", "--toxiproxy", real_toxiproxy)
 
     project.install(CORRECT_RULE)

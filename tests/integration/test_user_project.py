@@ -18,7 +18,7 @@ def test_fixtures_selector_and_campaign_of_a_user_project_pass(tmp_path):
     project = shutil.copytree(PROJECT, tmp_path / "user_project")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     result = subprocess.run(
-        [Path(sys.executable).with_name("pytest"), "-p", "no:asyncio", "--kc-require=java,toxiproxy"],
+        [Path(sys.executable).with_name("pytest"), "-p", "no:asyncio"],
         cwd=project,
         env=environment | {"PYTHONPATH": str(project)},
         capture_output=True,

@@ -5,7 +5,7 @@ chaos:
     GIT_DEPTH: "0" # each run records the ancestors of its commit
   script:
     - pip install "$(echo _vendor/pytest_kcontroller-*.whl)[all]" -e .
-    - pytest --kc-require=java,toxiproxy --junitxml=junit.xml || failed=1 # remove this if you have no tests
+    - pytest --junitxml=junit.xml || failed=1 # remove this if you have no tests
     - kcontroller campaign run demote.toml || failed=1
     - kcontroller report runs -o report
     - test -z "$failed"

@@ -148,9 +148,9 @@ def _command(process: psutil.Process) -> str:
 @pytest.mark.slow
 def test_unavailable_release_skips_or_fails_the_test(tmp_path: Path) -> None:
     nowhere = {"KCONTROLLER_KAFKA_JARS": str(tmp_path / "nothing")}
-    ran = run(tmp_path, NEEDS_RELEASE, **nowhere)
+    ran = run(tmp_path, NEEDS_RELEASE, "--kc-backend=process", "--kc-require=none", **nowhere)
     assert (ran.returncode, "1 skipped" in ran.stdout) == (0, True), ran.stdout
     assert "Kafka 3.9.1 is not in this directory; available releases: none" in ran.stdout
-    ran = run(tmp_path, NEEDS_RELEASE, "--kc-require=kafka", **nowhere)
+    ran = run(tmp_path, NEEDS_RELEASE, **nowhere)
     assert (ran.returncode, "1 failed" in ran.stdout) == (1, True), ran.stdout
-    assert "--kc-require=kafka: " in ran.stdout
+    assert "--kc-require=java,toxiproxy,docker" in ran.stdout
