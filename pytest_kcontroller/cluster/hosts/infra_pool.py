@@ -139,6 +139,7 @@ class Infra:
         try:
             async with within(scaled(RENEW_S)):
                 await self.links.renew()
+                await self.links.drop_client_links()
                 await self._close_sessions()
                 await self._delete_znodes()
                 await self.check()

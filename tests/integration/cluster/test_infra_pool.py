@@ -103,6 +103,19 @@ def test_next_cluster_sees_no_state_of_the_previous_one(tmp_path: Path) -> None:
         assert run.history().of("zk.txn")
 
 
+def test_the_clients_of_the_previous_cluster_cannot_reach_the_next_one(tmp_path: Path) -> None:
+    addresses = []
+
+    async def remember(run: ProcessRun) -> None:
+        addresses.append(run.cluster.links.client_address(0))
+
+    async def connect(run: ProcessRun) -> None:
+        with pytest.raises(ConnectionRefusedError):
+            await asyncio.open_connection(addresses[0].host, addresses[0].port)
+
+    run_all(tmp_path, (1, remember), (1, connect))
+
+
 def zookeeper_lines(run: ProcessRun) -> list[str]:
     return [line for line in (run.directory / "logs" / "zookeeper.log").read_text().splitlines() if "session" in line]
 
