@@ -14,9 +14,9 @@ import pytest
 
 from pytest_kcontroller import fixtures
 from pytest_kcontroller.fixtures.aio import Aio
+from pytest_kcontroller.fixtures.calls.unstarted import take_unstarted
 from pytest_kcontroller.fixtures.cluster.khistory import KHistory
 from pytest_kcontroller.fixtures.cluster.net import Net
-from tests.tools.notes import take_notes
 
 NEVER_WAIT = {
     "BrokerMetadata",
@@ -85,7 +85,7 @@ def test_blocks_become_async_with_and_other_methods_coroutines(kind: type, reque
             assert not is_block, name
         else:
             assert is_block and hasattr(method(), "__aenter__"), name  # nothing runs until it is entered
-    assert all("without `async with`" in note for note in take_notes(request.node))
+    assert all("`async with" in message for message in take_unstarted(request.node))
 
 
 @pytest.mark.kcontroller(backend="sim", nodes=1)
