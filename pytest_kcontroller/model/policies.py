@@ -26,8 +26,8 @@ CONSISTENT_RACKS = "consistent-racks"
 STRATEGY_POLICIES = (REJECTIONS, SPREAD, RACKS, CONSISTENT_RACKS, "leader-balance", "replica-balance")
 
 POLICIES = (*SELECTOR_POLICIES, *STRATEGY_POLICIES)
-NOTED_BY_DEFAULT = (UNCLEAN_ELECTION, SETTLED_PREFERENCE, CONSISTENT_RACKS)
-"""A contract fails on these only with `strict_policies`, because plugins that break them passed earlier contracts."""
+NOTED_IF_LENIENT = (UNCLEAN_ELECTION, SETTLED_PREFERENCE, CONSISTENT_RACKS)
+"""Without `strict_policies`, a contract only notes a breach of these. It still fails on the other policy rules."""
 
 
 def waiver_hint(rule: str) -> str:

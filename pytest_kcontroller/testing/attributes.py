@@ -1,7 +1,13 @@
-"""Notes on the attributes of a contract's test class: close misspellings of the known names, and invalid values."""
+"""Rejects the attributes of a contract's test class that have no effect: misspelt or misplaced ones, and invalid values."""
 
 from __future__ import annotations
 
+import ast
+import inspect
+import textwrap
+from collections.abc import Iterable
+
+from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.declared import class_attributes, resembled_name
 from pytest_kcontroller.model.text import safe_repr
 
@@ -9,19 +15,37 @@ _SWITCHES = ("balanced", "may_reject", "rack_aware", "strict_policies")
 _OF_PLUGIN = ("defines_preferred_leader", "kcontroller_check", "kcontroller_waive", "needs_config", "needs_log_ends")
 
 
-def attribute_notes(test_class: type) -> list[str]:
+def check_attributes(test_class: type) -> None:
+    """Raises UsageError for the first such attribute. One that the class reads itself is not misspelt."""
     contracts = [cls for cls in test_class.__mro__ if cls.__module__.startswith(f"{__package__}.")]
+    own_classes = [cls for cls in test_class.__mro__ if cls not in contracts]
     known = [name for cls in contracts for name in cls.__annotations__ if not name.startswith("_")]
-    attributes = class_attributes(cls for cls in test_class.__mro__ if cls not in contracts)
-    notes = []
+    attributes = class_attributes(own_classes)
     for name, value in attributes.items():
+        where = f"{test_class.__name__}.{name}"
+        if name in _OF_PLUGIN:
+            raise UsageError("has no effect in a test class", where=where, hint="move it to the plugin's class")
+        if name in known and name in _SWITCHES and value not in (True, False, None):
+            raise UsageError(f"{safe_repr(value)} is not a boolean", where=where, hint="use True or False")
         is_method = hasattr(type(value), "__get__")  # or a fixture
         meant = None if is_method else resembled_name(name, [*known, *_OF_PLUGIN])
-        if name in _OF_PLUGIN:
-            notes.append(f"{test_class.__name__} has `{name}`, which the contract reads only in the plugin's class")
-        elif meant is not None and meant not in attributes:
+        if meant is not None and meant not in attributes and name not in _names_read_by(own_classes):
             place = " in the plugin's class" if meant in _OF_PLUGIN else ""
-            notes.append(f"{test_class.__name__} has `{name}`; did you mean `{meant}`{place}?")
-        elif name in known and name in _SWITCHES and value not in (True, False, None):
-            notes.append(f"{test_class.__name__}.{name} is {safe_repr(value)}; use True or False")
-    return notes
+            hint = f"did you mean `{meant}`{place}? If not, start the name with an underscore"
+            raise UsageError("the contract has no such attribute", where=where, hint=hint)
+
+
+def _names_read_by(classes: Iterable[type]) -> set[str]:
+    """Returns the variables and attributes that the classes read, as far as their source is available."""
+    names = set()
+    for cls in classes:
+        try:
+            tree = ast.parse(textwrap.dedent(inspect.getsource(cls)))
+        except (OSError, TypeError, SyntaxError):
+            continue
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Attribute):
+                names.add(node.attr)
+            elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load):
+                names.add(node.id)
+    return names

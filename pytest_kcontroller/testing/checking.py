@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, UsageError
-from pytest_kcontroller.model.policies import CONSISTENT_RACKS, NOTED_BY_DEFAULT, RACKS
+from pytest_kcontroller.model.policies import CONSISTENT_RACKS, NOTED_IF_LENIENT, RACKS
 from pytest_kcontroller.runtime.loading import LOAD_S
 from pytest_kcontroller.runtime.own_rule import LIMIT_S as OWN_RULE_LIMIT_S
 from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
@@ -52,6 +52,9 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
     first = Findings()
     try:
         first = _run(Job(recipe, rules, 1, names=names), limit_s)
+        if isinstance(rules, StrategyRules) and names.racks and _ignores_racks(first) and not rules.rack_aware:
+            rules = replace(rules, rack_aware=True)  # the user's cluster has racks
+            first = _run(Job(recipe, rules, 1, names=names), limit_s)
         second = _run(Job(recipe, rules, 2, first.results), limit_s)
     except _StoppedError as stopped:
         violations = {**first.violations, stopped.violation.rule: stopped.violation}
@@ -64,13 +67,18 @@ def check(recipe: Recipe, rules: Rules, limit_s: float, names: Names = NO_NAMES)
     if not evaluated[RACKS]:  # racks never change the result, so the strategy ignores them consistently
         violations.pop(CONSISTENT_RACKS, None)
         del evaluated[CONSISTENT_RACKS]
-    lenient = () if rules.strict_policies else NOTED_BY_DEFAULT
+    lenient = () if rules.strict_policies else NOTED_IF_LENIENT
     noted = {rule: violations.pop(rule) for rule in lenient if rule in violations}
     waived = first.waived.union(rules.waived)
     found = first.names.by_kind()
     used = {kind: [name for name in found[kind] if (kind, name) in first.exercised] for kind in found}
     unused = {kind: [name for name in found[kind] if (kind, name) not in first.exercised] for kind in found}
     return Report(rules, violations, len(first.results), unchecked, evaluated, used, unused, waived, noted, first.notes)
+
+
+def _ignores_racks(findings: Findings) -> bool:
+    """Whether racks changed none of a strategy's results, although it does not waive `racks`."""
+    return not findings.evaluated[RACKS] and RACKS not in findings.waived
 
 
 def check_with_series(

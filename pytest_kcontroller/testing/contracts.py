@@ -13,12 +13,10 @@ from typing import Any, ClassVar
 import pytest
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.wording import NOTE_SECTION, POLICIES_KEY
-from pytest_kcontroller.plugin.declarations import selector_notes, strategy_notes
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
-from pytest_kcontroller.testing.attributes import attribute_notes
+from pytest_kcontroller.testing.attributes import check_attributes
 from pytest_kcontroller.testing.checking import check
 from pytest_kcontroller.testing.names import Names
 from pytest_kcontroller.testing.recipe import Recipe
@@ -28,7 +26,6 @@ from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
 _reports: dict[type, Report | UsageError] = {}
-_noted: set[type] = set()
 
 
 class _Contract(ABC):
@@ -39,11 +36,11 @@ class _Contract(ABC):
     waive: ClassVar[Collection[str]] = ()
     """The policy rules that the plugin need not follow, besides its `kcontroller_waive`. Their tests are skipped."""
     strict_policies: ClassVar[bool | None] = None
-    """Whether to fail on the policy rules that otherwise get a note. The default is the ini key `kc_strict_policies`."""
+    """False only notes a breach of some policy rules. The default is the ini key `kc_strict_policies`."""
     broker_ids: ClassVar[Collection[int]] = ()
     """Broker ids for the inputs, besides those in the plugin's options, defaults and attributes."""
     rack_names: ClassVar[Collection[str]] = ()
-    """Racks for the inputs, besides those in the plugin's options, defaults and attributes."""
+    """Racks for the inputs, besides those in the plugin's options, defaults and attributes. A strategy must use them."""
     layout_file: ClassVar[str | PathLike[str] | None] = None
     """A layout file whose broker ids and topics the inputs use. A relative path starts at the current directory."""
     _item: pytest.Item | None = None
@@ -64,9 +61,6 @@ class _Contract(ABC):
         report = self._report(self._is_strict())
         if isinstance(report, UsageError):
             pytest.fail(str(report), pytrace=False)
-        if self._item is not None and type(self) not in _noted:
-            _noted.add(type(self))
-            self._add_notes(self._item)
         verdict = report.verdict(contract_rule)
         print(f"{contract_rule}: {report.status(contract_rule)}", *report.name_lines(), sep="\n")
         if verdict is Verdict.FAILED:
@@ -75,7 +69,7 @@ class _Contract(ABC):
             # Only an instance has the rule, so it was not collected as a test.
             pytest.fail(replace(report, rules=replace(self._rules(), own_rule=True)).explain(OWN_RULE), pytrace=False)
         if verdict is Verdict.NOTED and self._item is not None:
-            self._item.add_report_section("call", NOTE_SECTION, report.explain(contract_rule, f"{POLICIES_KEY} = true"))
+            self._item.add_report_section("call", NOTE_SECTION, report.explain(contract_rule))
         if report.checked_nothing and contract_rule in report.rules.result_rules:
             pytest.fail(report.explain_nothing("`broker_ids`, `rack_names` or `layout_file`"), pytrace=False)
         if verdict is Verdict.NOT_CHECKED:
@@ -83,28 +77,19 @@ class _Contract(ABC):
         if verdict is not Verdict.PASSED:
             pytest.skip(f"{contract_rule}: {verdict}")
 
-    @classmethod
-    @best_effort()
-    def _add_notes(cls, test: pytest.Item) -> None:
-        """Adds the notes on the attributes of the test class and of its plugin."""
-        plugin = cls._plugin()
-        if isinstance(plugin, type):
-            plugin = plugin(**cls.options)
-        plugin_notes = selector_notes if issubclass(cls, LeaderSelectorContract) else strategy_notes
-        for note in (*attribute_notes(cls), *plugin_notes(plugin)):
-            test.add_report_section("call", NOTE_SECTION, note)
-
     def _is_strict(self) -> bool:
-        if self.strict_policies is not None or self._item is None:
-            return bool(self.strict_policies)
-        with suppress(ValueError):  # the key is unknown if the pytest plugin is disabled
-            return bool(self._item.config.getini(POLICIES_KEY))
-        return False
+        if self.strict_policies is not None:
+            return self.strict_policies
+        if self._item is not None:
+            with suppress(ValueError):  # the key is unknown if the pytest plugin is disabled
+                return bool(self._item.config.getini(POLICIES_KEY))
+        return True
 
     @classmethod
-    def _report(cls, strict_policies: bool = False) -> Report | UsageError:
+    def _report(cls, strict_policies: bool = True) -> Report | UsageError:
         if cls not in _reports:
             try:
+                check_attributes(cls)
                 recipe = Recipe.of(cls._plugin(), cls.options)
                 rules = replace(cls._rules(), strict_policies=strict_policies)
                 names = Names.given(cls.broker_ids, cls.rack_names, cls.layout_file, f"{cls.__name__}.{{}}".format)
@@ -157,9 +142,9 @@ class AssignmentStrategyContract(_Contract):
     strategy: ClassVar[Any] = None
     """The strategy's class, or an instance."""
     rack_aware: ClassVar[bool | None] = None
-    """Whether replicas must be spread over racks. By default they must wherever the racks change the result.
+    """Whether replicas must be spread over racks. False waives `racks`.
 
-    False waives `racks`.
+    By default they must wherever the racks change the result. With `rack_names`, the strategy may not ignore racks.
     """
     balanced: ClassVar[bool] = False
     """True adds the rules `leader-balance` and `replica-balance`."""

@@ -10,9 +10,7 @@ from typing import TYPE_CHECKING, ClassVar
 import pytest
 
 from pytest_kcontroller.errors import KControllerError, UsageError
-from pytest_kcontroller.model.best_effort import best_effort
-from pytest_kcontroller.model.wording import NOTE_SECTION
-from pytest_kcontroller.testing.attributes import attribute_notes
+from pytest_kcontroller.testing.attributes import check_attributes
 
 if TYPE_CHECKING:
     from kcontroller_chaos.conformance.recordings import Recording
@@ -34,16 +32,11 @@ class ControllerContract:
         if "recording" in metafunc.fixturenames:
             source = None if self.scenarios is None else Path(self.scenarios)
             try:
+                check_attributes(type(self))
                 recordings = read_recordings(source, [str(name) for name in self.names])
             except UsageError as error:
                 raise pytest.fail.Exception(f"{type(self).__name__}: {error}", pytrace=False) from None
             metafunc.parametrize("recording", recordings, ids=[recording.name for recording in recordings])
-
-    @pytest.fixture(autouse=True)
-    def _kcontroller_notes(self, request: pytest.FixtureRequest) -> None:
-        with best_effort():
-            for note in attribute_notes(type(self)):
-                request.node.add_report_section("call", NOTE_SECTION, note)
 
     def test_conforms(self, recording: Recording, tmp_path: Path) -> None:
         """Fails unless the controller does what the recording shows. `pytest -rP` shows the deliberate differences."""

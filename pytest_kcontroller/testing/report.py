@@ -39,7 +39,7 @@ class Report:
     """The user's other names."""
     waived: Collection[str]
     noted: Mapping[str, Violation]
-    """The broken policy rules that fail only with `strict_policies`."""
+    """The broken policy rules that do not fail, because `strict_policies` is off."""
     notes: Sequence[str] = ()
     """Signs that the policy has no effect in the user's cluster, and the requests that its exclusions rejected."""
     series: SeriesEffect | None = None
@@ -91,14 +91,12 @@ class Report:
         ]
         return lines or (["generic broker ids and racks used, as none were found or given"] if self.inputs else [])
 
-    def explain(self, rule: str, strict: str = "") -> str:
-        """Describes a broken rule. `strict` is the setting with which a noted rule fails."""
+    def explain(self, rule: str) -> str:
+        """Describes a broken rule."""
         violation = self.violations.get(rule) or self.noted[rule]
         rows = [("rule", self.rules.descriptions[rule]), ("input", violation.call), ("result", violation.result)]
         if rule in self.rules.policies:
             rows.append(("policy", waiver_hint(rule)))
-        if strict and rule in self.noted:
-            rows.append(("note", f"to fail on this rule, use {strict}"))
         return "\n".join([f"{rule}: {violation.problem}", *(f"  {label:<6}  {text}" for label, text in rows if text)])
 
     def explain_nothing(self, settings: str) -> str:

@@ -61,7 +61,7 @@ class _Planned(NamedTuple):
 
 @dataclass(slots=True)
 class Scenarios:
-    """`spec` is that of the campaign, with the plugin chosen. `waived` are the rules that only the command waives."""
+    """`spec` is that of the campaign, with the plugin chosen. `waived` are the rules that only the command tolerates."""
 
     spec: RunSpec
     waived: Collection[str]

@@ -64,7 +64,7 @@ class SelectorRules:
     defines_preferred: bool = False
     """Whether the selector is checked for `preferred`, and sets `defines_preferred_leader`."""
     own_rule: bool = False
-    strict_policies: bool = False
+    strict_policies: bool = True
 
     @classmethod
     def of(cls, selector: object, reasons: Sequence[str] | None, *, where: str) -> SelectorRules:

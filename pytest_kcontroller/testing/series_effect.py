@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from kcontroller_plugins import RankingStrategy, builtin_strategy
+from kcontroller_plugins import builtin_strategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.takeover import most_leaders_after_failure
@@ -79,10 +79,7 @@ def measure_series(
     skews = find_skews(series, kafka)
     if not skews:
         return effect, ()
-    note = f"skewed placement: {'; '.join(skews)}"
-    if isinstance(plugin, RankingStrategy) and not getattr(plugin, "take_turns", False):
-        note += ". With the class attribute `take_turns = True`, brokers of equal rank take turns"
-    return effect, (note,)
+    return effect, (f"skewed placement: {'; '.join(skews)}",)
 
 
 def _usable_brokers(series: Series) -> dict[int, str | None]:

@@ -56,7 +56,7 @@ class StrategyRules:
     waived: Collection[str] = ()
     samples: int = 600
     own_rule: bool = False
-    strict_policies: bool = False
+    strict_policies: bool = True
 
     def __post_init__(self) -> None:
         implied = {"racks": self.rack_aware is False, "rejections": self.may_reject}

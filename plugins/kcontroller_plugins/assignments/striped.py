@@ -16,6 +16,7 @@ class StripedStrategy:
     """
 
     name = "striped"
+    kcontroller_waive = ("racks",)  # Kafka uses this algorithm where it is told to ignore racks
 
     def assign(self, request: AssignmentRequest, draw: Callable[[int], int]) -> dict[int, tuple[int, ...]]:
         check_request(request)

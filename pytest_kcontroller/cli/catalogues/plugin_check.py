@@ -36,7 +36,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "name", metavar="NAME", help="a leader selector or an assignment strategy, or NAME:KEY=VALUE,..."
     )
     arguments.add_plugin(parser)
-    text = "also run builtin:plugins in simulation with your names, and give one verdict; implies --strict-policies"
+    text = "also run builtin:plugins in simulation with your names, and give one verdict"
     parser.add_argument("--scenarios", action="store_true", help=text)
     parser.add_argument(
         "--reason",
@@ -55,7 +55,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     for flag, metavar, text in (
         ("--brokers", "ID,...", "also use these broker ids in the inputs"),
-        ("--rack-names", "RACK,...", "also use these racks in the inputs"),
+        ("--rack-names", "RACK,...", "also use these racks in the inputs; a strategy must not ignore them"),
         ("--waive", "RULE,...", "do not check these policy rules"),
     ):
         parser.add_argument(flag, action="append", default=[], metavar=metavar, help=text)
@@ -70,12 +70,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--racks",
         metavar="|".join(_RACK_MODES),
         default="auto",
-        help="whether a strategy must spread replicas over racks; auto: if it uses racks (default: %(default)s)",
+        help="whether a strategy must spread over racks; auto: if you name racks or it uses them (default: %(default)s)",
     )
     parser.add_argument("--balanced", action="store_true", help="also check a strategy's leader and replica balance")
-    parser.add_argument(
-        "--strict-policies", action="store_true", help="fail on the policy rules that otherwise get a note"
-    )
+    text = "fail on unclean-election, settled-preference and consistent-racks, as by default, or only note them"
+    parser.add_argument("--strict-policies", action=argparse.BooleanOptionalAction, default=True, help=text)
     parser.add_argument("--may-reject", action="store_true", help="the same as --waive rejections")
     parser.add_argument(
         "--limit-s", type=arguments.seconds, metavar="S", help="time limit of a batch of calls (default: 1)"
@@ -95,7 +94,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.model.text import printable
-    from pytest_kcontroller.plugin.declarations import selector_notes, strategy_notes
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.runtime.own_rule import has_own_rule
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
@@ -114,18 +112,14 @@ def run(args: argparse.Namespace) -> int:
     rules: SelectorRules | StrategyRules
     if kind == _SELECTOR:
         rules = SelectorRules.of(plugins.selectors.make(choice), args.reason, where="--reason")
-        notes = plugins.selectors.notes(choice, selector_notes)
         subject = f"leader selector {args.name} for {', '.join(rules.reasons)}"
     else:
         own_rule = has_own_rule(plugins.assignments.make(choice))
         rack_aware = {"spread": True, "any": False}.get(args.racks)
         rules = StrategyRules(rack_aware, args.balanced, args.may_reject, own_rule=own_rule)
-        notes = plugins.assignments.notes(choice, strategy_notes)
         subject = f"assignment strategy {args.name}"
-    for note in notes:
-        print_note(note)
     waived = checked_waivers(_split(args.waive), rules, where="--waive")
-    rules = replace(rules, waived=waived, strict_policies=args.strict_policies or args.scenarios)
+    rules = replace(rules, waived=waived, strict_policies=args.strict_policies)
     names, cluster = _read_cluster(args, kind)
     if args.scenarios:
         names += matching_topics(choice)
@@ -260,7 +254,7 @@ def _lines(subject: str, report: Report) -> list[str]:
     lines = [f"{subject}:", *(f"  {rule:<21}  {report.status(rule)}" for rule in rules), "", *report.name_lines()]
     broken = report.rules_with(Verdict.FAILED)
     for rule in (*broken, *report.noted):
-        lines += ["", *report.explain(rule, "--strict-policies").splitlines()]
+        lines += ["", *report.explain(rule).splitlines()]
     if tables := series_lines(report):
         lines += ["", *tables]
     lines += [f"note: {note}" for note in report.notes]

@@ -18,7 +18,7 @@ from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.model.choice_rules import AVAILABILITY
 from pytest_kcontroller.model.plugin_wording import describe_choices, describe_effect
-from pytest_kcontroller.model.policies import POLICIES, waiver_hint
+from pytest_kcontroller.model.policies import NOTED_IF_LENIENT, POLICIES, waiver_hint
 from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.plugin.manager import Choice, Plugins, split_choice
 from pytest_kcontroller.runtime.platforms import usable_cpus
@@ -75,7 +75,7 @@ class PluginVerdict:
             out=args.out,
         )
         limit_s = args.limit_s or LIMIT_S
-        scenarios = Scenarios(spec, rules.waived)
+        scenarios = Scenarios(spec, rules.waived if rules.strict_policies else {*rules.waived, *NOTED_IF_LENIENT})
         scenarios.plan(configured, given)
         report = _run_together(contract, scenarios, limit_s)
         verdict = cls(choice, report, scenarios, configured + given, scale_timeout(limit_s))

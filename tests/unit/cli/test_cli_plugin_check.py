@@ -7,8 +7,10 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cli import main
+from tests.tools.tiers import exhaustive
 
 PLUGIN = """
+from kcontroller_plugins import builtin_strategy
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.election import LeaderChoice
 
@@ -27,6 +29,15 @@ class Striped(Mine):
 @hookimpl
 def kcontroller_leader_selectors():
     return [Mine, Striped]
+
+class Blind:
+    name = "blind"
+    def assign(self, request, draw):
+        return builtin_strategy("striped").assign(request, draw)
+
+@hookimpl
+def kcontroller_assignment_strategies():
+    return [Blind]
 """
 CHECK = ["plugins", "check", "--plugin", "kct_checked"]
 
@@ -40,7 +51,7 @@ def plugin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.exhaustive
 def test_a_correct_selector_passes_for_its_reasons(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([*CHECK, "mine"]) == 0
+    assert main([*CHECK, "mine", "--waive", "unclean-election"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[0] == "leader selector mine for offline, preferred:"
     assert lines[-1].startswith("0 of 13 rules failed on ")
@@ -52,15 +63,23 @@ def test_a_broken_rule_exits_with_1(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*CHECK, "mine", "--reason", "offline", "--option", "min_isr=2"]) == 1
     output = capsys.readouterr().out
     assert "  availability           FAILED  " in output
+    assert "  unclean-election       FAILED  " in output
     assert "partition_view(replicas=[0], isr=[0], leader=-1, reason='offline')" in output
 
 
 @pytest.mark.slow
-def test_a_strategy_can_be_required_to_use_racks(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([*CHECK, "striped", "--kind", "strategy", "--racks", "spread", "--balanced"]) == 1
+@pytest.mark.parametrize("option", ["--rack-names=a,b,c", exhaustive("--racks=spread")])
+def test_a_strategy_can_be_required_to_use_racks(option: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main([*CHECK, "blind", option, "--balanced"]) == 1
     output = capsys.readouterr().out
     assert "  racks                  FAILED  " in output
     assert "  leader-balance         passed  " in output
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("arguments", [["blind"], ["striped", "--kind=strategy", "--rack-names=a,b"]])
+def test_a_strategy_may_ignore_racks_that_are_not_named_or_are_waived(arguments: list[str]) -> None:
+    assert main([*CHECK, *arguments]) == 0
 
 
 @pytest.mark.parametrize(
@@ -82,6 +101,8 @@ def test_rejects_invalid_arguments(arguments: list[str], message: str, capsys: p
 
 
 @pytest.mark.slow
-def test_brokers_accepts_ranges_like_rebalance(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([*CHECK, "mine", "--reason", "offline", "--brokers", "1001-1003,1007"]) == 0
-    assert "brokers used: 1001, 1002, 1003, 1007" in capsys.readouterr().out
+def test_a_lenient_check_with_ranges_of_brokers(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main([*CHECK, "mine", "--reason", "offline", "--brokers", "1001-1003,1007", "--no-strict-policies"]) == 0
+    output = capsys.readouterr().out
+    assert "brokers used: 1001, 1002, 1003, 1007" in output
+    assert "; noted: unclean-election" in output

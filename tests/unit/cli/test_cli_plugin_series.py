@@ -48,7 +48,6 @@ def test_prints_the_table_and_the_note(check):
     output = " ".join(check(SKEWED).split())
     assert "6 brokers in 3 racks this strategy Kafka replicas per broker" in output
     assert "note: skewed placement: in the large topic, broker 0 has 72 of 72 leaders" in output
-    assert "take_turns" not in output
 
 
 def test_the_json_has_the_figures(check):

@@ -27,6 +27,7 @@ from pytest_kcontroller.testing import AssignmentStrategyContract, LeaderSelecto
 class Mine:
     name = "mine"
     reasons = ("offline",)
+    kcontroller_waive = ["unclean-election"]
     def __init__(self, min_isr):
         self.min_isr = min_isr
     def select(self, partition, reason):

@@ -123,7 +123,7 @@ PER_RACK = """per-rack --option 'counts={"east":3,"west":2}' --waive rejections"
         exhaustive("pinned", set()),
         ("pinned:faulty=true", {"safety"}),
         exhaustive("demoted:brokers=1003,1004 --waive preferred-election", set()),
-        exhaustive("demoted:brokers=1003,faulty=true --waive preferred-election", {"availability"}),
+        exhaustive("demoted:brokers=1003,faulty=true --waive preferred-election,unclean-election", {"availability"}),
         exhaustive(PER_RACK, set()),
         exhaustive(f"{PER_RACK} --option faulty=true", {"placement", "added-partitions"}),
         exhaustive("cordon:faulty=true --waive spread", {"placement", "added-partitions"}),

@@ -1,4 +1,4 @@
-"""A plugin's own rule and waivers in the contract, and the policy rules that only get a note by default."""
+"""A plugin's own rule and waivers in the contract, and the policy rules that only get a note without `strict_policies`."""
 
 from __future__ import annotations
 
@@ -54,22 +54,21 @@ class NewTopicsOnly(RackAwareStrategy):
         return len(placement) == request.partitions
 
 class RuleOfTheInstance(StripedStrategy):
+    kcontroller_waive = ()
     def __init__(self):
         self.kcontroller_check = lambda request, placement: False
 
 class TestSometimes(AssignmentStrategyContract):
     strategy = NewTopicsOnly
-    strict_policies = True
 
 class TestNever(AssignmentStrategyContract):
     strategy = RuleOfTheInstance
-    strict_policies = True
 """
 
 
 def test_selectors(tmp_path):
     (tmp_path / "test_mine.py").write_text(SELECTORS)
-    output = run_pytest("-v", "-rs", "-Werror", "-pno:asyncio", "-o", "kc_strict_policies=true", cwd=tmp_path).stdout
+    output = run_pytest("-v", "-rs", "-Werror", "-pno:asyncio", cwd=tmp_path).stdout
     assert " 2 failed, " in output
     assert "TestDeclared::test_rule[own-rule] FAILED" in output and "own-rule: broker 2 leads" in output
     assert "TestSwings::test_rule[settled-preference] FAILED" in output

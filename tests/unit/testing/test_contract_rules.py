@@ -357,9 +357,10 @@ def test_every_rule_has_a_faulty_plugin() -> None:
 
 
 def rules_for(plugin: type) -> Any:
+    """A fault often also breaks `unclean-election` or `consistent-racks`, which these rules only note."""
     if plugin in SELECTORS:
-        return SelectorRules.of(plugin, ["offline"], where="")
-    return StrategyRules(balanced=STRATEGIES[plugin].endswith("balance"))
+        return replace(SelectorRules.of(plugin, ["offline"], where=""), strict_policies=False)
+    return StrategyRules(balanced=STRATEGIES[plugin].endswith("balance"), strict_policies=False)
 
 
 @pytest.mark.slow
@@ -422,14 +423,13 @@ def test_a_strategy_may_reject_partial_racks(racks: dict[int, str], excused: boo
 
 @pytest.mark.exhaustive
 def test_the_options_of_the_strategy_contract() -> None:
-    assert broken(checked(StripedStrategy, StrategyRules(rack_aware=True))) == {"racks"}
     assert not broken(checked(FillsOneRack, StrategyRules(rack_aware=False)))
     assert not broken(checked(Rejects, StrategyRules(may_reject=True)))
 
 
 BUILTIN = load_plugins(installed=False)
 KNOWN_FLAWS = {
-    "noop": {"safety", "availability", "preferred-election", "reassigned-election"},
+    "noop": {"safety", "availability", "preferred-election", "reassigned-election", "unclean-election"},
     "offline@0.8.0": {"safety"},
     "reassigned@0.8.0": {"safety"},
     "controlled-shutdown@0.8.0": {"safety"},

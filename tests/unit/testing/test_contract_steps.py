@@ -6,8 +6,6 @@ import pytest
 
 from kcontroller_plugins import RankingStrategy, builtin_strategy
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.testing import AssignmentStrategyContract
-from pytest_kcontroller.testing.attributes import attribute_notes
 from pytest_kcontroller.testing.name_discovery import discover_names
 from pytest_kcontroller.testing.names import NO_NAMES
 from pytest_kcontroller.testing.progress import Progress
@@ -22,14 +20,6 @@ from pytest_kcontroller.testing.worker import _Checker
 def test_waivers_must_be_a_list(waive):
     with pytest.raises(UsageError, match="is not a list of rules"):
         checked_waivers(waive, StrategyRules(), where="waive")
-
-
-@pytest.mark.parametrize(("value", "notes"), [(True, 0), (False, 0), (None, 0), ("no", 1)])
-def test_only_an_invalid_switch_gets_a_note(value, notes):
-    class Mine(AssignmentStrategyContract):
-        rack_aware = value
-
-    assert len(attribute_notes(Mine)) == notes
 
 
 def test_a_list_of_racks_stays_one_group():

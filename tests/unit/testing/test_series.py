@@ -36,7 +36,11 @@ class PlainCordon:
         return builtin_strategy("rack-aware").assign(replace(request, brokers=request.brokers[2:]), draw)
 
 
-class Emptiest(RankingStrategy):
+class WithoutTurns(RankingStrategy):
+    take_turns = False
+
+
+class Emptiest(WithoutTurns):
     def rank(self, slot, broker):
         return broker.replicas
 
@@ -87,7 +91,7 @@ def test_equal_ranks_that_take_turns_have_no_skew(brokers, racks):
     ("strategy", "skew"),
     [
         (Emptiest(), "in the large topic, broker 2 has 36 of 72 leaders (Kafka: at most 12)"),
-        (RankingStrategy(), "takes over 12 of 12 leaders"),
+        (WithoutTurns(), "takes over 12 of 12 leaders"),
         (LowestId(), "in the small topics, broker 2 has 76 of 76 leaders"),
         (LowestId(), "20 of 20 topics have all leaders in one rack (Kafka: "),
         (LowestWhenAdding(), "in the added partitions, broker 0 has 72 of 216 replicas"),
@@ -96,7 +100,6 @@ def test_equal_ranks_that_take_turns_have_no_skew(brokers, racks):
 def test_a_gross_skew_gets_one_note(strategy, skew):
     _, (note,) = measure(strategy)
     assert skew in note
-    assert ("take_turns = True" in note) != strategy.take_turns
 
 
 def test_the_figures_count_the_whole_cluster():

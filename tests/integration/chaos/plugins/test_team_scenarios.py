@@ -84,7 +84,7 @@ def run_test(source):
 
 @pytest.mark.slow
 def test_a_bug_about_a_named_broker_is_found_beside_waived_rules(capsys):
-    options = ["--plugin", MODULE, "--scenarios", "--waive=spread,rejections", "--rack-names=x,y", "--json"]
+    options = ["--plugin", MODULE, "--scenarios", "--waive=spread,rejections,racks", "--rack-names=x,y", "--json"]
 
     assert main(["plugins", "check", "cordon:brokers=[1007],forgets=true", *options]) == 1
 
