@@ -90,7 +90,7 @@ jobs:
       - name: test
         run: >-
           pytest --junitxml=tests.xml
-          --kc-require=java,toxiproxy --kc-keep=on-failure -o kc_strict_policies=true
+          --kc-keep=on-failure
           --basetemp=kept -o tmp_path_retention_policy=failed
       - name: check the plugins # add --brokers, --rack-names or --layout for your cluster's names
         if: ${{ !cancelled() }}

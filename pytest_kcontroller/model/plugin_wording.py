@@ -24,6 +24,12 @@ def called_reasons(calls: Sequence[tuple[str | None, int]]) -> str:
     return ", ".join(sorted(called or {reason for reason, _ in calls if reason}))
 
 
+def total_differed(counts: Sequence[int | None]) -> int | None:
+    """Adds up counts of differing choices. None stands for calls that may have differed, so it outweighs only 0."""
+    total = sum(count for count in counts if count is not None)
+    return None if not total and None in counts else total
+
+
 def describe_effect(calls: int, differed: int | None, options: str | None) -> str:
     """Returns the text that follows a count of calls. `differed` is None for a strategy, and if it is unknown."""
     text = ""

@@ -293,7 +293,7 @@ def test_faults_fit_the_role(cluster):
 
 
 def test_a_selector_fails(cluster):
-    """The built-in selector decides, and kc_strict_plugins fails the test."""
+    """The built-in selector decides, and the test fails."""
     cluster.create_topic("broken", assignment={0: [0, 2]})
     assert leader_in_kafka(cluster, "broken") == 0
 

@@ -102,7 +102,10 @@ class PluginCalls(TypedDict):
     options: NotRequired[str]
     """The plugin's options as a JSON object; empty if it has none."""
     differed: NotRequired[int]
-    """The number of a selector's choices whose leader the built-in selector would not have chosen."""
+    """The number of a selector's choices whose leader the built-in selector would not have chosen.
+
+    It is missing instead of 0 if a call failed or broke a rule, because that call did not agree with the built-in one.
+    """
     situations: NotRequired[dict[str, int]]
     """The number of calls in each situation that can occur, zeros included."""
     noted: NotRequired[dict[str, int]]

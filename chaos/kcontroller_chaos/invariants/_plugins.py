@@ -22,6 +22,7 @@ from pytest_kcontroller.model.history import (
     PluginBreach,
     PluginChosen,
     PluginRuleFailed,
+    SelectorBadAnswer,
     SelectorCalled,
     StrategyCalled,
 )
@@ -35,7 +36,9 @@ def selector_calls(history: History) -> dict[tuple[str, str], int]:
     for event in history.of(SelectorCalled):
         calls[event["plugin"], event["reason"]] += event["calls"]
     chosen = [(event["plugin"], event["reason"]) for event in history.of(PluginChosen) if event["reason"] is not None]
-    return {key: calls[key] for key in chosen}
+    # A selector that hangs in its trial at start-up has a failure, but no `selector.called`.
+    failures = Counter((event["plugin"], event.get("reason")) for event in history.of(SelectorBadAnswer))
+    return {key: max(calls[key], failures[key]) for key in chosen}
 
 
 def strategy_calls(history: History) -> dict[str, int]:

@@ -33,12 +33,7 @@ def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend)
         if warning := peer_proxy_warning():
             yield warning
 
-    if not settings.strict_policies and not campaign.thresholds.choices_differed:
-        return
-    plugins = load_plugins(settings.plugins)
-    if settings.strict_policies and not plugins.chooses_any(settings.selectors, settings.assignment):
-        yield f"`strict_policies` {NONE_CHOSEN} plugin is chosen; pass --selector or --assignment"
-    if campaign.thresholds.choices_differed and not plugins.chosen_reasons(settings.selectors):
+    if campaign.thresholds.choices_differed and not load_plugins(settings.plugins).chosen_reasons(settings.selectors):
         yield f"`choices_differed` {NONE_CHOSEN} selector is chosen; pass --selector"
 
 

@@ -36,8 +36,6 @@ KINDS = {
 }
 """Each kind's values for the templates. `setting` chooses the plugin in `[cluster]`."""
 
-STRICT = "strict_policies = true              # fail if the plugin breaks a policy rule that it does not waive"
-
 NEXT_STEPS = """\
 Next:
   cd {name}
@@ -103,7 +101,7 @@ def _files(name: str, kind: str) -> dict[str, str]:
         "kind": kind,
         "module": module,
         "cls": "".join(word.capitalize() for word in words),
-        "plugins": KINDS[kind]["setting"].format(name=name) + f"\n{STRICT}",
+        "plugins": KINDS[kind]["setting"].format(name=name),
         "variants": KINDS[kind]["variants"].format(name=name),
         "version": __version__,
     }

@@ -10,6 +10,7 @@ from pyspark.sql import DataFrame
 
 from kcontroller_reports.aggregates.figures import aggregate
 from kcontroller_reports.tables import plugin_call_table
+from pytest_kcontroller.model.plugin_wording import total_differed
 
 _KEY = ("setup", "name", "reason", "options")
 _COUNTS = ("situations", "noted")
@@ -29,7 +30,7 @@ class PluginCalls:
     runs: int
     runs_without_calls: int
     options: str | None = None  # a JSON object, or empty
-    differed: int | None = None  # also None for a strategy
+    differed: int | None = None  # also None for a strategy, and instead of 0 if a call failed
     situations: dict[str, int] | None = None
     noted: dict[str, int] | None = None
     rejected: int = 0  # the recorded requests that a strategy rejected
@@ -53,7 +54,7 @@ def sum_plugin_calls(runs: DataFrame) -> tuple[PluginCalls, ...]:
         runs="count(*)",
         runs_without_calls="count_if(calls = 0)",
         rejected="coalesce(sum(rejected), 0L)",
-        differed="if(count(differed) = count(*), sum(differed), NULL)",
+        differed="if(count(differed) = count(*) OR sum(differed) > 0, sum(differed), NULL)",
         **{field: f"count({field}) = count(*)" for field in _COUNTS},
     ).collect()
     counts = _sum_counts(entries) if any(row[field] for row in totals for field in _COUNTS) else {}
@@ -67,15 +68,14 @@ def sum_plugin_calls(runs: DataFrame) -> tuple[PluginCalls, ...]:
 
 
 def added_calls(rows: Sequence[PluginCalls], setup: str) -> PluginCalls:
-    """Adds the rows of one plugin. A count is unknown if it is in any row."""
-    differed = [row.differed for row in rows]
+    """Adds the rows of one plugin. The counts by situation or rule are unknown if they are in any row."""
     return replace(
         rows[0],
         setup=setup,
         calls=sum(row.calls for row in rows),
         runs=sum(row.runs for row in rows),
         runs_without_calls=sum(row.runs_without_calls for row in rows),
-        differed=None if None in differed else sum(filter(None, differed)),
+        differed=total_differed([row.differed for row in rows]),
         rejected=sum(row.rejected for row in rows),
         situations=_added([row.situations for row in rows]),
         noted=_added([row.noted for row in rows]),

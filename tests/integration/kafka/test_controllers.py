@@ -16,7 +16,6 @@ from tests.docs.pages import ROOT, blocks
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
 STARTER = {block.title: block.text for block in blocks(ROOT / "docs/1-manual/1-getting-started.md")}
-STRICT = ("-o", "kc_strict_plugins=true", "-o", "kc_strict_policies=true")
 ON_SIM = """
 import pytest
 from selector_inputs import run_scenario
@@ -40,7 +39,7 @@ def project(pytester, kafka_release):
 def test_the_selector_of_getting_started(project):
     test = STARTER["test_demote.py"].replace("kcontroller(", 'kcontroller(backend="kafka", controllers=2, ')
     project.makepyfile(test_demote=test)
-    ran = project.runpytest_subprocess("--kc-plugin=demote", *STRICT)
+    ran = project.runpytest_subprocess("--kc-plugin=demote")
     ran.assert_outcomes(passed=1, warnings=0)
     assert "selector demote (offline, preferred): 2 calls, 2 differed from the built-in rule" in ran.stdout.str()
 
@@ -63,11 +62,11 @@ def assert_equal_inputs(project):
 def test_clients_faults_and_all_election_reasons(project):
     project.makepyfile(test_scenario=Path(ROOT, "tests/tools/controlled_brokers.py").read_text())
     project.makepyfile(selector_inputs=Path(ROOT, "tests/tools/selector_inputs.py").read_text(), test_on_sim=ON_SIM)
-    ran = project.runpytest_subprocess("-v", "-rfE", *STRICT)
+    ran = project.runpytest_subprocess("-v", "-rfE")
     output = ran.stdout.str()
     assert re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", output, re.MULTILINE) == ["test_a_selector_fails"], output
     assert "RuntimeError: no rule for this topic" in output
-    assert "This fails the test because kc_strict_plugins is set" in output
+    assert "If the test provokes this on purpose" in output
     for reason in ("offline", "reassigned", "preferred", "controlled_shutdown"):
         assert re.search(rf"selector fragile \({reason}\): \d+ calls?, [1-9]\d* differed", output), output
     assert "liveness was not checked, because none of the `controllers` is running" in output

@@ -28,6 +28,7 @@ class Emptiest:
 
 class SmallOnly(Emptiest):
     name = "small-only"
+    kcontroller_waive = ["rejections"]
 
     def assign(self, request, draw):
         if request.partitions > 1:

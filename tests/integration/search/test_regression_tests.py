@@ -47,6 +47,7 @@ from pytest_kcontroller.hookspecs import hookimpl
 
 class Mine:
     name = "mine"
+    kcontroller_waive = ["shutdown-election"]
 
     def select(self, partition, reason):
         raise ZeroDivisionError

@@ -118,7 +118,7 @@ def test_each_reason_and_the_strategy_get_an_event(plugin):
     ],
 )
 def test_default_that_is_named_is_no_choice(selectors, assignment, expected):
-    assert load().chooses_any(selectors, assignment) is expected
+    assert bool(load().chosen(selectors, assignment or "striped")) is expected
 
 
 @pytest.mark.parametrize("module", ["a_team", "z_team", "kcontroller_plugins_team"])
@@ -134,7 +134,7 @@ def test_plugin_replaces_a_builtin_selector_in_any_order(plugin, module):
 
 def test_strategy_replaces_only_the_builtin_of_its_own_kind(plugin):
     plugins = load(plugin("team", assignment_strategies=[named("striped"), named("offline")]))
-    assert plugins.chooses_any({}, None)
+    assert plugins.chosen({}, "striped")
     assert plugins.chosen_reasons({}) == []
     assert is_builtin(type(plugins.assignments.make_builtin("striped")).__module__)
 

@@ -83,7 +83,7 @@ def test_a_rejection_that_breaks_a_rule_ends_the_run():
 
     done = kcontroller(*RUN)
 
-    assert done.returncode == 6
+    assert done.returncode == 1
     assert "was rejected by the assignment strategy rejects: not today" in done.stdout
 
 

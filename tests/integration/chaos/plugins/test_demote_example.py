@@ -66,8 +66,7 @@ def requiring(count):
 def test_the_demoted_broker_does_not_lead_however_the_leader_leaves(tmp_path):
     (tmp_path / "conftest.py").write_text(CODE)
     (tmp_path / "test_it.py").write_text(LEADER_LEAVES)
-    strict = ("-o", "kc_strict_plugins=true", "-o", "kc_strict_policies=true")
-    ran = run_pytest("-q", "--kc-backend=sim", *strict, cwd=tmp_path)
+    ran = run_pytest("-q", "--kc-backend=sim", cwd=tmp_path)
     assert ran.returncode == 0, ran.stdout
     assert ran.stdout.splitlines()[1:-1] == [
         "kcontroller: selector demote (controlled_shutdown, offline, preferred, reassigned): 6 calls, "
