@@ -27,7 +27,6 @@ from pytest_kcontroller.hookspecs import hookimpl
 
 class Turns(RankingStrategy):
     name = "turns"
-    take_turns = True
 
 @hookimpl
 def kcontroller_assignment_strategies():

@@ -13,7 +13,10 @@ from pytest_kcontroller.model.plugin_defaults import plugin_defaults
 
 
 class RankingSelector(ABC):
-    """Elects the candidate with the lowest `rank`, for any election reason. Ties go to the earlier replica."""
+    """Elects the candidate with the lowest `rank`, for any election reason. Ties go to the earlier replica.
+
+    If all candidates of a `preferred` election tie, the result is Kafka's: the first replica, or else the current leader.
+    """
 
     name: str
 

@@ -16,7 +16,7 @@ class UnavailableInputError(RuntimeError):
     """A plugin has read an input that the caller does not have."""
 
 
-class Unavailable(Mapping[str, Any]):
+class Unavailable(Mapping[Any, Any]):
     """Stands for a mapping that must not be taken for an empty one. A pickle or a deep copy is None."""
 
     __slots__ = ("_why",)
@@ -27,7 +27,7 @@ class Unavailable(Mapping[str, Any]):
     def _fail(self) -> NoReturn:
         raise UnavailableInputError(self._why)
 
-    def __getitem__(self, key: str) -> Any:
+    def __getitem__(self, key: object) -> Any:
         self._fail()
 
     def __iter__(self) -> Iterator[str]:
@@ -62,8 +62,8 @@ UNDECLARED: Config = _Undeclared("to read `config`, set the class attribute `nee
 
 
 def needs_config(plugin: object) -> bool:
-    """Whether a selector or strategy sets `needs_config = True`. An older plugin may have a method of that name."""
-    return declared_attribute(plugin, "needs_config") is True
+    """Whether a selector or strategy sets `needs_config = True`."""
+    return bool(declared_attribute(plugin, "needs_config"))
 
 
 def config_input(values: Mapping[str, object] | None) -> Config:

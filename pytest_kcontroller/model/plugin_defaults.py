@@ -1,4 +1,4 @@
-"""The defaults of the plugins' base classes and of `capacity-weighted`. A stored run keeps those of its release."""
+"""The defaults that selectors and strategies get. A stored run keeps those of its release."""
 
 from __future__ import annotations
 
@@ -14,14 +14,16 @@ class PluginDefaults:
     """The `take_turns` of a strategy that does not set it."""
     equal_ranks_follow_kafka: bool
     """Whether a `RankingSelector` gives Kafka's result in a preferred election whose candidates all rank equally."""
+    undeclared_log_ends_raise: bool
+    """Whether reading `log_ends` without `needs_log_ends` raises. Otherwise they are empty."""
 
 
 BY_RELEASE = {
-    "1.3": PluginDefaults(take_turns=False, equal_ranks_follow_kafka=False),
-    "2.0": PluginDefaults(take_turns=True, equal_ranks_follow_kafka=True),
+    "1.3": PluginDefaults(take_turns=False, equal_ranks_follow_kafka=False, undeclared_log_ends_raise=False),
+    "2.0": PluginDefaults(take_turns=True, equal_ranks_follow_kafka=True, undeclared_log_ends_raise=True),
 }
 """The values of the setting `plugin_defaults`."""
-CURRENT_RELEASE = "1.3"
+CURRENT_RELEASE = "2.0"
 
 _in_effect = PerThread(BY_RELEASE[CURRENT_RELEASE])
 

@@ -18,7 +18,7 @@ class CapacityWeightedStrategy:
 
     Spreading a partition over racks comes before capacity. Brokers without a rack count as one rack.
 
-    Set `take_turns`. Without it, one broker can inherit all leaderships of a dead one, and an empty broker can lead a
+    With `take_turns = false`, one broker can inherit all leaderships of a dead one, and an empty broker can lead a
     whole topic.
     """
 

@@ -61,7 +61,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.catalogues.view_file import load_view, parse_view
     from pytest_kcontroller.model.config_input import UNDECLARED, needs_config
     from pytest_kcontroller.model.election import ElectionReason
-    from pytest_kcontroller.model.selection import check_reason
+    from pytest_kcontroller.model.selection import LogEndsNeed, check_reason
     from pytest_kcontroller.model.suggestions import nearest
     from pytest_kcontroller.plugin.manager import load_plugins
 
@@ -81,6 +81,7 @@ def run(args: argparse.Namespace) -> int:
         view = load_view(Path(args.view), reason)
     if not needs_config(selector):
         view = replace(view, config=UNDECLARED)
+    view = LogEndsNeed.of(selector).restrict(view)
     choice, rejection, frames = _call(selector, view, reason, args.limit_s)
     builtin = plugins.selectors_for({})[reason]
     fallback = None if rejection is None else builtin.select(view, reason)

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from typing import NamedTuple
 
 from pytest_kcontroller.model.cluster_view import MAX_RECORDED_PARTITIONS, recorded_cluster
-from pytest_kcontroller.model.config_input import recorded_config
+from pytest_kcontroller.model.config_input import Unavailable, recorded_config
 from pytest_kcontroller.model.election import ElectionReason, PartitionView
 
 
@@ -56,6 +56,6 @@ def _broker_entry(view: PartitionView, broker: int) -> dict[str, object]:
         entry["shutting_down"] = True
     if table.leaders(broker) > 0:
         entry["leaders"] = table.leaders(broker)
-    if broker in view.log_ends:
+    if not isinstance(view.log_ends, Unavailable) and broker in view.log_ends:
         entry.update(view.log_ends[broker]._asdict())
     return entry

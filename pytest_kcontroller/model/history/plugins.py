@@ -88,7 +88,7 @@ class SelectorDiffered(Batch):
 
 @event
 class SelectorReadUndeclared(HistoryEvent):
-    """A selector has read an input that is empty, because it lacks the declaration. A node records this once."""
+    """A selector has read an input that is empty, because it lacks the declaration. Only runs up to 1.3.0 have it."""
 
     kind = "selector.read-undeclared"
     text = "the selector {plugin} reads `{input}`, which is always empty unless its class sets `needs_{input} = True`"

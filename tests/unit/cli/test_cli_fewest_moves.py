@@ -16,7 +16,6 @@ RACKS = {1001 + number: "abc"[number % 3] for number in range(9)}
 
 class Cordon(RankingStrategy):
     name = "cordon"
-    take_turns = True
 
     def __init__(self, brokers=()):
         self.cordoned = brokers

@@ -18,6 +18,7 @@ from pytest_kcontroller.model.cluster import Address, Assignment, Broker, Leader
 from pytest_kcontroller.model.cluster_view import MAX_RECORDED_PARTITIONS, plain_topics
 from pytest_kcontroller.model.config_input import Unavailable, UnavailableInputError
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice
+from pytest_kcontroller.model.plugin_defaults import defaults_of
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.runtime.plugin_guard import CallAborted
 
@@ -213,17 +214,24 @@ def test_a_preference_that_follows_a_changing_input_does_not_swing(name, changes
 
 
 @pytest.mark.parametrize(
-    ("read", "declared", "noted"),
+    ("read", "declared", "raises"),
     [
         (lambda view: view.log_ends.get(1), False, True),
         (lambda view: 1 in view.log_ends, False, True),
         (lambda view: bool(view.log_ends), False, True),
-        (lambda view: dict(view.log_ends), False, True),
+        (lambda view: list(view.log_ends.items()), False, True),
         (lambda view: view.log_ends.get(1), "unclean", False),
         (lambda view: (repr(view), view == replace(view, log_ends={})), False, False),
     ],
 )
-def test_reading_undeclared_log_ends_is_recorded_once(read, declared, noted):
+def test_reading_undeclared_log_ends_is_an_error(read, declared, raises):
     cluster = Cluster(choose_after(read), needs_log_ends=declared)
     cluster.elect()
-    assert len(cluster.of("selector.read-undeclared")) == noted
+    assert {"`needs_log_ends`" in bad.why for bad in cluster.of("selector.bad-answer")} == ({True} if raises else set())
+
+
+def test_undeclared_log_ends_are_empty_in_a_run_of_1_3():
+    cluster = Cluster(choose_after(lambda view: view.log_ends.get(1)))
+    with defaults_of("1.3"):
+        cluster.elect()
+    assert not cluster.of("selector.bad-answer")

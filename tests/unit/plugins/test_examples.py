@@ -37,8 +37,8 @@ class TestCapacityWeighted(AssignmentStrategyContract):
 
 
 @pytest.mark.exhaustive
-class TestCapacityWeightedInTurn(AssignmentStrategyContract):
-    strategy = CapacityWeightedStrategy(take_turns=True)
+class TestCapacityWeightedWithoutTurns(AssignmentStrategyContract):
+    strategy = CapacityWeightedStrategy(take_turns=False)
 
 
 def leaders_after_failure(name: str, racks: dict[int, str | None]) -> list[int]:
@@ -74,7 +74,7 @@ def placed(brokers: list[AssignableBroker], partitions: int, factor: int, **opti
 @pytest.mark.parametrize("capacities", [{"3": 2}, {3: 2.0}])
 def test_replicas_and_leaders_follow_capacity(capacities: dict[Any, float]) -> None:
     replicas = placed([AssignableBroker(broker) for broker in range(4)], 50, 2, capacities=capacities)
-    assert Counter(broker for each in replicas for broker in each) == {0: 20, 1: 20, 2: 20, 3: 40}
+    assert Counter(broker for each in replicas for broker in each) == pytest.approx({0: 20, 1: 20, 2: 20, 3: 40}, abs=1)
     assert Counter(each[0] for each in replicas) == pytest.approx({0: 10, 1: 10, 2: 10, 3: 20}, abs=1)
 
 
@@ -86,7 +86,10 @@ def test_capacity_weighted_counts_the_leaders_that_it_assigns() -> None:
 
 def test_capacity_weighted_avoids_loaded_brokers() -> None:
     brokers = [AssignableBroker(0, replicas=9), AssignableBroker(1, leaders=5), AssignableBroker(2)]
-    assert placed(brokers, 3, 2) == [(2, 1)] * 3
+    assert placed(brokers, 3, 2, take_turns=False) == [(2, 1)] * 3
+    assert placed(brokers, 3, 2) == [(2, 1), (0, 1), (1, 2)], (
+        "each broker leads its share, and broker 0 follows nowhere"
+    )
 
 
 def test_rack_spread_comes_before_capacity() -> None:

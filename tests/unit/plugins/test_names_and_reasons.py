@@ -37,6 +37,7 @@ def test_undeclared_reason_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     ("reasons", "message"),
     [
         ("offline", "invalid reasons"),
+        ({"offline": 3}, "invalid reasons"),
         (("ofline",), "did you mean `offline`"),
         ([[]], "unknown"),
     ],
@@ -69,8 +70,3 @@ def test_plugin_replaces_the_example_with_its_name(module: str, monkeypatch: pyt
     install(monkeypatch, "second", name="least-loaded")
     with pytest.raises(UsageError, match="two plugins offer"):
         load_plugins([module, "second"], installed=False)
-
-
-@pytest.mark.parametrize("value", [[], {}, {"offline": 3}, 0])
-def test_attribute_with_another_purpose_declares_no_reasons(value):
-    assert declared_reasons(type("Older", (), {"name": "older", "reasons": value})) is None

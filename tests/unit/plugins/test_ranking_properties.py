@@ -47,7 +47,11 @@ def test_a_selector_elects_the_first_candidate_of_the_lowest_rank(reason):
         view = rules.build(case)
         keys = {broker: sort_key(selector.ranks[broker]) for broker in view.candidates}
         choice = selector.select(view, reason)
-        assert (choice and choice.leader) == min(keys, key=keys.get, default=None), seed
+        expected = min(keys, key=keys.get, default=None)
+        all_tie = all(key == keys[expected] for key in keys.values())
+        if reason == "preferred" and all_tie and view.leader in keys and view.assignment.replicas[0] not in keys:
+            expected = view.leader  # as in Kafka
+        assert (choice and choice.leader) == expected, seed
         check_selector_call(selector, **case)
 
 
@@ -126,6 +130,7 @@ def test_a_strategy_places_the_best_allowed_replicas_and_rejects_only_if_there_a
     for seed in range(300):
         rng = random.Random(seed)
         strategy = TableStrategy(rng)
+        strategy.take_turns = False  # the reference breaks ties by load only
         case = random_request(rng)
         request = assignment_request(**case)
         try:
@@ -142,5 +147,4 @@ def test_taking_turns_keeps_the_rules_under_any_exclusions():
     for seed in range(100):
         rng = random.Random(seed)
         strategy = TableStrategy(rng)
-        strategy.take_turns = True
         check_strategy_call(strategy, **random_request(rng))

@@ -13,8 +13,6 @@ from pytest_kcontroller.testing import assignment_request, seeded_draw
 
 
 class Turns(RankingStrategy):
-    take_turns = True
-
     def __init__(self, cordoned=()):
         self.cordoned = cordoned
 
@@ -137,6 +135,8 @@ def test_the_leaders_of_small_topics_use_all_racks(racks):
 
 
 class Released(RankingStrategy):
+    take_turns = False
+
     def __init__(self, rng):
         self.cordoned = rng.sample(range(12), rng.randrange(3))
         self.step = rng.choice([1, 5, 1000])
@@ -150,7 +150,7 @@ class Released(RankingStrategy):
         return broker.replicas // self.step
 
 
-def digest_of_default_placements():
+def digest_of_placements():
     digest = hashlib.sha256()
     for seed in range(400):
         rng = random.Random(seed)
@@ -165,6 +165,6 @@ def digest_of_default_placements():
 
 
 @pytest.mark.slow
-def test_the_default_order_gives_the_placements_of_0_9_0():
+def test_without_turns_the_placements_are_those_of_0_9_0():
     """The digest covers over 1,000 requests, and was computed with that release's code."""
-    assert digest_of_default_placements() == "c7730638149fda90"
+    assert digest_of_placements() == "c7730638149fda90"

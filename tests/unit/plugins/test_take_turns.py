@@ -9,7 +9,6 @@ from kcontroller_plugins import RankingStrategy, builtin_strategy
 from pytest_kcontroller.model import cluster_view
 from pytest_kcontroller.model.assignment import Load
 from pytest_kcontroller.model.cluster_view import count_succession, were_topics_read
-from pytest_kcontroller.plugin.declarations import strategy_notes
 from pytest_kcontroller.plugin.rebalancing import rebalance
 from pytest_kcontroller.testing import assignment_request, seeded_draw
 
@@ -17,13 +16,9 @@ RACKS = dict(enumerate("abcabc"))
 LAYOUT = {f"old-{number}": [(number % 6, 6), (0, 1, 2), (3,)] for number in range(8)}
 
 
-class Turns(RankingStrategy):
-    take_turns = True
-
-
 @pytest.fixture(params=["ranking", "capacity-weighted"])
 def strategy(request):
-    return Turns() if request.param == "ranking" else builtin_strategy(request.param, take_turns=True)
+    return RankingStrategy() if request.param == "ranking" else builtin_strategy(request.param)
 
 
 def place(strategy, load, topics, **arguments):
@@ -67,7 +62,7 @@ def test_several_brokers_inherit_the_20_leaderships_of_a_dead_one(strategy, fact
 
 @pytest.mark.parametrize("topics", [1, 70])
 def test_turns_follow_capacity(topics):
-    strategy = builtin_strategy("capacity-weighted", capacities={3: 2}, take_turns=True)
+    strategy = builtin_strategy("capacity-weighted", capacities={3: 2})
     rows = place(strategy, Load(), topics, partitions=70 // topics, replication_factor=2)
     assert Counter(replicas[0] for replicas in rows) == dict.fromkeys(RACKS, 10) | {3: 20}
     assert Counter(sum(rows, ())) == pytest.approx(dict.fromkeys(RACKS, 20) | {3: 40}, abs=2)
@@ -82,7 +77,7 @@ def test_many_requests_do_not_rebuild_the_topics(strategy, monkeypatch):
 def test_running_counts_match_the_topics_of_each_request_even_after_later_ones():
     kept = []
 
-    class Keeps(Turns):
+    class Keeps(RankingStrategy):
         def assign(self, request, draw):
             kept.append(request.topics)
             return super().assign(request, draw)
@@ -95,15 +90,3 @@ def test_running_counts_match_the_topics_of_each_request_even_after_later_ones()
     for topics in kept:
         assert were_topics_read(topics)
         assert count_succession(topics) == count_succession(dict(topics))
-
-
-def test_a_misspelling_gets_a_note():
-    class Misspelled(RankingStrategy):
-        takes_turns = True
-
-        def take_turn(self):
-            """A method is no misspelling of the attribute."""
-
-    (note,) = strategy_notes(Misspelled())
-    assert note.endswith("has `takes_turns`; did you mean `take_turns`?")
-    assert strategy_notes(Turns()) == []

@@ -7,10 +7,8 @@ import pytest
 
 from kcontroller_chaos.history import read_history
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.fixtures.plugin_summary import findings_of
 from pytest_kcontroller.hookspecs import hookimpl
 from tests.tools import operator_policies
-from tests.tools.notes import take_notes
 
 PLUGIN = ["--plugin", operator_policies.__name__, "--plugin", __name__]
 SELECTORS = {
@@ -26,7 +24,6 @@ cluster = { session_timeout_ms = 1000 }
 topics = [{ name = "orders", replicas = [[1, 2, 0]], config = { "min.insync.replicas" = 2 } }]
 faults = [{ kind = "kill", target = "node:1", at_s = 0.5, duration_s = 2 }]
 """
-LOG_ENDS_NOTE = "the selector forgetful reads `log_ends`, which is always empty unless its class sets `needs_log_ends"
 
 
 class Forgetful(operator_policies.Cheapest):
@@ -146,20 +143,12 @@ def test_run_selector_repeats_a_call_of_a_run(project, capsys):
 
 
 @pytest.mark.simulated
-def test_a_campaign_notes_undeclared_log_ends(project, capsys):
-    assert main(["campaign", "run", "one-kill.toml", "--backend=sim", "--selector=offline=forgetful", *PLUGIN]) == 0
-    assert LOG_ENDS_NOTE in capsys.readouterr().out
-
-
-@pytest.mark.simulated
-@pytest.mark.kcontroller(backend="sim", plugins=[__name__], selectors={"offline": "forgetful"})
-def test_a_test_notes_undeclared_log_ends(kcluster, request):
-    kcluster.create_topic("orders", assignment={0: [1, 2, 0]})
-    kcluster.kill(1)
-    kcluster.wait_until_converged()
-    findings_of(request.config).poll()
-    (note,) = take_notes(request.node)
-    assert LOG_ENDS_NOTE in note
+def test_reading_undeclared_log_ends_fails_a_campaign_and_its_repeated_call(project, capsys):
+    assert main(["campaign", "run", "one-kill.toml", "--backend=sim", "--selector=offline=forgetful", *PLUGIN]) == 1
+    assert "`needs_log_ends`" in capsys.readouterr().out
+    (history,) = map(read_history, Path("runs").glob("*/*/history"))
+    assert main(["run-selector", "forgetful", history.of("selector.bad-answer")[0]["input"], *PLUGIN]) == 1
+    assert "`needs_log_ends`" in capsys.readouterr().out
 
 
 @pytest.mark.simulated

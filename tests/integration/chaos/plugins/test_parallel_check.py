@@ -31,7 +31,7 @@ class Home(RankingSelector):
         self.rack = rack
 
     def rank(self, partition, broker):
-        return partition.brokers.rack(broker) != self.rack, partition.log_ends.get(broker, ())
+        return partition.brokers.rack(broker) != self.rack
 
 class Hangs(RankingSelector):
     name = "hangs"
@@ -79,9 +79,8 @@ def check(monkeypatch, capsys):
 
 
 def test_notes_precede_the_verdict(check):
-    *_, undeclared, unmatched, idle, verdict = check("home:rack=fra-1", "--rack-names=fra1,ams1").splitlines()
+    *_, unmatched, idle, verdict = check("home:rack=fra-1", "--rack-names=fra1,ams1").splitlines()
 
-    assert undeclared.startswith("note: the selector home reads `log_ends`")
     assert unmatched == "note: option values that match none of the given racks: fra-1"
     assert idle.startswith("note: the policy never acted")
     assert verdict == "held: leader selector home for offline"
