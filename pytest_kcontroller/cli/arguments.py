@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos import backends
-from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
@@ -136,10 +135,7 @@ def note_unused_choices(modules: Sequence[str], selectors: Mapping[str, Any], as
     from pytest_kcontroller.cli.unused_plugins import note_unused_in_cluster
     from pytest_kcontroller.plugin.manager import load_plugins
 
-    plugins = load_plugins(modules)
-    note_unused_in_cluster(plugins, modules, selectors, assignment)
-    for note in plugins.declaration_notes(selectors, assignment):
-        print_note(note)
+    note_unused_in_cluster(load_plugins(modules), modules, selectors, assignment)
 
 
 def plugin_choice(text: str, option: str) -> str | dict[str, Any]:

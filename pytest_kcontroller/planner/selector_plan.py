@@ -10,7 +10,6 @@ from functools import partial
 from kcontroller_chaos.analysis.breaches import rule_label
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginRuleFailed
-from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner import finished_layout
@@ -36,7 +35,7 @@ def propose(given: PlanInput) -> Proposal:
     placed: dict[str, list[tuple[int, ...]]] = {topic: [] for topic in layout.topics}
     for tp, replicas in cluster.replicas():
         placed[tp.topic].append(replicas)
-    notes = [*given.plugins.declaration_notes({ALL_REASONS: given.choice}, None), *findings.notes()]
+    notes = list(findings.notes())
     hint = ""
     if given.strict_layout:
         findings.verdict.requests += finished.requests

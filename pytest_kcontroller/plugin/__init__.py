@@ -13,7 +13,9 @@ Loading plugins:
 
 Reporting their problems:
     failures          describing an exception from a plugin's import, hooks or constructor
-    declarations      notes on misspelled or invalid class attributes
+    declarations      rejecting a selector or strategy with a misspelt or invalid attribute
+    misspellings      telling a misspelt attribute from a helper, also in faults, invariants and workloads
+    attribute_reads   whether a plugin's own code reads an attribute
     survey            inspecting each plugin in isolation, so that a broken one hides no other
 
 Calling assignment strategies (selectors are called in `controller.decide`):

@@ -1,17 +1,24 @@
-"""Notes on a selector's or strategy's attributes: close misspellings of the known names, and invalid values."""
+"""Rejects a selector or strategy with an attribute that would have no effect: a misspelt name, or an invalid value."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
-from types import FunctionType, MemberDescriptorType
+from collections.abc import Iterator, Mapping
+from types import MemberDescriptorType
 
-from pytest_kcontroller.model.declared import class_attributes, declared_attribute, resembled_name
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.best_effort import best_effort
+from pytest_kcontroller.model.declared import declared_attribute
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.policies import WAIVE
-from pytest_kcontroller.model.selection import LogEndsNeed, defines_preferred_leader
+from pytest_kcontroller.model.selection import LogEndsNeed, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.misspellings import (
+    Method,
+    Suits,
+    find_misspellings,
+    instance_attributes,
+    is_read_by_own_code,
+)
 from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.own_rule import METHOD as OWN_RULE
 
@@ -20,82 +27,120 @@ LOG_ENDS = "needs_log_ends"
 PREFERRED = "defines_preferred_leader"
 REASONS = "reasons"
 TURNS = "take_turns"
-_METHODS = ("select", "assign", "assign_all")
-_OF_SELECTOR = ("select", CONFIG, LOG_ENDS, PREFERRED, REASONS, OWN_RULE, WAIVE)
-_OF_STRATEGY = ("assign", "assign_all", CONFIG, TURNS, OWN_RULE, WAIVE)
-_VALID = {LOG_ENDS: (True, False, "unclean"), PREFERRED: (True, False)}
-#: Reports recognise this note in stored runs, so keep its text.
-_MISSPELT_CHECK = re.compile(rf"the (?:leader selector|assignment strategy) [^;]*; did you mean `{OWN_RULE}`\?")
+_VALID = {CONFIG: (True, False), LOG_ENDS: (True, False, "unclean"), PREFERRED: (True, False), TURNS: (True, False)}
+
+
+def _is_switch(value: object) -> bool:
+    return isinstance(value, bool | property) or (isinstance(value, str) and value == "unclean")
+
+
+def _is_collection(value: object) -> bool:
+    return isinstance(value, tuple | list | set | frozenset)
+
+
+def _named_reasons(value: object) -> set[str]:
+    items = value if isinstance(value, tuple | list | set | frozenset) else [value]
+    return {item for item in items if isinstance(item, str) and item in tuple(ElectionReason)}
+
+
+_OF_SELECTOR: Mapping[str, Suits] = {
+    "select": Method(("partition", "reason")),
+    "rank": Method(("partition", "broker")),
+    OWN_RULE: Method(("partition", "reason", "choice")),
+    WAIVE: _is_collection,
+    REASONS: lambda value: bool(_named_reasons(value)),
+    CONFIG: _is_switch,
+    LOG_ENDS: _is_switch,
+    PREFERRED: _is_switch,
+}
+_OF_STRATEGY: Mapping[str, Suits] = {
+    "assign": Method(("request", "draw")),
+    "assign_all": Method(("requests", "draw")),
+    "allows": Method(("slot", "broker"), by_parameters=True),
+    "rank": Method(("slot", "broker"), by_parameters=True),
+    OWN_RULE: Method(("request", "placement")),
+    WAIVE: _is_collection,
+    CONFIG: _is_switch,
+    TURNS: _is_switch,
+}
+_OF_BASE_CLASSES = ("allows", "rank", TURNS)
+"""The names that mean something only in a subclass of `RankingSelector` or `RankingStrategy`."""
+
+
+def check_declarations(plugin: object, *, is_selector: bool, where: str = "") -> None:
+    """Raises UsageError if an attribute of this selector or strategy is misspelt or has an invalid value."""
+    known = _known_names(plugin, _OF_SELECTOR if is_selector else _OF_STRATEGY)
+    problems = list(_misspellings(plugin, known))
+    with best_effort():  # a property is the plugin's code
+        problems += _invalid_values(plugin, known)
+    if is_selector:
+        problems += _ignored_reasons(plugin)
+    if problems:
+        kind = "leader selector" if is_selector else "assignment strategy"
+        name = declared_attribute(plugin, "name") or type(plugin).__name__
+        raise UsageError("\n".join(f"the {kind} {name} {problem}" for problem in problems), where=where)
+
+
+def _known_names(plugin: object, names: Mapping[str, Suits]) -> Mapping[str, Suits]:
+    inherited = {name for cls in type(plugin).__mro__ if is_builtin(cls.__module__) for name in vars(cls)}
+    return {name: suits for name, suits in names.items() if name in inherited or name not in _OF_BASE_CLASSES}
+
+
+def _misspellings(plugin: object, known: Mapping[str, Suits]) -> Iterator[str]:
+    for found in find_misspellings(plugin, known):
+        is_option = found.meant == REASONS and isinstance(instance_attributes(plugin).get(found.name), str)
+        if not is_option:
+            yield str(found)
+
+
+def _invalid_values(plugin: object, known: Mapping[str, Suits]) -> Iterator[str]:
+    for name, suits in known.items():
+        if name not in _VALID and not isinstance(suits, Method):
+            continue  # `declared_reasons` and `declared_waivers` check their values
+        value = declared_attribute(plugin, name)
+        if value is None and name != TURNS:
+            continue
+        shown = "a method" if callable(value) else safe_repr(value)
+        if isinstance(suits, Method):
+            if not callable(value):
+                yield f"has {shown} as `{name}`; define a method `{name}(self, {', '.join(suits.parameters)})`"
+        elif value not in _VALID[name]:
+            yield f"has {shown} as `{name}`; use {' or '.join(map(repr, _VALID[name]))}"
+        elif value != _value_in_effect(plugin, name, value):
+            yield _only_on_instance(name, value)
+
+
+def _value_in_effect(plugin: object, name: str, value: object) -> object:
+    """The controller reads two of the switches from the class."""
+    if name == PREFERRED:
+        return defines_preferred_leader(plugin)
+    is_slot = isinstance(getattr(type(plugin), name, None), MemberDescriptorType)  # counts as True, which does no harm
+    if name == LOG_ENDS and not is_slot:
+        need = LogEndsNeed.of(plugin)
+        return "unclean" if need is LogEndsNeed.UNCLEAN else need is LogEndsNeed.ALWAYS
+    return value
+
+
+def _ignored_reasons(selector: object) -> Iterator[str]:
+    """An instance may have `reasons` for its own use."""
+    declared = set(declared_reasons(selector) or ())
+    value = instance_attributes(selector).get(REASONS)
+    named = _named_reasons(value)
+    if named and named != declared and not is_read_by_own_code(selector, REASONS):
+        yield _only_on_instance(REASONS, value)
+
+
+def _only_on_instance(name: str, value: object) -> str:
+    return (
+        f"has `{name} = {safe_repr(value)}` on its instance, but only the class counts; set it in the body of a class"
+    )
 
 
 def selector_notes(selector: object) -> list[str]:
-    """Returns the notes on a selector's instance."""
-    problems = [*_misspellings(selector, _OF_SELECTOR), *_invalid_values(selector)]
-    return [f"the leader selector {_name_of(selector)} {problem}" for problem in problems]
+    check_declarations(selector, is_selector=True)
+    return []
 
 
 def strategy_notes(strategy: object) -> list[str]:
-    """Returns the notes on a strategy's instance."""
-    problems = _misspellings(strategy, _OF_STRATEGY)
-    return [f"the assignment strategy {_name_of(strategy)} {problem}" for problem in problems]
-
-
-def misspelt_checks(notes: str) -> list[str]:
-    """Returns the notes on a misspelt `kcontroller_check`, from notes that are joined with semicolons."""
-    return _MISSPELT_CHECK.findall(notes)
-
-
-def _name_of(plugin: object) -> object:
-    return declared_attribute(plugin, "name") or type(plugin).__name__
-
-
-def _own_attributes(plugin: object) -> Mapping[str, object]:
-    """Returns what the user's classes and the instance define."""
-    attributes = class_attributes(cls for cls in type(plugin).__mro__ if not is_builtin(cls.__module__))
-    with suppress(AttributeError):  # an instance with slots
-        attributes |= object.__getattribute__(plugin, "__dict__")
-    return attributes
-
-
-def _misspellings(plugin: object, known: Collection[str]) -> Iterator[str]:
-    attributes = _own_attributes(plugin)
-    for name in sorted(attributes):
-        meant = resembled_name(name, known)
-        if meant == REASONS and name in getattr(plugin, "__dict__", ()):
-            continue  # an option or a state of the instance
-        if meant is not None and meant not in attributes and _suits(meant, attributes[name]):
-            yield f"has `{name}`; did you mean `{meant}`?"
-
-
-def _suits(name: str, value: object) -> bool:
-    """Whether a known name takes such a value. Ordinary words, such as `reason`, also have other uses."""
-    if name in _METHODS:
-        return isinstance(value, FunctionType)
-    if name in (CONFIG, TURNS):
-        return value is True
-    if name == REASONS:
-        items = value if isinstance(value, tuple | list | set | frozenset) else [value]
-        return any(isinstance(item, str) and item in tuple(ElectionReason) for item in items)
-    return True
-
-
-def _invalid_values(selector: object) -> Iterator[str]:
-    need = LogEndsNeed.of(type(selector))
-    in_effect = {
-        LOG_ENDS: "unclean" if need is LogEndsNeed.UNCLEAN else need is LogEndsNeed.ALWAYS,
-        PREFERRED: defines_preferred_leader(type(selector)),
-    }
-    if isinstance(getattr(type(selector), LOG_ENDS, None), MemberDescriptorType):
-        del in_effect[LOG_ENDS]  # a slot hides the value in the body of the class
-    for name, effective in in_effect.items():
-        value = declared_attribute(selector, name)
-        if value is None or value == effective:
-            continue
-        if value in _VALID[name]:
-            yield (
-                f"has `{name} = {value!r}` on its instance, but only the class counts, which gives {effective!r}; "
-                f"write `{name} = {value!r}` in the body of the class"
-            )
-        else:
-            shown = "a method" if callable(value) else safe_repr(value)
-            yield f"has {shown} as `{name}`, which counts as {effective!r}; use {' or '.join(map(repr, _VALID[name]))}"
+    check_declarations(strategy, is_selector=False)
+    return []

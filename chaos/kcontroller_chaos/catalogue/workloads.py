@@ -15,6 +15,7 @@ from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import INTERRUPTS
+from pytest_kcontroller.plugin.misspellings import misspelt_override
 from pytest_kcontroller.runtime.loading import load_with_timeout
 
 T = TypeVar("T")
@@ -56,7 +57,7 @@ def workload_kinds(offered: Sequence[tuple[str, Any]]) -> dict[str, WorkloadKind
     """Returns the kinds by name, given (plugin, class) pairs. Raises UsageError, naming the plugin."""
     kinds: dict[str, WorkloadKind] = {}
     for plugin, offer in offered:
-        if problem := _problem(offer):
+        if problem := _problem(offer) or misspelt_override(offer, Workload):
             name = offer.__qualname__ if isinstance(offer, type) else safe_repr(offer)
             raise UsageError(f"the plugin {plugin} provides an invalid workload: {name} {problem}")
         if offer.kind in kinds:

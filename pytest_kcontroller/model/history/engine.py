@@ -260,7 +260,7 @@ class PluginChosen(EngineEvent):
     choice: Annotated[str, About("the name, or a table with the name and the options, as JSON text")] = ""
     builtin: Annotated[bool, About("whether the plugin ships with this package")] = False
     strict_policies: Annotated[bool, About("whether a breach of a policy rule is a violation")] = False
-    note: Annotated[str, About("names the plugin's attributes that seem to be misspelled; empty if it has none")] = ""
+    note: Annotated[str, About("names the plugin's misspelt attributes; only runs up to 1.3.0 fill it")] = ""
 
 
 @event

@@ -9,6 +9,7 @@ from pyspark.sql import DataFrame, Row
 
 from kcontroller_chaos.campaign.builtin import PREFIX
 from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.history.former import MISSPELT_CHECK
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import (
     FAILING,
@@ -22,7 +23,6 @@ from kcontroller_reports.aggregates.summary import (
 from kcontroller_reports.aggregates.totals import COUNTS
 from kcontroller_reports.schemas import PARTS
 from kcontroller_reports.tables import RUN_ORDER
-from pytest_kcontroller.plugin.declarations import misspelt_checks
 
 _DERIVED = {
     "parts": f"struct({', '.join(PARTS)})",
@@ -83,7 +83,7 @@ class Examples:
             same.append(run)
         if run.notes and len(self._noted) < SHOWN_NOTES:
             self._noted.append(run)
-        self._misspelt.update((run.setup, note) for note in misspelt_checks(run.notes or ""))
+        self._misspelt.update((run.setup, note) for note in MISSPELT_CHECK.findall(run.notes or ""))
         if run.verdict == Outcome.HELD:
             self._add_held(run)
 

@@ -21,6 +21,7 @@ workload = [{{ kind = "produce", acks = {acks}, rate = 4, ready_s = 30 }}]
 faults = [{{ kind = "partition", mode = "all", target = "leader-of:orders-0", at_s = 0, duration_s = 3 }}]
 """
 ACCEPTED = 'expected = [{ invariant = "max_records_lost", reason = "accepted", until = 2999-01-01 }]\n'
+MISSPELT_CHECK = "the leader selector demote has `kcontroler_check`; did you mean `kcontroller_check`?"
 SELECTOR = (ROOT / "docs/examples/demote/demote.py").read_text()
 
 
@@ -35,11 +36,7 @@ def loses(name):
 NIGHTS = {
     "first": {"clicks.toml": holds("clicks"), "ledger.toml": holds("ledger"), "payments.toml": holds("payments")},
     "second": {"clicks.toml": loses("clicks") + ACCEPTED, "payments.toml": loses("payments")},
-    "third": {
-        "ledger.toml": loses("journal"),
-        "payments.toml": holds("checkout"),
-        "demote.py": SELECTOR.replace("kcontroller_check", "kcontroler_check"),
-    },
+    "third": {"ledger.toml": loses("journal"), "payments.toml": holds("checkout")},
 }
 
 
@@ -57,6 +54,8 @@ def project(tmp_path_factory):
         options = ("--backend", "sim", "--plugin", "demote", "--seeds", "1", "--out", night)
         ran = run_kcontroller("campaign", "run", *NIGHTS["first"], *options, cwd=project)
         assert ran.returncode == (night != "first"), ran.stdout + ran.stderr
+    for file in project.glob("third/*/*/verdicts.json"):  # as 1.3.0 wrote it, which ran such a plugin
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"notes": [MISSPELT_CHECK]}))
     return project
 
 
@@ -126,8 +125,6 @@ def test_the_row_that_fails_the_job_comes_first(reports):
     assert rows[1].loss_limit.text.startswith("at most 0: missed as expected")
 
 
-def test_a_misspelt_check_stands_in_the_banner(reports):
+def test_a_stored_note_on_a_misspelt_check_stands_in_the_banner(reports):
     assert reports["second"].overview.status.untested == ""
-    assert reports["third"].overview.status.untested == (
-        "the leader selector demote has `kcontroler_check`; did you mean `kcontroller_check`?"
-    )
+    assert reports["third"].overview.status.untested == MISSPELT_CHECK

@@ -19,13 +19,12 @@ class Avoid(OfflineSelector):
     def __init__(self, brokers=()):
         self.brokers = brokers
 
-class Typo(Avoid):
-    name = "typo"
-    need_log_ends = True
+class Other(Avoid):
+    name = "other"
 
 @hookimpl
 def kcontroller_leader_selectors():
-    return [Avoid, Typo]
+    return [Avoid, Other]
 """
 CAMPAIGN = """
 [campaign]
@@ -49,9 +48,8 @@ duration_s = 1.5
 CHOSEN = 'selectors.offline = { name = "avoid", brokers = [0] }'
 RUN = "campaign run --backend sim"
 COMPARE = "compare --seeds 1 --jobs 1"
-UNCHOSEN = "provides the selector avoid, the selector typo, which nothing chooses; pass --selector all=avoid"
+UNCHOSEN = "provides the selector avoid, the selector other, which nothing chooses; pass --selector all=avoid"
 DROPPED = "to keep them, write 'avoid:brokers=[0]'"
-TYPO = "did you mean `needs_log_ends`?"
 
 
 @pytest.fixture
@@ -75,22 +73,22 @@ def output(tmp_path, monkeypatch, capsys):
     [
         (f"{RUN} --toxiproxy embedded --node-base x", "", [UNCHOSEN, "--toxiproxy has no", "--node-base has no"]),
         (
-            f"{RUN} --seeds 1,2 --selector offline=avoid --selector preferred=typo --selector reassigned=typo",
+            f"{RUN} --seeds 1,2 --selector offline=avoid --selector preferred=other --selector reassigned=other",
             f'{CHOSEN}\nkafka_release = "3.9.1"',
-            [DROPPED, TYPO, "`kafka_release` has no effect on backend sim"],
+            [DROPPED, "`kafka_release` has no effect on backend sim"],
         ),
         ("replay --backend sim", "", [UNCHOSEN]),
         ("campaign plan", "", [UNCHOSEN]),
-        ("campaign plan --selector offline=avoid --selector preferred=typo", CHOSEN, [DROPPED, TYPO]),
+        ("campaign plan --selector offline=avoid --selector preferred=other", CHOSEN, [DROPPED]),
         (
-            "hunt --max-runs 1 --no-shrink --shrink-seconds 30 --selector offline=avoid --selector preferred=typo",
+            "hunt --max-runs 1 --no-shrink --shrink-seconds 30 --selector offline=avoid --selector preferred=other",
             CHOSEN,
-            [DROPPED, TYPO, "--shrink-seconds has no effect"],
+            [DROPPED, "--shrink-seconds has no effect"],
         ),
         (
-            f"{COMPARE} --selector preferred=typo --b selectors.offline=avoid",
+            f"{COMPARE} --selector preferred=other --b selectors.offline=avoid",
             CHOSEN,
-            [DROPPED, TYPO, "In B, avoid for offline elections never differed"],
+            [DROPPED, "In B, avoid for offline elections never differed"],
         ),
         (
             f"{COMPARE} --selector offline=avoid --a selectors.offline=offline --b selectors.offline=offline",
