@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from pytest_kcontroller.model import topology
+from pytest_kcontroller.model.cluster import MAX_SESSION_MS as MAX_SESSION_MS
 
 MAX_NODES = topology.MAX_NODES
-MAX_SESSION_MS = 60_000
-"""The longest session timeout that the harness's ZooKeeper servers grant. They would silently shorten a longer one."""
 MIN_PLUGIN_LIMIT_S, MAX_PLUGIN_LIMIT_S = 0.001, 86_400
 """The range of `plugin_limit_s`, in a marker and in a campaign."""

@@ -28,8 +28,8 @@ from kcontroller_chaos.catalogue.placement import needs_peer_proxies
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
-from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.cluster import MAX_SESSION_MS
 
 TIMES = Path(__file__).parents[1] / "data" / "faults_seen.json"
 FAULTS = {

@@ -13,8 +13,7 @@ from typing import TYPE_CHECKING
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.errors import ExitCode, StartError, UsageError
-from pytest_kcontroller.infra.limits import MAX_SESSION_MS
-from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
+from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, MIN_SESSION_MS
 from pytest_kcontroller.model.text import clean_pasted
 from pytest_kcontroller.model.topology import MAX_NODES, Topology, TopologyError, topology_of
 
@@ -90,10 +89,10 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cluster.controllers import check_controllers
 
     topology = _topology(args.nodes, args.racks)
-    limits = {"log_dirs": MAX_LOG_DIRS, "session_timeout_ms": MAX_SESSION_MS}
-    for name, maximum in limits.items():
-        if not 1 <= (value := getattr(args, name)) <= maximum:
-            raise UsageError(f"must be 1 to {maximum}, not {value}", where=f"--{name.replace('_', '-')}")
+    limits = {"log_dirs": (1, MAX_LOG_DIRS), "session_timeout_ms": (MIN_SESSION_MS, MAX_SESSION_MS)}
+    for name, (minimum, maximum) in limits.items():
+        if not minimum <= (value := getattr(args, name)) <= maximum:
+            raise UsageError(f"must be {minimum} to {maximum}, not {value}", where=f"--{name.replace('_', '-')}")
     topics = _topics(args.topic, len(topology.ids))
     backend = backends.backend(arguments.chosen_backend(args) or backends.DEFAULT)
     config = _config(args.config)

@@ -15,11 +15,10 @@ from typing import Self
 from kazoo.protocol.serialization import CloseInstance, Connect, ReplyHeader, int_int_struct
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.zk_proxy.probe_ids import new_probe_id
 from pytest_kcontroller.infra.zk_proxy.traffic import Traffic
 from pytest_kcontroller.infra.zookeeper.access import Identity, connect_request, frame, read_frame
-from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.cluster import MAX_SESSION_MS, Address
 from pytest_kcontroller.runtime.timeouts import within
 
 PROBE_SESSION_MS = 10_000

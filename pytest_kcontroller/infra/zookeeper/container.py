@@ -15,11 +15,10 @@ from kazoo.security import make_digest_acl_credential
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
 from pytest_kcontroller.infra.docker.locality import LOCAL, Locality
-from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.infra.zookeeper.ports import INIT_TICKS, SYNC_TICKS, TICK_MS, EnsembleMember, ReservedPort
 from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, SUPER_DIGEST, SUPERUSER, ZooKeeper
-from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.cluster import MAX_SESSION_MS, Address
 
 DEFAULT_IMAGE = "zookeeper:3.9"
 CLIENT_PORT = 2181

@@ -11,12 +11,11 @@ from typing import Self
 from pytest_kcontroller.infra.jvm.class_data import ClassData
 from pytest_kcontroller.infra.jvm.environment import jvm_environment
 from pytest_kcontroller.infra.jvm.java import fetch_zookeeper, find_java, in_properties, zookeeper_classpath
-from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.ports import TICK_MS, EnsembleMember, ReservedPort
 from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, ZooKeeper
-from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.cluster import MAX_SESSION_MS, Address
 
 STOP_S = 5.0
 TERMINATED = 128 + signal.SIGTERM

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, ClassVar
 
+from pytest_kcontroller.model.cluster import MAX_SESSION_MS
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.runtime.simulated import WALL_START_MS
@@ -36,7 +37,6 @@ from pytest_kcontroller.zookeeper.session import (
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 
 TICK_MS = 200
-MAX_SESSION_MS = 60_000
 DELAY_US = 250
 """The default one-way delay between a process and ZooKeeper."""
 

@@ -21,10 +21,9 @@ from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.injection import Injection, Placement
 from kcontroller_chaos.runner.fault_runner import MAX_OBSERVE_S
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster
-from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.link_faults import MAX_HANDSHAKE_DELAY_MS
 from pytest_kcontroller.infra.timing import unscaled
-from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.cluster import MAX_SESSION_MS, Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError, Stream, Transport
 from pytest_kcontroller.runtime.rng import NamedRng

@@ -81,6 +81,7 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
         (HEAD + "[cluster]\nnodes = 201\n", 5, "201 is not a number up to 200"),
         (HEAD + f"[cluster]\nnodes = {'9' * 400}\n", 5, "9... is not a number up to 200"),
         (HEAD + "[cluster]\nsession_timeout_ms = 90_000\n", 5, "90000 is not a number up to 60,000 ms"),
+        (HEAD + "[cluster]\nsession_timeout_ms = 18\n", 5, "would raise 18 ms to its minimum of 400 ms"),
         (HEAD + '[[faults]]\nkind = "kill"\nat_s = nan\n', 6, "nan is not a number"),
         (HEAD + f'[[faults]]\nkind = "kill"\nat_s = {"9" * 400}\n', 6, "is not a number"),
         (HEAD + '[[faults]]\nkind = "latency"\nat_s = 1\ndelay_ms = -5\n', 7, "-5 is less than 0 ms"),
