@@ -7,7 +7,7 @@ These keys of run.json (docs/4-internals/formats.md) need an explanation:
 - `versions`: has `kafka` only on the `kafka` backend, and `kafka_digest` only for the user's jars or an image.
 - `system`: the `[system]` table; `env` has names only, since values may be secret. It has `ports`, `templates`,
   `template_directory`, `kill_mode` and the actual `user` only if they are set.
-- `campaign.notes`: what has no effect in the campaign's files, pytest's markers and ini keys; absent if empty.
+- `campaign.notes`: what has no effect in the campaign's files; absent if empty.
 - `campaign.choices`: the seed's option of each `[vary]` group; absent without `[vary]`.
 - `thresholds`: every key of `[thresholds]`; an unset limit is null.
 - `invariants`: the campaign's `[[invariants]]` with all parameters.

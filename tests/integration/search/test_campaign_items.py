@@ -130,7 +130,7 @@ def test_the_summary_names_the_campaigns_that_the_option_deselects(pytester: pyt
 def test_the_output_names_settings_without_effect(pytester: pytest.Pytester) -> None:
     project(pytester)
     result = run_in(pytester, "tests", "--kc-kafka-release=2.8.2")
-    result.stdout.fnmatch_lines(["*kc_campaigns is not collected*", "*its tests ignore --kc-kafka-release"])
+    result.stdout.fnmatch_lines(["*its tests ignore --kc-kafka-release", "*kc_campaigns is not collected*"])
     assert "kcontroller: " not in run_in(pytester, "--collect-only", "--kc-seed=1").stdout.str()
 
 
@@ -141,11 +141,12 @@ def test_the_output_names_settings_without_effect(pytester: pytest.Pytester) -> 
         ("kc_campaigns = smoke.*", "*smoke.* matches no .toml file; rename smoke.tml"),
     ],
 )
-def test_notes_an_ini_line_that_would_list_nothing(pytester: pytest.Pytester, line: str, message: str) -> None:
+def test_rejects_an_ini_line_that_would_list_nothing(pytester: pytest.Pytester, line: str, message: str) -> None:
     pytester.makefile(".tml", smoke=HOLDS)
     pytester.makeini(f"[pytest]\nkc_realm = of another plugin\n{line}\n")
     result = run_in(pytester)
-    result.stdout.fnmatch_lines([message])
+    assert result.ret in (pytest.ExitCode.INTERRUPTED, pytest.ExitCode.USAGE_ERROR)
+    pytest.LineMatcher([*result.outlines, *result.errlines]).fnmatch_lines([message])
     result.stdout.no_fnmatch_line("*no ini key kc_realm*")
 
 
