@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pytest_kcontroller.model import topology
-from pytest_kcontroller.model.cluster import MAX_SESSION_MS as MAX_SESSION_MS
 
 MAX_NODES = topology.MAX_NODES
 MIN_PLUGIN_LIMIT_S, MAX_PLUGIN_LIMIT_S = 0.001, 86_400

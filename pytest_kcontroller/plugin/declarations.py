@@ -134,13 +134,3 @@ def _only_on_instance(name: str, value: object) -> str:
     return (
         f"has `{name} = {safe_repr(value)}` on its instance, but only the class counts; set it in the body of a class"
     )
-
-
-def selector_notes(selector: object) -> list[str]:
-    check_declarations(selector, is_selector=True)
-    return []
-
-
-def strategy_notes(strategy: object) -> list[str]:
-    check_declarations(strategy, is_selector=False)
-    return []

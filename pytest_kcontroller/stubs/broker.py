@@ -101,6 +101,8 @@ class StubBroker:
         self._start_limit_s = start_limit_s
         self.epoch = UNKNOWN_EPOCH
         """The czxid of the latest registration."""
+        self.session_timeout_ms = 0
+        """The timeout that ZooKeeper granted to the latest session."""
         self.requests: list[ReceivedRequest] = []
         self.rejected: list[str] = []
         self.metadata: dict[TopicPartition, UpdateMetadataPartitionState] = {}
@@ -169,6 +171,7 @@ class StubBroker:
 
     async def _register(self, store: Store) -> None:
         self._store = store
+        self.session_timeout_ms = store.session.timeout_ms
         broker = Broker(id=self.id, address=self.address, rack=self.rack)
         wait_s = 2 * store.session.timeout_ms / 1000
         limit_s = None if self._start_limit_s is None else wait_s + self._start_limit_s

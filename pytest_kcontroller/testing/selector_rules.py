@@ -124,7 +124,7 @@ class SelectorRules:
 
     def build(self, case: Case) -> PartitionView:
         arguments: Case = {"config": UNDECLARED, **case}
-        return partition_view(**arguments)
+        return self.log_ends.restrict(partition_view(**arguments))
 
     def call(self, plugin: Any, case: Case, argument: PartitionView) -> Outcome:
         choice = plain_choice(plugin.select(argument, ElectionReason(case["reason"])))

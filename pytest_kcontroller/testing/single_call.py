@@ -8,6 +8,7 @@ from typing import Any
 from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.policies import CONSISTENT_RACKS, declared_waivers, with_implied
+from pytest_kcontroller.plugin.declarations import check_declarations
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
 from pytest_kcontroller.testing.recipe import create_registered
 from pytest_kcontroller.testing.rules import Case, Outcome, Rules, checked_waivers
@@ -41,7 +42,9 @@ def check_strategy_call(
 def _instance(plugin: object, modules: Sequence[str], *, is_selector: bool) -> object:
     if isinstance(plugin, str | Mapping):
         return create_registered(modules, is_selector, plugin)
-    return plugin() if isinstance(plugin, type) else plugin
+    instance = plugin() if isinstance(plugin, type) else plugin
+    check_declarations(instance, is_selector=is_selector)
+    return instance
 
 
 def _check(plugin: object, rules: Rules, case: Case, waive: Collection[str]) -> None:

@@ -22,6 +22,7 @@ from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.exclusions import TooFewAllowedError
 from pytest_kcontroller.model.policies import declared_waivers
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.declarations import check_declarations
 from pytest_kcontroller.plugin.failures import format_exception
 from pytest_kcontroller.runtime.atomic_files import write_atomically
 from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
@@ -237,7 +238,9 @@ def _run(job: Job, progress: Progress) -> Findings:
     try:
         create: Callable[[], Any] = job.recipe.load()
         first = create()
-        uncalled = UncalledMethods(type(first), is_selector=isinstance(job.rules, SelectorRules))
+        is_selector = isinstance(job.rules, SelectorRules)
+        check_declarations(first, is_selector=is_selector)
+        uncalled = UncalledMethods(type(first), is_selector=is_selector)
         plugins = first, create()  # the second one shows the calls from `__init__`
         configured = discover_names(plugins[0], job.recipe.options)
         effect = PolicyEffect(plugins[0], job.recipe.options, job.rules, job.names)

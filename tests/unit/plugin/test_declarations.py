@@ -8,45 +8,6 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.model.variables import INTERNAL, KNOWN, variable_notes
-from pytest_kcontroller.testing import AssignmentStrategyContract, ControllerContract, LeaderSelectorContract
-from pytest_kcontroller.testing.attributes import attribute_notes
-
-
-@pytest.mark.parametrize(
-    ("contract", "attributes", "expected"),
-    [
-        (LeaderSelectorContract, {"option": {}}, "did you mean `options`?"),
-        (LeaderSelectorContract, {"reason": "offline"}, "did you mean `reasons`?"),
-        (LeaderSelectorContract, {"kcontroller_waive": []}, "in the plugin's class"),
-        (LeaderSelectorContract, {"needs_log_ends": True}, "in the plugin's class"),
-        (LeaderSelectorContract, {"kcontroller_check": lambda *call: True}, "in the plugin's class"),
-        (AssignmentStrategyContract, {"needs_config": True}, "in the plugin's class"),
-        (AssignmentStrategyContract, {"need_config": True}, "`needs_config` in the plugin's class?"),
-        (AssignmentStrategyContract, {"balanced": "no"}, "use True or False"),
-        (ControllerContract, {"scenario": "recordings"}, "did you mean `scenarios`?"),
-    ],
-)
-def test_a_contract_attribute_without_effect_gets_a_note(contract, attributes, expected):
-    (note,) = attribute_notes(type("TestMine", (contract,), attributes))
-    assert expected in note
-
-
-def test_a_correct_contract_gets_no_note():
-    @pytest.mark.usefixtures("view")
-    class Mine(LeaderSelectorContract):
-        selector = int
-        reasons = ("offline",)
-        CASES = (1, 2)
-        leader = 2
-
-        @pytest.fixture
-        def view(self):
-            return None
-
-        def test_more(self):
-            assert self.leader
-
-    assert attribute_notes(Mine) == []
 
 
 @pytest.mark.parametrize(

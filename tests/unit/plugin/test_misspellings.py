@@ -6,9 +6,11 @@ from types import ModuleType
 import pytest
 
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_plugins import RankingSelector, RankingStrategy
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.testing import AssignmentStrategyContract, check_selector_call, check_strategy_call
 
 MODULE = "kct_declared"
 BASES = """
@@ -225,3 +227,31 @@ def test_a_command_rejects_a_misspelt_attribute(install, base, command, tmp_path
     (tmp_path / "layout.json").write_text('{"partitions": [{"topic": "a", "partition": 0, "replicas": [1]}]}')
     assert main([*command.split(), "--plugin", MODULE]) == 2
     assert "did you mean `kcontroller_check`?" in capsys.readouterr().err
+
+
+class Cordon(RankingStrategy):
+    def allow(self, slot, broker):
+        return broker.id != 0
+
+
+def test_a_single_call_rejects_a_misspelt_attribute():
+    with pytest.raises(UsageError, match="did you mean `allows`"):
+        check_strategy_call(Cordon, brokers=[0, 1])
+
+
+@pytest.mark.slow
+def test_a_contract_rejects_a_misspelt_attribute():
+    class Contract(AssignmentStrategyContract):
+        strategy = Cordon
+
+    with pytest.raises(pytest.fail.Exception, match="did you mean `allows`"):
+        Contract().test_rule("exceptions")
+
+
+def test_a_single_call_rejects_undeclared_log_ends():
+    class Forgetful(RankingSelector):
+        def rank(self, partition, broker):
+            return partition.log_ends.get(broker, ())
+
+    with pytest.raises(RuntimeError, match="needs_log_ends"):
+        check_selector_call(Forgetful, replicas=[1, 2])

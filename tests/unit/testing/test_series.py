@@ -18,7 +18,11 @@ from pytest_kcontroller.testing.strategy_rules import StrategyRules
 
 
 class Equal(RankingStrategy):
-    take_turns = True
+    pass
+
+
+class NoTurns(RankingStrategy):
+    take_turns = False
 
 
 class Cordon(Equal):
@@ -90,8 +94,8 @@ def test_equal_ranks_that_take_turns_have_no_skew(brokers, racks):
 @pytest.mark.parametrize(
     ("strategy", "skew"),
     [
-        (Emptiest(), "in the large topic, broker 2 has 36 of 72 leaders (Kafka: at most 12)"),
-        (WithoutTurns(), "takes over 12 of 12 leaders"),
+        (Emptiest(), "in the large topic, broker 2 has 23 of 72 leaders (Kafka: at most 12)"),
+        (NoTurns(), "takes over 12 of 12 leaders"),
         (LowestId(), "in the small topics, broker 2 has 76 of 76 leaders"),
         (LowestId(), "20 of 20 topics have all leaders in one rack (Kafka: "),
         (LowestWhenAdding(), "in the added partitions, broker 0 has 72 of 216 replicas"),
