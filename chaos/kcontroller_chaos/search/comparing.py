@@ -276,7 +276,7 @@ def _outage_notes(campaign: Campaign, a: _Variant, b: _Variant, seeds: list[int]
 
 
 def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:
-    """Yields what has no effect in the variants' settings and plugins, and in the options that both replace."""
+    """Yields what has no effect in the variants' settings, and in the options that both replace."""
     with environment(base.env):
         of_a, of_b = (setting_notes(variant.spec.load_campaign(), variant.spec) for variant in (a, b))
     yield from (note if note in of_b else f"A: {note}" for note in of_a if not _needs_plugin(note) or note in of_b)
