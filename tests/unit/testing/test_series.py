@@ -40,11 +40,7 @@ class PlainCordon:
         return builtin_strategy("rack-aware").assign(replace(request, brokers=request.brokers[2:]), draw)
 
 
-class WithoutTurns(RankingStrategy):
-    take_turns = False
-
-
-class Emptiest(WithoutTurns):
+class Emptiest(NoTurns):
     def rank(self, slot, broker):
         return broker.replicas
 
@@ -94,7 +90,7 @@ def test_equal_ranks_that_take_turns_have_no_skew(brokers, racks):
 @pytest.mark.parametrize(
     ("strategy", "skew"),
     [
-        (Emptiest(), "in the large topic, broker 2 has 23 of 72 leaders (Kafka: at most 12)"),
+        (Emptiest(), "in the large topic, broker 2 has 36 of 72 leaders (Kafka: at most 12)"),
         (NoTurns(), "takes over 12 of 12 leaders"),
         (LowestId(), "in the small topics, broker 2 has 76 of 76 leaders"),
         (LowestId(), "20 of 20 topics have all leaders in one rack (Kafka: "),
