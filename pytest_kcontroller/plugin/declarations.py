@@ -9,6 +9,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.model.declared import declared_attribute
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.plugin_defaults import plugin_defaults
 from pytest_kcontroller.model.policies import WAIVE
 from pytest_kcontroller.model.selection import LogEndsNeed, declared_reasons, defines_preferred_leader
 from pytest_kcontroller.model.text import safe_repr
@@ -70,7 +71,7 @@ _OF_BASE_CLASSES = ("allows", "rank", TURNS)
 def check_declarations(plugin: object, *, is_selector: bool, where: str = "") -> None:
     """Raises UsageError if an attribute of this selector or strategy is misspelt or has an invalid value."""
     known = _known_names(plugin, _OF_SELECTOR if is_selector else _OF_STRATEGY)
-    problems = list(_misspellings(plugin, known))
+    problems = list(_misspellings(plugin, known)) if plugin_defaults().misspellings_raise else []
     with best_effort():  # a property is the plugin's code
         problems += _invalid_values(plugin, known)
     if is_selector:

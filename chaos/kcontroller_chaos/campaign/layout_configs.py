@@ -12,7 +12,7 @@ def select_configs(layout: Layout, *, apply: bool) -> tuple[dict[str, dict[str, 
     names = sorted({name for configs in layout.configs.values() for name in configs})
     effective = [name for name in names if name in TOPIC_KEYS and TOPIC_KEYS[name].help != NO_EFFECT]
     if not apply:
-        return {}, _note("topic configs apply only with `layout_configs = true`", effective)
+        return {}, _note("`layout_configs = false` leaves out these topic configs", effective)
     selected: dict[str, dict[str, str]] = {}
     rejected: dict[str, None] = {}
     for topic, configs in layout.configs.items():

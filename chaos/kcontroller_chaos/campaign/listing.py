@@ -83,9 +83,8 @@ class Listing:
 def read_pasted(path: Path) -> str:
     """Reads a file without colour codes, invisible characters and chat quoting. All blanks become spaces."""
     data = read_bytes(path, max_bytes=MAX_LISTING_BYTES)
-    if (
-        _ROW_WORD.encode() in data and "\0".join(_ROW_WORD).encode() in data
-    ):  # the parsers skip lines that they do not know
+    has_utf16_rows = "\0".join(_ROW_WORD).encode() in data
+    if has_utf16_rows and _ROW_WORD.encode() in data:  # the parsers skip lines that they do not know
         hint = "export it again with one command, or save all of it as UTF-8"
         raise UsageError("mixes UTF-8 with UTF-16, as after `>>` in PowerShell", where=str(path), hint=hint)
     return clean_pasted(decode(data, path))

@@ -110,6 +110,8 @@ LIMITS = (
         system=None,
     ),
 )
+OUTAGE_LIMITS = ("max_longest_outage_s", "max_client_unavailable_s")
+"""A campaign with one of these limits and without `[system]` is a gate."""
 
 
 def limits_in(thresholds: Mapping[str, Any]) -> dict[Limit, Any]:

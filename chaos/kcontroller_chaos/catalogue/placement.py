@@ -78,10 +78,11 @@ FAULT_KEYS = (
     Key(
         SPREAD,
         "number",
-        "each seed starts the fault at a uniformly chosen moment up to this long after at_s; not with `when`",
+        "each seed delays the whole schedule by a share of the greatest of these; default: 15 in a gate, else 0",
         None,
         "s",
         minimum=0,
+        maximum=DAY_S,
     ),
     Key(
         "when",

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
+from kcontroller_chaos.catalogue.limits import OUTAGE_LIMITS
 from kcontroller_chaos.effects import ZOOKEEPER, LinkCut
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.recovery import FaultRecord
@@ -15,7 +16,6 @@ from pytest_kcontroller.model.wording import abridge
 GENERATED_ID_PREFIX = "drawn-"
 SIMULATED = "simulated"
 """The version of ZooKeeper in the run.json of a simulated run."""
-OUTAGE_LIMITS = ("max_longest_outage_s", "max_client_unavailable_s")
 _MARGIN_US = 1_000_000
 """A fault may outlast its `duration_s` by this much without a note."""
 

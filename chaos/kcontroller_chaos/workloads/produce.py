@@ -37,7 +37,8 @@ class Produce(RecordWorkload):
     )
     request_timeout_s: float = parameter(
         0,
-        "Java's `request.timeout.ms`; with it, `timeout_s` defaults to 120; 0 means half of `timeout_s`",
+        "Java's `request.timeout.ms`; with it, `timeout_s` defaults to 120; 0 means half of `timeout_s`; "
+        "30 in a gate that sets neither",
         unit="s",
         least=0,
         most=600,

@@ -16,13 +16,23 @@ from tests.tools.stored_runs import unpacked
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
-LATER = {"plugin_defaults": "2.0", "session_timeout_ms": 2000, "strict_policies": True}
+LATER = {
+    "layout_configs": True,
+    "plugin_defaults": "2.0",
+    "request_timeout_s": 3,
+    "session_timeout_ms": 2000,
+    "spread_s": 1,
+    "strict_policies": True,
+}
 """Another value than the former one for each key."""
+STATED_OTHERWISE = ("layout_configs", "spread_s")
+"""A file that repeats a run states the effect of these defaults, such as the topics' configs and the delay."""
 SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 KILL = """
 campaign = { name = "kill", duration_s = 6 }
 topics = [{ name = "orders", partitions = 3, replication_factor = 3 }]
 faults = [{ kind = "kill", target = "controller", at_s = 1, duration_s = 4 }]
+workload = [{ kind = "produce", rate = 1 }]
 """
 PLACEMENT = """
 campaign = { name = "placement", duration_s = 3 }
@@ -76,7 +86,7 @@ def kcontroller_assignment_strategies():
 @pytest.fixture(autouse=True)
 def later_release(monkeypatch):
     """Changes the defaults, as a later release may."""
-    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", lambda: LATER)
+    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", lambda gate: LATER)
 
 
 @pytest.fixture
@@ -91,8 +101,12 @@ def result(spec):
 
 
 def values_in(spec):
-    cluster = spec.load_campaign().cluster
-    return {key: getattr(cluster, key) for key in former.DEFAULTS}
+    """Returns the values that a run would use, or for a key that this campaign lacks, its default."""
+    campaign = spec.load_campaign()
+    values = dict(campaign.defaults)
+    values |= {key: getattr(campaign.cluster, key) for key in values if hasattr(campaign.cluster, key)}
+    (producer,) = campaign.client_workloads
+    return values | {key: getattr(producer.workload, key) for key in values if hasattr(producer.workload, key)}
 
 
 def final_state(directory):
@@ -100,7 +114,7 @@ def final_state(directory):
 
 
 def test_a_changed_default_has_its_former_value_in_the_table():
-    released = {"nodes": 3, "layout_configs": False, "log_dirs": 1, "zookeeper": 1, "assignment_fallback": False}
+    released = {"nodes": 3, "log_dirs": 1, "zookeeper": 1, "assignment_fallback": False}
     released |= {"plugin_limit_s": 1.0, "controllers": 0}
     current = {key.name: key.default for key in keys.CLUSTER.keys if key.default not in (None, {}, [])}
     assert {name: value for name, value in current.items() if name not in former.DEFAULTS} == released
@@ -122,11 +136,12 @@ def test_a_stated_key_wins():
 
 def test_new_data_keeps_its_defaults_when_they_change_again(tmp_path, monkeypatch):
     found = result(RunSpec(campaign=KILL, backend="sim", mutant="KAFKA-3143", out=tmp_path))
-    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", dict)
+    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", lambda gate: {})
     assert values_in(StoredRun.load(found.directory).spec) == LATER
     shrunk = shrink(found.directory, out=tmp_path, executor=InProcessExecutor())
-    assert values_in(regression.spec_in(shrunk.test)) == LATER
-    assert values_in(RunSpec(campaign=shrunk.exported.campaign)) == LATER
+    for spec in (regression.spec_in(shrunk.test), RunSpec(campaign=shrunk.exported.campaign)):
+        assert values_in(spec) == LATER | {key: former.DEFAULTS[key] for key in STATED_OTHERWISE}
+        assert spec.load_campaign().delay_s == 0.618
 
 
 @pytest.mark.fixed_times("the archive has runs of real backends, which are only unpacked")

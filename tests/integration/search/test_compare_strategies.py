@@ -86,11 +86,11 @@ def test_a_strategy_that_rejects_a_topic_wins_nothing(tmp_path: Path) -> None:
 def test_the_notes_of_each_layout_are_printed_once(tmp_path: Path) -> None:
     for name in ("now.txt", "next.txt"):
         (tmp_path / name).write_text(
-            "Topic: t PartitionCount: 1 ReplicationFactor: 2 Configs: min.insync.replicas=2\n"
+            "Topic: t PartitionCount: 1 ReplicationFactor: 2 Configs: x.y=2\n"
             "  Topic: t Partition: 0 Leader: 1 Replicas: 1,2 Isr: 1,2\n"
         )
     (tmp_path / "c.toml").write_text('campaign = { name = "c", duration_s = 1 }\n[cluster]\nlayout = "now.txt"\n')
-    note = "topic configs apply only with `layout_configs = true`: min.insync.replicas"
+    note = "these topic configs cannot be applied: x.y"
     for variant, files in (("layout=next.txt", ["now.txt", "next.txt"]), ("assignment=striped", ["now.txt"])):
         ran = run_kcontroller("compare", "c.toml", "--b", variant, "--seeds", "1", "--jobs", "1", cwd=tmp_path)
         assert [line for line in ran.stdout.splitlines() if note in line] == [f"{name}: {note}" for name in files]

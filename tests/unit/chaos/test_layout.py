@@ -108,16 +108,16 @@ def test_replica_counts_may_differ_within_a_topic(tmp_path: Path) -> None:
     assert load_campaign(written(tmp_path, text)).topics[0].replicas == ((1,), (1, 2))
 
 
-def test_topic_configs_apply_on_request(tmp_path: Path) -> None:
+def test_topic_configs_apply_unless_turned_off(tmp_path: Path) -> None:
     configs = 'cleanup.policy=compact,delete,x.y={"a":1,"b":2},remote.storage.enable=true,segment.ms=5,'
     configs += "min.insy\nnc.replicas=2"
     text = f"Topic: t PartitionCount: 1 ReplicationFactor: 1 Configs: {configs}\n" + row()
-    off = load_campaign(written(tmp_path, text))
+    off = load_campaign(written(tmp_path, text, CAMPAIGN + "layout_configs = false"))
     assert off.topics[0].config == {}
     assert off.notes == (
-        "layout.txt: topic configs apply only with `layout_configs = true`: cleanup.policy, min.insync.replicas",
+        "layout.txt: `layout_configs = false` leaves out these topic configs: cleanup.policy, min.insync.replicas",
     )
-    on = load_campaign(written(tmp_path, text, CAMPAIGN + "layout_configs = true"))
+    on = load_campaign(written(tmp_path, text))
     assert on.topics[0].config == {"cleanup.policy": "compact,delete", "segment.ms": "5", "min.insync.replicas": "2"}
     assert on.notes == (
         "layout.txt: these topic configs cannot be applied: x.y, remote.storage.enable=true",
@@ -246,7 +246,13 @@ def test_a_spec_needs_no_layout_file(tmp_path: Path, nodes: str, ids: tuple[int,
     assert (loaded.cluster.nodes, loaded.cluster.ids) == (len(ids), ids)
     assert loaded.topics == (
         TopicSpec(name="own", partitions=1, replication_factor=1),
-        TopicSpec(name="orders", partitions=2, replication_factor=2, replicas=ORDERS.topics["orders"]),
+        TopicSpec(
+            name="orders",
+            partitions=2,
+            replication_factor=2,
+            replicas=ORDERS.topics["orders"],
+            config=ORDERS.configs["orders"],
+        ),
     )
 
 

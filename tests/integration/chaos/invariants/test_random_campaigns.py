@@ -40,7 +40,13 @@ NOT_DRAWN = {
         "thresholds.choices_differed",
     },
     "it needs Kafka's brokers": {"cluster.controllers"},
-    "random times reach the same moments": {"workload.when", "when converged", "produce.ready_s", "faults.spread_s"},
+    "random times reach the same moments": {
+        "workload.when",
+        "when converged",
+        "produce.ready_s",
+        "faults.spread_s",
+        "campaign.delay_s",
+    },
     "sim ignores it": {"cluster.kafka_release"},
     "Kafka's controller may be elected again": {"kind failover_within"},
 }

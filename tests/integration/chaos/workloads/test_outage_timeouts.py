@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos.campaign.toml_writer import with_defaults
-from kcontroller_chaos.runner.default_timeouts import default_timeout_notes
 from kcontroller_chaos.runner.run import cluster_settings
+from kcontroller_chaos.runner.short_timeouts import short_timeout_notes
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.errors import UsageError
 from tests.tools.tiers import exhaustive
@@ -52,7 +52,7 @@ def run(*tables, **limits):
 
 
 def notes_on_faults(summary):
-    return [note for note in summary.notes if "`request_timeout_s`" not in note]
+    return [note for note in summary.notes if not note.startswith("outages are measured with")]
 
 
 def seen(summary, limit="max_longest_outage_s"):
@@ -262,31 +262,30 @@ def test_a_replaced_leader_that_clients_can_reach_gets_a_note(faults, limits, pe
 @pytest.mark.parametrize(
     ("session", "keys", "limits", "named"),
     [
-        ("", {}, LIMIT, ["request timeout of 2 s", "session timeout of 3 s"]),
-        ("", {"request_timeout_s": 2}, {"max_client_unavailable_s": 1}, ["session timeout of 3 s"]),
-        ("session_timeout_ms = 3000", {}, LIMIT, ["request timeout of 2 s"]),
-        ("session_timeout_ms = 3000", {"timeout_s": 10}, LIMIT, ["request timeout of 5 s"]),
-        ("session_timeout_ms = 3000", {"timeout_s": 60}, LIMIT, []),
-        ("[vary.timeout.only]\ncluster.session_timeout_ms = 3000", {}, LIMIT, ["request timeout of 2 s"]),
+        ("", {}, LIMIT, []),
+        ("", {"request_timeout_s": 2}, {"max_client_unavailable_s": 1}, ["request timeout of 2 s"]),
+        ("session_timeout_ms = 3000", {}, LIMIT, ["session timeout of 3 s"]),
+        ("session_timeout_ms = 3000", {"timeout_s": 10}, LIMIT, ["request timeout of 5 s", "session timeout of 3 s"]),
+        ("session_timeout_ms = 30000", {"timeout_s": 60}, LIMIT, []),
+        ("[vary.timeout.only]\ncluster.session_timeout_ms = 3000", {}, LIMIT, ["session timeout of 3 s"]),
         ("", {}, {"max_records_lost": 0}, []),
     ],
 )
-def test_a_limit_on_outages_names_the_timeouts_that_the_campaign_did_not_choose(session, keys, limits, named):
+def test_a_gate_names_the_timeouts_that_are_shorter_than_kafkas(session, keys, limits, named):
     text = spec_of(producer(**keys), **limits).campaign.replace("session_timeout_ms = 18000", session)
 
-    notes = default_timeout_notes(RunSpec(campaign=text).load_campaign().for_seed(1), simulated=True)
+    notes = short_timeout_notes(RunSpec(campaign=text).load_campaign().for_seed(1), simulated=True)
 
     assert re.findall(r"\w+ timeout of \d+ s", "".join(notes)) == named
 
 
-def test_a_run_holds_with_the_note_on_default_timeouts(monkeypatch):
+def test_a_run_holds_with_the_note_on_short_timeouts(monkeypatch):
     monkeypatch.setenv("KC_TIMEOUT_SCALE", "3")  # a simulation ignores it, so the note must too
 
-    summary = run(producer(), fault("pause", duration_s=0.2), **LIMIT)
+    summary = run(producer(timeout_s=4), fault("pause", duration_s=0.2), **LIMIT)
 
     assert summary.verdict == "held"
-    assert [note.endswith("set `request_timeout_s` to match yours") for note in summary.notes] == [True]
-    assert "request timeout of 2 s" in summary.notes[0]
+    assert summary.notes == ["outages are measured with a request timeout of 2 s (Kafka: 30 s)"]
 
 
 def test_a_short_pause_beside_a_stale_broker_is_a_short_outage():

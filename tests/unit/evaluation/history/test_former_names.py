@@ -107,12 +107,19 @@ def test_a_new_campaign_with_a_former_fault_gets_its_replacement(place, name, cu
 def test_a_copy_of_a_stored_campaign_is_valid_as_new_input(place, name, current):
     copy = as_new(as_new_file(place(name).encode(), Path("campaign.toml"), {}).decode())
     assert current in copy.fault_names
-    assert {key: getattr(copy.cluster, key) for key in former.DEFAULTS} == former.DEFAULTS
+    assert (copy.cluster.plugin_defaults, copy.cluster.strict_policies) == ("1.3", False)
+
+
+def test_a_copy_of_a_stored_gate_keeps_its_short_timeouts_and_its_moment():
+    gate = KILL + '[thresholds]\nmax_longest_outage_s = 10\n[[topics]]\nname = "t"\n[[workload]]\nkind = "produce"\n'
+    copy = as_new(as_new_file(gate.encode(), Path("campaign.toml"), {}).decode())
+    (producer,) = copy.client_workloads
+    assert (copy.cluster.session_timeout_ms, producer.workload.request_timeout_s, copy.spread_s) == (3000, 0, 0)
 
 
 def test_a_copy_with_current_names_and_defaults_is_unchanged():
     data = f"# a comment\n{KILL}".encode()
-    assert as_new_file(data, Path("campaign.toml"), current_defaults()) == data
+    assert as_new_file(data, Path("campaign.toml"), current_defaults(gate=False)) == data
 
 
 @pytest.mark.parametrize(("name", "current"), former.INVARIANTS.items())
