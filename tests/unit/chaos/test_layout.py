@@ -244,15 +244,10 @@ def test_a_spec_needs_no_layout_file(tmp_path: Path, nodes: str, ids: tuple[int,
     (tmp_path / "layout.txt").unlink()
     assert RunSpec.from_json(serialised).load_campaign() == loaded
     assert (loaded.cluster.nodes, loaded.cluster.ids) == (len(ids), ids)
+    config = {"cleanup.policy": "compact", "retention.ms": "86400000"}
     assert loaded.topics == (
         TopicSpec(name="own", partitions=1, replication_factor=1),
-        TopicSpec(
-            name="orders",
-            partitions=2,
-            replication_factor=2,
-            replicas=ORDERS.topics["orders"],
-            config=ORDERS.configs["orders"],
-        ),
+        TopicSpec(name="orders", partitions=2, replication_factor=2, replicas=ORDERS.topics["orders"], config=config),
     )
 
 

@@ -111,8 +111,8 @@ def test_a_copy_of_a_stored_campaign_is_valid_as_new_input(place, name, current)
 
 
 def test_a_copy_of_a_stored_gate_keeps_its_short_timeouts_and_its_moment():
-    gate = KILL + '[thresholds]\nmax_longest_outage_s = 10\n[[topics]]\nname = "t"\n[[workload]]\nkind = "produce"\n'
-    copy = as_new(as_new_file(gate.encode(), Path("campaign.toml"), {}).decode())
+    gate = CAMPAIGN + KILL + '[thresholds]\nmax_longest_outage_s = 10\n[[workload]]\nkind = "produce"\n'
+    copy = RunSpec(campaign=as_new_file(gate.encode(), Path("campaign.toml"), {}).decode()).load_campaign()
     (producer,) = copy.client_workloads
     assert (copy.cluster.session_timeout_ms, producer.workload.request_timeout_s, copy.spread_s) == (3000, 0, 0)
 

@@ -1,0 +1,53 @@
+"""A gate that sets no timeouts, spread or seeds finds the outages that Kafka's clients would have."""
+
+import pytest
+
+from kcontroller_chaos.search import InProcessExecutor, RunSpec
+from pytest_kcontroller import cli
+from tests.tools.tiers import exhaustive_except
+
+pytestmark = [pytest.mark.simulated, pytest.mark.slow]
+
+GATE = """
+campaign = { name = "gate", duration_s = 80 }
+thresholds = { max_longest_outage_s = %d }
+topics = [{ name = "orders", replicas = [[0, 1, 2]] }]
+workload = [{ kind = "produce", idempotent = true, rate = 2, ready_s = 30 }]
+faults = [{ %s, duration_s = 60 }]
+"""
+PAUSED_LEADER = 'kind = "pause", target = "node:0", at_s = 0'
+CUT_FOLLOWER = 'kind = "partition", mode = "data", target = "node:2", at_s = %d'
+
+
+def verdicts(text, seeds=None):
+    spec = RunSpec(campaign=text, backend="sim", keep=False)
+    seeds = seeds or spec.load_campaign().seeds
+    specs = [RunSpec(campaign=text, seed=seed, backend="sim", keep=False) for seed in seeds]
+    return (run.verdict for run in InProcessExecutor().run(specs))
+
+
+@pytest.mark.parametrize(("limit_s", "verdict"), [(10, "violated"), (40, "held")])
+def test_a_paused_leader_costs_a_request_timeout(limit_s, verdict):
+    assert list(verdicts(GATE % (limit_s, PAUSED_LEADER), [1])) == [verdict]
+
+
+@pytest.mark.parametrize("at_s", exhaustive_except(range(16), 0, 7))
+def test_the_default_seeds_find_the_long_outage_of_a_cut_follower(at_s):
+    assert "violated" in verdicts(GATE % (40, CUT_FOLLOWER % at_s))
+
+
+def test_thresholds_of_a_spec_make_a_gate_too():
+    text = (GATE % (10, PAUSED_LEADER)).replace("thresholds = { max_longest_outage_s = 10 }", "")
+    campaign = RunSpec(campaign=text, thresholds={"max_longest_outage_s": 10}).load_campaign()
+    assert campaign.cluster.session_timeout_ms == 18_000
+
+
+def test_the_commented_gate_of_a_new_campaign_holds_with_kafkas_timeouts(tmp_path):
+    file = tmp_path / "new.toml"
+    assert cli.main(["campaign", "new", str(file)]) == 0
+    before, _, rest = file.read_text().partition("# [thresholds]")
+    gate, _, after = rest.partition("\n\n")
+    text = before + "[thresholds]" + gate.replace("\n#", "\n") + "\n" + after
+
+    assert RunSpec(campaign=text).load_campaign().cluster.session_timeout_ms == 18_000
+    assert list(verdicts(text, [1])) == ["held"]
