@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from types import BuiltinMethodType, MethodType
 
 from pytest_kcontroller.model.situations import ALLOWS_NONE, ALLOWS_VALUE
 
+_UNEVALUATED = (Iterator, Coroutine, MethodType, BuiltinMethodType)
 _seen: ContextVar[set[str] | None] = ContextVar("allows_results", default=None)
 
 
@@ -22,7 +24,13 @@ def collecting_allows(seen: set[str]) -> Iterator[None]:
 
 
 def observe_allows(result: object) -> bool:
-    """Returns whether a result of `allows` accepts the broker. None does not."""
+    """Returns whether a result of `allows` accepts the broker. None does not.
+
+    Raises TypeError for a result that is true whatever the broker, such as a generator.
+    """
+    if type(result) is not bool and isinstance(result, _UNEVALUATED):
+        kind = type(result).__name__
+        raise TypeError(f"allows() returned a {kind} object, which is always true; return True or False")
     if (seen := _seen.get()) is not None:
         seen.add(ALLOWS_NONE if result is None else ALLOWS_VALUE)
     return bool(result)

@@ -17,6 +17,7 @@ from pytest_kcontroller.plugin.misspellings import (
     Method,
     Suits,
     find_misspellings,
+    find_unindented,
     instance_attributes,
     is_read_by_own_code,
 )
@@ -76,6 +77,7 @@ def check_declarations(plugin: object, *, is_selector: bool, where: str = "") ->
         problems += _invalid_values(plugin, known)
     if is_selector:
         problems += _ignored_reasons(plugin)
+        problems += _ignored_allows(plugin)
     if problems:
         kind = "leader selector" if is_selector else "assignment strategy"
         name = declared_attribute(plugin, "name") or type(plugin).__name__
@@ -92,6 +94,8 @@ def _misspellings(plugin: object, known: Mapping[str, Suits]) -> Iterator[str]:
         is_option = found.meant == REASONS and isinstance(instance_attributes(plugin).get(found.name), str)
         if not is_option:
             yield str(found)
+    for name in find_unindented(plugin, known):
+        yield f"does not use the function `{name}`, which is outside its class; indent it"
 
 
 def _invalid_values(plugin: object, known: Mapping[str, Suits]) -> Iterator[str]:
@@ -129,6 +133,14 @@ def _ignored_reasons(selector: object) -> Iterator[str]:
     named = _named_reasons(value)
     if named and named != declared and not is_read_by_own_code(selector, REASONS):
         yield _only_on_instance(REASONS, value)
+
+
+def _ignored_allows(selector: object) -> Iterator[str]:
+    """One class may be both a selector and a strategy."""
+    if not callable(declared_attribute(selector, "allows")) or declared_attribute(selector, "assign"):
+        return
+    if not is_read_by_own_code(selector, "allows"):
+        yield "has `allows`, which is called only in a strategy; give the unwanted brokers a higher `rank` instead"
 
 
 def _only_on_instance(name: str, value: object) -> str:

@@ -6,12 +6,13 @@ known name, the known name must not stand beside it, and the plugin's own code m
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import SequenceMatcher
 from inspect import isroutine
-from types import MemberDescriptorType, MethodType
+from types import FunctionType, MemberDescriptorType, MethodType
 
 from pytest_kcontroller.hookspecs import PROJECT
 from pytest_kcontroller.model.signatures import signature
@@ -75,6 +76,20 @@ def find_misspellings(plugin: object, known: Mapping[str, Suits]) -> Iterator[Mi
                 yield Misspelling(name, meant)
 
 
+def find_unindented(plugin: object, known: Mapping[str, Suits]) -> Iterator[str]:
+    """Yields the known methods that the plugin's module defines with `self`, but outside every class."""
+    for module_name in dict.fromkeys(cls.__module__ for cls in _own_classes(type(plugin))):
+        members = getattr(sys.modules.get(module_name), "__dict__", {})
+        classes = [value for value in members.values() if issubclass(type(value), type)]
+        for name, suits in known.items():
+            function = members.get(name)
+            if type(function) is not FunctionType or function.__code__.co_varnames[:1] != ("self",):
+                continue
+            is_adopted = any(vars(cls).get(name) is function for cls in (type(plugin), *classes))
+            if suits(_bound(function, plugin)) and not is_adopted and not _is_named_in(classes, name):
+                yield name
+
+
 def misspelt_override(cls: type, base: type) -> str | None:
     """Describes a misspelling of one of the methods and class attributes of `base`, or returns None."""
     if is_builtin(cls.__module__):
@@ -101,6 +116,12 @@ def instance_attributes(plugin: object) -> dict[str, object]:
     with suppress(AttributeError):  # an instance with slots only
         attributes |= object.__getattribute__(plugin, "__dict__")
     return attributes
+
+
+def _is_named_in(classes: Sequence[type], name: str) -> bool:
+    """Whether a method of these classes has the name in its code, as one that calls a function of that name does."""
+    methods = [value for cls in classes for value in vars(cls).values() if type(value) is FunctionType]
+    return any(name in method.__code__.co_names for method in methods if not is_builtin(method.__module__))
 
 
 def _own_classes(cls: type) -> list[type]:
@@ -146,6 +167,8 @@ def _resembles(name: str, value: object, meant: str, suits: Suits) -> bool:
         return False
     if name.startswith(f"{PROJECT}_"):
         return meant.startswith(f"{PROJECT}_")
+    if isinstance(suits, Method) and meant == f"{PROJECT}_{name}":
+        return True
     if isinstance(suits, Method) and suits.by_parameters and callable(value):
         has_same_parameters = tuple(signature(value).parameters) == suits.parameters
         if has_same_parameters and similarity >= _SIMILAR_WITH_SAME_PARAMETERS:

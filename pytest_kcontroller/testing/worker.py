@@ -48,7 +48,6 @@ from pytest_kcontroller.testing.rules import (
 )
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.series_effect import SeriesEffect, measure_series
-from pytest_kcontroller.testing.uncalled_methods import UncalledMethods
 
 JOB = "job"
 FINDINGS = "findings"
@@ -240,8 +239,7 @@ def _run(job: Job, progress: Progress) -> Findings:
         first = create()
         is_selector = isinstance(job.rules, SelectorRules)
         check_declarations(first, is_selector=is_selector)
-        uncalled = UncalledMethods(type(first), is_selector=is_selector)
-        plugins = first, create()  # the second one shows the calls from `__init__`
+        plugins = first, create()
         configured = discover_names(plugins[0], job.recipe.options)
         effect = PolicyEffect(plugins[0], job.recipe.options, job.rules, job.names)
         checker = _Checker(job.rules, plugins, progress, effect)
@@ -253,7 +251,7 @@ def _run(job: Job, progress: Progress) -> Findings:
         checker.place_series(configured, job.names)
     elif job.results is None:
         checker.check(job.names + configured)
-        checker.findings.notes = (*effect.notes(), *checker.notes(), *uncalled.notes())
+        checker.findings.notes = (*effect.notes(), *checker.notes())
     else:
         checker.repeat(job.results)
     return checker.findings

@@ -39,6 +39,14 @@ def test_an_error_names_the_innermost_line_of_the_user(rank_of):
     assert failure_of(rank_of).endswith(f" at {__file__}:{rank_of.__code__.co_firstlineno}")
 
 
+@pytest.mark.parametrize("result", [(False for _ in "a"), filter(None, []), "rack".isupper])
+def test_a_result_of_allows_that_is_always_true_is_an_error(result):
+    strategy = Ranked(int)
+    strategy.allows = lambda slot, broker: result
+    with pytest.raises(StrategyFailedError, match="which is always true; return True or False"):
+        rebalance(strategy, {"orders": [(1,)]}, {1: None}, {}, lambda count: 0, limit_s=60)
+
+
 @pytest.mark.parametrize(("first", "second"), [(None, 1), (None, None), ((0, None), (0, 1)), (np.ones(2), np.ones(2))])
 def test_a_failed_comparison_names_its_brokers_and_ranks(first, second):
     ranks = {1: first, 2: second}

@@ -22,9 +22,6 @@ class Forgets(RankingStrategy):
         if "compact" in slot.request.config.get("cleanup.policy", ""):
             return True
 
-    def check(self, request, placement):
-        return False
-
 class Refuses(Forgets):
     name = "refuses"
 
@@ -56,7 +53,6 @@ def test_scenarios_without_a_placement(capsys, name, status, verdict):
     assert "a real choice in 0 calls" in output
     assert output.count("rejected most requests") == 1
     assert (ONLY_NONE in output) == ("--rack-names" in output) == (verdict == "unknown")
-    assert "note: nothing called the method `check`" in output
 
 
 def test_a_campaign_holds_with_a_note(capsys):
