@@ -82,7 +82,7 @@ def _assignment_problem(assignment: object, nodes: Sequence[int]) -> str | None:
         return f"{safe_repr(assignment)} contains no partition"
     first = next(iter(assignment.values()))
     if not isinstance(first, list | tuple) or not first:
-        return f"partition {safe_repr(next(iter(assignment)))} has no replicas: {safe_repr(first)}"
+        return f"partition {safe_repr(next(iter(assignment)))} needs a list of replicas, not {safe_repr(first)}"
     brokers = tuple(AssignableBroker(node) for node in nodes)
     return rejection_reason(
         assignment, AssignmentRequest(brokers=brokers, partitions=len(assignment), replication_factor=len(first))
