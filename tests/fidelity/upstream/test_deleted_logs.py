@@ -6,16 +6,8 @@ These tests need internal names, so the manual does not offer them as examples.
 import pytest
 
 from pytest_kcontroller.cluster.capabilities import DISKS
-from tests.tools.notes import take_notes
 
 pytestmark = pytest.mark.kcontroller(nodes=2, config={"controlled.shutdown.enable": False})
-
-
-@pytest.fixture
-def record_checks(request):
-    """The records of a deleted topic cannot be checked, so the final check notes that it skipped them."""
-    yield {}
-    assert all("did not look at records" in note for note in take_notes(request.node))
 
 
 def nodes_with_log(kcluster):

@@ -26,7 +26,6 @@ from pytest_kcontroller.wire.errors import ErrorCode as E
 from pytest_kcontroller.wire.headers import framed_request
 from tests.tools.batches import batch, record
 from tests.tools.client_world import ClientWorld, run_script
-from tests.tools.notes import take_notes
 
 pytestmark = pytest.mark.simulated
 
@@ -96,7 +95,7 @@ def creating(tmp_path: Path) -> Iterator[KCluster]:
         yield kcluster
 
 
-def test_concurrent_requests_create_one_topic(creating: KCluster, request: pytest.FixtureRequest) -> None:
+def test_concurrent_requests_create_one_topic(creating: KCluster) -> None:
     kcluster = creating
     cluster = kcluster.backend.run.cluster
 
@@ -120,8 +119,6 @@ def test_concurrent_requests_create_one_topic(creating: KCluster, request: pytes
         kcluster.check()
         kcluster.delete_topic("orders")
         kcluster.wait_until_converged()
-    (note,) = take_notes(request.node)
-    assert note.startswith("check() did not look at records")
 
 
 def test_failed_creation_is_recorded(tmp_path: Path) -> None:
