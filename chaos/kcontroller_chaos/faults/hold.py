@@ -10,7 +10,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._hold_points import HoldPointFault, is_point_event
+from kcontroller_chaos.faults._hold_points import HoldPointFault, has_exited, is_point_event
 from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -47,13 +47,18 @@ at_s = 2
         return self.point
 
     async def verify_active(self, on: Injection) -> None:
-        on.feed.poll()
-        events = on.feed.events[on.since :]
-        kinds = (HoldReached.kind, HoldReleased.kind)
-        reached, released = (
-            sum(is_point_event(event, kind, self.point, on.node) for event in events) for kind in kinds
-        )
-        if released and reached <= released:
+        """A release before the first arrival ends an earlier hold: a node that was suspended records it late."""
+        if has_exited(on):
+            return
+        waiting = 0
+        resumed = False
+        for event in on.feed.events[on.since :]:
+            if is_point_event(event, HoldReached.kind, self.point, on.node):
+                waiting += 1
+            elif waiting and is_point_event(event, HoldReleased.kind, self.point, on.node):
+                waiting -= 1
+                resumed = True
+        if resumed and not waiting:
             raise EnvironmentFailure(f"the task of node {on.node} that was held at {self.point} has resumed")
 
     @classmethod

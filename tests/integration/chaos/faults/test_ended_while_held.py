@@ -65,3 +65,17 @@ def test_fault_is_healed_if_its_node_is_killed(fault: str, backend: str, held_s:
     faults = {fault["id"]: (fault["status"], fault["why"]) for fault in verdicts["faults"]}
     assert faults == {"held": ("healed", ""), "dead": ("healed", "")}
     assert (verdicts["overall"], status) == ("held", 0)
+
+
+@pytest.mark.slow
+def test_a_hold_ends_with_a_node_that_stops_gracefully(tmp_path: Path) -> None:
+    file = tmp_path / "ended.toml"
+    file.write_text(CAMPAIGN.format(fault='kind = "hold"', held_s=9).replace('"kill"', '"graceful_stop"'))
+    assert main(["campaign", "run", str(file), "--backend", "sim", "--out", str(tmp_path / "runs")]) == 0
+
+
+@pytest.mark.slow
+def test_the_late_release_of_an_earlier_hold_does_not_count(tmp_path: Path) -> None:
+    """In this seed, one hold is healed and the next one armed while their node is suspended at a crash point."""
+    options = ["--backend", "sim", "--seeds", "151500228", "--out", str(tmp_path)]
+    assert main(["campaign", "run", "builtin:explore", *options]) == 0
